@@ -1,6 +1,7 @@
 /** npm run bench: see options.ts. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
+import { type Comparison, checkOut, compareGroup, renderComparison } from './against.ts';
 import type { Group } from './groups/group.ts';
 import { hsm } from './groups/hsm.ts';
 import { keyPairs } from './groups/key-pairs.ts';
@@ -62,14 +63,31 @@ const hadErrors = ({ tables }: Report): boolean =>
     );
   });
 
-const run = async (options: Options): Promise<void> => {
-  const bench = new Workbench(options);
+const closeOnSignal = (...benches: readonly Workbench[]): void => {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, async () => {
-      await bench.close();
+      await Promise.all(benches.map((bench) => bench.close()));
       process.exit(130);
     });
   }
+};
+
+const compare = async (options: Options, commit: string): Promise<void> => {
+  const now = new Workbench(options);
+  // The other groups load code of the working tree into the benchmark's own processes.
+  const wanted = [kms, keyPairs, s3].filter((group) => isWanted(group, now));
+  if (wanted.length === 0) throw new UsageError('--against compares operations of kms, key-pairs and s3.');
+  const then = new Workbench(options, await checkOut(commit));
+  closeOnSignal(now, then);
+  const comparisons: Comparison[] = [];
+  for (const group of wanted) comparisons.push(...(await compareGroup(group, now, then)));
+  const lines = [`Requests per CPU-second, as a share of ${commit}:`, ...comparisons.map(renderComparison)];
+  console.log(options.json ? JSON.stringify(comparisons, null, 2) : lines.join('\n  '));
+};
+
+const run = async (options: Options): Promise<void> => {
+  const bench = new Workbench(options);
+  closeOnSignal(bench);
   const report = await measureAll(bench);
   const path = writeResults(report);
   console.log(options.json ? JSON.stringify(report, null, 2) : renderReport(report));
@@ -80,6 +98,7 @@ const run = async (options: Options): Promise<void> => {
 try {
   const options = readOptions(process.argv.slice(2), choices);
   if (options === undefined) console.log(usage(choices));
+  else if (options.against !== undefined) await compare(options, options.against);
   else await run(options);
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;

@@ -30,11 +30,22 @@ export interface Options {
   readonly sizes: readonly SizeName[];
   /** Names of contenders; empty for all. */
   readonly only: readonly string[];
+  /** The commit to compare the working tree with, instead of comparing contenders. */
+  readonly against: string | undefined;
   readonly json: boolean;
 }
 
 /** The contenders of each group that may be left out, by the group's name. */
 export type Choices = Readonly<Record<string, readonly string[]>>;
+
+const againstDefaults = [
+  '--operations=Encrypt,PutObject,GetObject',
+  '--only=lockholm,sse-s3',
+  '--sizes=small',
+  '--connections=64',
+  '--rounds=12',
+  '--seconds=2',
+];
 
 const listed = (choices: Choices) =>
   Object.entries(choices).map(([group, names]) => `${group}: ${names.join(', ')}`);
@@ -61,6 +72,9 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   --sizes A,B        of ${sizeNames.join(', ')}: 64 B and 16 KiB for hsm, 4 KiB, 1 MiB, 256 MiB and 1 GiB for s3 (default all)
   --only A,B         groups, or contenders of them (default all; what they are compared with is always measured):
                      ${listed(choices).join('\n                     ')}
+  --against COMMIT   alternates between the working tree and a commit, and prints the ratio of their requests per
+                     CPU-second with its quartiles, for the groups kms, key-pairs and s3. It changes the defaults to:
+                     ${againstDefaults.join(' ')}
   --json             prints the JSON that is written to bench/results/ rather than the table
   --help             prints this`;
 
@@ -101,6 +115,7 @@ const parse = (args: readonly string[]) => {
         operations: { type: 'string', default: operationNames.join(',') },
         sizes: { type: 'string', default: sizeNames.join(',') },
         only: { type: 'string' },
+        against: { type: 'string' },
         json: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
       },
@@ -112,7 +127,7 @@ const parse = (args: readonly string[]) => {
 
 /** Parses the command line. Returns undefined for `--help`, and throws UsageError for an invalid option. */
 export const readOptions = (args: readonly string[], choices: Choices): Options | undefined => {
-  const values = parse(args);
+  const values = parse(parse(args).against === undefined ? args : [...againstDefaults, ...args]);
   if (values.help) return undefined;
   return {
     seconds: count('seconds', values.seconds, 60),
@@ -121,6 +136,7 @@ export const readOptions = (args: readonly string[], choices: Choices): Options 
     operations: list(values.operations).map((text) => oneOf('operations', operationNames, text)),
     sizes: list(values.sizes).map((text) => oneOf('sizes', sizeNames, text)),
     only: values.only === undefined ? [] : list(values.only).flatMap((text) => chosen(choices, text)),
+    against: values.against,
     json: values.json,
   };
 };

@@ -56,7 +56,7 @@ export const titleOf = ({
   payloadBytes,
   keySpec,
   connections,
-}: Pick<Table, 'group' | 'operation' | 'payloadBytes' | 'keySpec' | 'connections'>): string => {
+}: Pick<Table, 'group' | 'operation' | 'connections'> & Partial<Table>): string => {
   const size = payloadBytes === undefined ? '' : ` of ${sizeText(payloadBytes)}`;
   const key = keySpec === undefined ? '' : ` with ${keySpec}`;
   return `${group}: ${operation}${size}${key}, ${connections} in flight`;

@@ -44,13 +44,16 @@ export interface Report {
   readonly tables: readonly Table[];
 }
 
-/** Returns the median, or 0 for an empty list. */
-export const median = (values: readonly number[]): number => {
+/** Returns the value below which `share` (0 to 1) of the values lie, interpolated linearly; 0 for an empty list. */
+export const quantile = (values: readonly number[], share: number): number => {
   const sorted = values.toSorted((a, b) => a - b);
-  const middle = sorted.length / 2;
-  const [low, high] = [sorted[Math.ceil(middle) - 1] ?? 0, sorted[Math.floor(middle)] ?? 0];
-  return (low + high) / 2;
+  const index = (sorted.length - 1) * share;
+  const [low, high] = [sorted[Math.floor(index)] ?? 0, sorted[Math.ceil(index)] ?? 0];
+  return low + (high - low) * (index - Math.floor(index));
 };
+
+/** Returns the median, or 0 for an empty list. */
+export const median = (values: readonly number[]): number => quantile(values, 0.5);
 
 const ratios = (rounds: readonly Measurement[], yardstick: readonly Measurement[]): readonly number[] =>
   rounds.flatMap(({ requestsPerSecond }, round) => {

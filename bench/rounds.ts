@@ -5,7 +5,7 @@ import { titleOf } from './render.ts';
 import { summarise, type Table } from './results.ts';
 import { logProgress, type Workbench } from './workbench.ts';
 
-const WARM_UP_SECONDS = 5;
+export const WARM_UP_SECONDS = 5;
 
 const measureTrial = async (trial: Trial, group: Group, { options }: Workbench): Promise<Table> => {
   const { operation, connections, payloadBytes, keySpec, subjects } = trial;

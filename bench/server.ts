@@ -72,11 +72,11 @@ const stopChild = async (child: ChildProcess): Promise<void> => {
 };
 
 /** Starts the server on a free port with an empty folder. Rejects if it exits or is not ready within a minute. */
-export const startServer = async (contender: Contender): Promise<Server> => {
+export const startServer = async (contender: Contender, checkout: string): Promise<Server> => {
   const port = await freePort();
   const folder = dataFolder(contender.name);
   const log = benchPath('.cache', `${contender.name}.log`);
-  const { program, args, env } = contender.command(port, folder);
+  const { program, args, env } = contender.command(port, folder, checkout);
   const output = openSync(log, 'w');
   const started = performance.now();
   const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: ['ignore', output, output] });

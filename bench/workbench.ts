@@ -1,6 +1,7 @@
 /** State shared by all groups in a benchmark run. */
 import type { Contender } from './contenders/contender.ts';
 import type { Options } from './options.ts';
+import { projectPath } from './paths.ts';
 import { type Server, startServer } from './server.ts';
 
 /** Progress goes to standard error, so that --json can be piped. */
@@ -16,8 +17,11 @@ export class Workbench {
   readonly skipped: Record<string, string> = {};
   readonly firstAnswerSeconds: Record<string, number> = {};
   readonly #closing: (() => unknown)[] = [];
+  readonly #checkout: string;
 
-  constructor(options: Options) {
+  /** `checkout` is the folder with the source of the Lockholm to measure. */
+  constructor(options: Options, checkout = projectPath()) {
+    this.#checkout = checkout;
     this.options = options;
   }
 
@@ -29,7 +33,7 @@ export class Workbench {
   async start(contender: Contender): Promise<Server> {
     logProgress(`${contender.name}: ${contender.about}`);
     await contender.install();
-    const server = await startServer(contender);
+    const server = await startServer(contender, this.#checkout);
     this.#closing.push(() => server.stop());
     this.firstAnswerSeconds[contender.name] ??= server.firstAnswerSeconds;
     return server;

@@ -13,8 +13,11 @@ export interface Contender {
   readonly about: string;
   /** Installs the server into bench/.cache if necessary. Rejects with the reason if it is unavailable. */
   install(): Promise<void>;
-  /** Returns the command that serves on 127.0.0.1:`port`, with its data in the empty `folder`. */
-  command(port: number, folder: string): Command;
+  /**
+   * Returns the command that serves on 127.0.0.1:`port`, with its data in the empty `folder`. `checkout` has the source
+   * of the Lockholm to measure.
+   */
+  command(port: number, folder: string, checkout: string): Command;
   /** A path that responds with a status below 500 once the server is ready. */
   readonly readyPath: string;
   /** Returns the credentials to sign with. Undefined for a server that ignores the content of requests. */

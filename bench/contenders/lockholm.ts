@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { projectPath } from '../paths.ts';
 import type { Credentials } from '../requests.ts';
 import type { Contender } from './contender.ts';
 
@@ -24,9 +23,9 @@ export const lockholm: Contender = {
   name: 'lockholm',
   about: 'signatures verified, keys in a sandboxed process, journal synced before each answer',
   install: async () => undefined,
-  command: (port, folder) => ({
+  command: (port, folder, checkout) => ({
     program: process.execPath,
-    args: [projectPath('src', 'main.ts'), 'serve', '--data', folder, '--listen', `127.0.0.1:${port}`],
+    args: [join(checkout, 'src', 'main.ts'), 'serve', '--data', folder, '--listen', `127.0.0.1:${port}`],
   }),
   readyPath: '/healthz',
   credentials: credentialsIn,

@@ -57,6 +57,7 @@ test('options that make no sense are refused', () => {
     operations: ['Encrypt'],
     sizes: ['small', 'medium', 'large', 'huge'],
     only: [],
+    against: undefined,
     json: false,
   });
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { checkOut, compareGroup, renderComparison } from '../../bench/against.ts';
 import type { Group, Subject } from '../../bench/groups/group.ts';
 import type { Measurement } from '../../bench/measure.ts';
 import { type Options, readOptions } from '../../bench/options.ts';
@@ -128,4 +129,36 @@ test('the report names the size, the yardstick and the bytes a second', () => {
   assert.match(text, /^ +plain +2\.00 +537 +- /m);
   assert.match(text, /plain's first error: status 500/);
   assert.match(text, /Skipped softhsm: not there/);
+});
+
+test('compares two builds by CPU time, and swaps their order in each pair', async (t) => {
+  t.mock.method(console, 'error', () => undefined);
+  const options = optionsOf('--against', 'HEAD', '--only', 'ours', '--rounds', '3');
+  const [now, then] = [new Workbench(options), new Workbench(options, 'elsewhere')];
+  // The warm-up of both builds, then three pairs.
+  const rates = [1, 1, 90, 100, 100, 80, 70, 100];
+  const order: string[] = [];
+  const subjectOf = (bench: Workbench): Subject => ({
+    name: 'ours',
+    async turn() {
+      order.push(bench === now ? 'now' : 'then');
+      return { ...turn(1), requestsPerCpuSecond: rates.shift() };
+    },
+  });
+  const group: Group = {
+    name: 'group',
+    yardstick: 'bare',
+    contenders: ['ours'],
+    ours: ['ours'],
+    operations: ['Encrypt'],
+    prepare: async (bench) => [{ operation: 'Encrypt', connections: 4, subjects: [subjectOf(bench)] }],
+  };
+  assert.deepEqual((await compareGroup(group, now, then)).map(renderComparison), [
+    'ours: Encrypt, 4 in flight: 0.800 (quartiles 0.750 to 0.850, 3 pairs)',
+  ]);
+  assert.equal(order.join(' '), 'now then now then then now now then');
+});
+
+test('--against refuses a commit that does not exist', async () => {
+  await assert.rejects(checkOut('--no-such-commit'), /takes a commit of this clone/);
 });
