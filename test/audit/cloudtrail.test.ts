@@ -40,7 +40,7 @@ describe('a CloudTrail record', () => {
     assert.equal(JSON.stringify(record(ids)), JSON.stringify(expected));
   });
 
-  it('of a refused call says why, and names nothing that it did not find', () => {
+  it('of a refused call has the error, and lists no resource that was not found', () => {
     const { errorCode, errorMessage, resources, requestParameters } = record({
       errorCode: 'AccessDeniedException',
       errorMessage: 'no identity-based policy allows it',
@@ -53,7 +53,7 @@ describe('a CloudTrail record', () => {
     );
   });
 
-  it('of what the service does itself is an AwsServiceEvent with its details', () => {
+  it('of an action by the service itself is an AwsServiceEvent with its details', () => {
     const internal = { type: 'AWSService', account: caller.account, arn: 'kms.amazonaws.com' } as const;
     const { requestID, userIdentity, serviceEventDetails, additionalEventData, eventType } = record({
       ...ids,
@@ -76,7 +76,7 @@ describe('a CloudTrail record', () => {
     assert.deepEqual(resources, [{ accountId: '111122223333', ARN: alias }, key]);
   });
 
-  it('whose body was erased keeps what the envelope says', () => {
+  it('keeps the fields of the envelope after its body was erased', () => {
     const { id, envelope } = event(ids);
     const erased = toCloudTrail({ id, envelope, body: Buffer.alloc(0), index: 0 });
     assert.deepEqual(

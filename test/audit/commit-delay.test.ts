@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CommitDelay } from '../../src/audit/journal/commit-delay.ts';
 
-test('a write waits for as many events as the last ones had, and never for long', async () => {
+test('a write waits briefly for as many events as recent writes had', async () => {
   const commitDelay = new CommitDelay();
   const write = async (events: unknown[]): Promise<boolean> => {
     let begun = false;

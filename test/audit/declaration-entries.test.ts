@@ -40,7 +40,7 @@ async function listed(first: number, size: number, stored?: object) {
   return { kept, seen: list.all.map(({ id, time }) => [time, id !== undefined]) };
 }
 
-test('a list that is gone, or older, is completed from the journal', async () => {
+test('a missing or outdated list is completed from the journal', async () => {
   const all = [0, 2000, 4000].map((time) => [time, true]);
   const whole = await listed(0, 6);
   assert.deepEqual(whole.seen, all);
@@ -50,7 +50,7 @@ test('a list that is gone, or older, is completed from the journal', async () =>
   assert.deepEqual((await listed(0, 6, older.kept as object)).seen, all);
 });
 
-test('entries that retention removed are known from the list, and their time is named where it is gone', async () => {
+test('entries removed by retention come from the list; without the list, the gap is reported', async () => {
   const { kept } = await listed(0, 4);
   assert.deepEqual((await listed(4, 6, kept as object)).seen, [
     [0, true],

@@ -24,7 +24,7 @@ const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const bodyJson = (body: Uint8Array) => text(body.subarray(16));
 
 describe('canonical JSON', () => {
-  it('is what sorting every object and JSON.stringify give', () => {
+  it('equals JSON.stringify with the keys of every object sorted', () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         assert.equal(canonicalJson(value as Json), reference(value as Json));
@@ -33,7 +33,7 @@ describe('canonical JSON', () => {
     );
   });
 
-  it('keeps members named like numbers or like __proto__ in their place', () => {
+  it('sorts members with numeric names or the name __proto__ like any other', () => {
     const value = JSON.parse('{"b":1,"__proto__":{"z":1,"a":2},"10":1,"9":2}') as Json;
     assert.equal(canonicalJson(value), '{"10":1,"9":2,"__proto__":{"a":2,"z":1},"b":1}');
   });
@@ -91,7 +91,7 @@ for (const [version, file, count] of [
   });
 
 describe('encoding an event', () => {
-  it('writes canonical JSON that says what went in, for any facts', () => {
+  it('writes canonical JSON that preserves any input', () => {
     const word = fc.stringMatching(/^[A-Za-z0-9._:/@-]{1,128}$/);
     const parameters = fc.option(
       fc.dictionary(fc.string({ unit: 'binary' }), fc.jsonValue(), { noNullPrototype: true }),
@@ -142,7 +142,7 @@ describe('encoding an event', () => {
     );
   });
 
-  it('keeps what somebody chose out of the envelope', () => {
+  it('keeps values chosen by the caller out of the envelope', () => {
     const personal = {
       name: 'Fräulein Müller',
       sourceIp: '203.0.113.9',
@@ -162,7 +162,7 @@ describe('encoding an event', () => {
     assert.equal(parseBody(encoded)?.eventName, personal.name);
   });
 
-  it('keeps as many uses, then resources, as 4 KiB hold, and the complete lists in the body', () => {
+  it('fits uses, then resources, into a 4 KiB envelope, and keeps the full lists in the body', () => {
     const arns = Array.from({ length: 60 }, (_, number) => keyArn(number));
     const uses = arns.slice(0, 20).map((arn, counter) => ({
       keyArn: arn,
@@ -180,7 +180,7 @@ describe('encoding an event', () => {
     assert.equal(parseBody(encoded)?.uses?.length, 20);
   });
 
-  it('leaves out what is too large, and says how large it was', () => {
+  it('omits oversized values and records their size', () => {
     const big = { text: 'x'.repeat(200_000) };
     const encoded = encode(
       facts({
@@ -197,7 +197,7 @@ describe('encoding an event', () => {
     assert(encoded.body.length < 4096);
   });
 
-  it('tells the owner of a key neither the name of a caller from another account nor its policies', () => {
+  it('hides the name and policies of a cross-account caller from the key owner', () => {
     const arn = `arn:aws:iam::${caller.account}:user/mueller`;
     const statements = [{ kind: 'identity', policy: 'mueller-may', statement: '0' }];
     const { copies = [] } = encode(
@@ -218,7 +218,7 @@ describe('encoding an event', () => {
     assert.equal(new Set(hashes).size, hashes.length);
   });
 
-  it('refuses facts that are not of this program', () => {
+  it('throws on malformed or oversized input', () => {
     for (const changes of [
       { id: 'two words' },
       { requestId: '' },
@@ -233,7 +233,7 @@ describe('encoding an event', () => {
     assert.throws(() => encode(facts({ resources })), RangeError);
   });
 
-  it('remembers an identity by its caller, not by its looks', () => {
+  it('does not reuse a cached identity for a similar caller', () => {
     const other = { ...caller, accessKeyId: 'AKIAI44QH8DHBEXAMPLE' };
     assert.equal(parseBody(encode(facts({ caller })))?.userIdentity.accessKeyId, caller.accessKeyId);
     assert.equal(parseBody(encode(facts({ caller: other })))?.userIdentity.accessKeyId, other.accessKeyId);

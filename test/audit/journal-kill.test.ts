@@ -26,7 +26,7 @@ async function idsIn(folder: string): Promise<string[]> {
 }
 
 describe('a process killed while it appends', () => {
-  it('loses nothing that was acknowledged, many times in turn', async (t) => {
+  it('loses no acknowledged event across repeated kills', async (t) => {
     const folder = await temporaryFolder(t);
     const acknowledged: string[] = [];
     const total = rounds(8);
@@ -54,10 +54,10 @@ describe('a process killed while it appends', () => {
   });
 });
 
-describe('a journal that may not grow', () => {
+describe('a journal that cannot grow', () => {
   const hasPrlimit = spawnSync('prlimit', ['--version']).status === 0;
 
-  it('refuses to append, and goes on when it may grow again', { skip: !hasPrlimit }, async (t) => {
+  it('refuses appends, and resumes when it can grow again', { skip: !hasPrlimit }, async (t) => {
     const folder = await temporaryFolder(t);
     const limited = 'ulimit -S -f 120; exec "$0" "$@"';
     const child = spawn('sh', ['-c', limited, process.execPath, script('limited.ts'), folder], {
@@ -79,7 +79,7 @@ describe('a journal that may not grow', () => {
     assert.deepEqual(await idsIn(folder), acknowledged);
   });
 
-  it('does so on a full disk, also where it begins a new segment', async (t) => {
+  it('refuses appends on a full disk and resumes, including at the start of a new segment', async (t) => {
     const disk = join(await temporaryFolder(t), 'disk');
     mkdirSync(disk);
     const mounted = 'mount -t tmpfs -o size=1m,mode=700 none "$1" && exec "$0" "$2" "$1"';

@@ -88,7 +88,7 @@ describe('the last usage of a key', () => {
 
   for (const parts of ['as they are', 'without rows']) {
     for (const end of ['close', 'abandon'] as const) {
-      it(`is known after the server was started again (rows ${parts}, after ${end})`, async (t) => {
+      it(`survives a restart (rows ${parts}, after ${end})`, async (t) => {
         const folder = await temporaryFolder(t);
         const before = await serve(t, folder);
         const a = await before.append({ name: 'Encrypt', uses: [use('s', 1, 1)], time: START + 1 });
@@ -108,7 +108,7 @@ describe('the last usage of a key', () => {
 });
 
 describe('key counters', () => {
-  it('without a gap are found to be so', async (t) => {
+  it('are reported as complete if there is no gap', async (t) => {
     const server = await serve(t, await temporaryFolder(t));
     await server.sessions.opened('s1', 'fast');
     // Appended a little out of order, as concurrent calls are.
@@ -127,7 +127,7 @@ describe('key counters', () => {
     });
   });
 
-  it('with a gap say which numbers are missing', async (t) => {
+  it('are reported with the missing numbers if there is a gap', async (t) => {
     const server = await serve(t, await temporaryFolder(t));
     await server.sessions.opened('s1', 'fast');
     for (const n of [2, 3, 6, 6]) await server.append({ uses: [use('s1', 1, n)] });
@@ -149,7 +149,7 @@ describe('key counters', () => {
     });
   });
 
-  it('that were closed further on than the journal goes have a gap at the end', async (t) => {
+  it('have a gap at the end if their closing number is beyond the last journalled use', async (t) => {
     const server = await serve(t, await temporaryFolder(t));
     await server.sessions.opened('s1', 'fast');
     for (const n of [1, 2, 3]) await server.append({ uses: [use('s1', 1, n)] });
@@ -215,7 +215,7 @@ describe('key counters', () => {
     );
   });
 
-  it('that end as the server stops are closed in its journal and in its rows', async (t) => {
+  it('are closed in the journal and in the rows when the server stops', async (t) => {
     const folder = await temporaryFolder(t);
     const first = await serve(t, folder);
     await first.sessions.opened('s1', 'fast');
@@ -231,7 +231,7 @@ describe('key counters', () => {
     assert.deepEqual([second.journal.size, second.closedSessions], [4, []]);
   });
 
-  it('are closed after the uses whose answers came just before the end', async (t) => {
+  it('are closed only after the last uses of the session are journalled', async (t) => {
     const server = await serve(t, await temporaryFolder(t));
     await server.sessions.opened('s1', 'fast');
     const written = server.append({ uses: [use('s1', 1, 1)] });
@@ -244,7 +244,7 @@ describe('key counters', () => {
     assert.deepEqual([report.uses, report.gaps, report.late, report.open], [2, [], [], []]);
   });
 
-  it('of many keys are closed in events that fit', async (t) => {
+  it('of many keys are closed in several events, each within the size limit', async (t) => {
     const server = await serve(t, await temporaryFolder(t));
     await server.sessions.opened('s1', 'fast');
     const numbers = Array.from({ length: 700 }, (_, number) => number);
@@ -257,7 +257,7 @@ describe('key counters', () => {
   });
 });
 
-it('a journal that is shorter than the database remembers says so itself', async (t) => {
+it('a journal that is shorter than the database expects records the truncation', async (t) => {
   const folder = await temporaryFolder(t);
   const first = await serve(t, folder);
   for (let n = 1; n <= 5; n += 1) await first.append({ uses: [use('s', 1, n)] });

@@ -33,7 +33,7 @@ async function filled(
 }
 
 describe('a journal', () => {
-  it('gives back what was appended, in order and byte for byte, also after it was opened again', async (t) => {
+  it('returns appended events in order and byte for byte, even after reopening', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await open(folder);
     const written = events(300);
@@ -57,7 +57,7 @@ describe('a journal', () => {
     assert.deepEqual(await collect(again.read(300)), []);
   });
 
-  it('knows its size and the time of its last entry', async (t) => {
+  it('reports its size and the time of its last entry', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await open(folder);
     assert.deepEqual([journal.size, journal.lastTime], [0, 0]);
@@ -70,7 +70,7 @@ describe('a journal', () => {
     assert.deepEqual([again.size, again.lastTime], [2, START + 5]);
   });
 
-  it('tells subscribers of each entry before its append resolves', async (t) => {
+  it('notifies subscribers of each entry before its append resolves', async (t) => {
     const journal = await open(await temporaryFolder(t));
     t.after(() => journal.close());
     const seen: JournalEntry[] = [];
@@ -101,7 +101,7 @@ describe('a journal', () => {
     assert.deepEqual(order, [...order.keys()]);
   });
 
-  it('reads on while it is written', async (t) => {
+  it('can be read during appends', async (t) => {
     const journal = await open(await temporaryFolder(t), { segmentBytes: 4096 });
     t.after(() => journal.close());
     const written = events(50);
@@ -115,7 +115,7 @@ describe('a journal', () => {
     assert.deepEqual(found, ids(written));
   });
 
-  it('finishes what was appended before it closes, and refuses what comes later', async (t) => {
+  it('finishes pending appends before it closes, and refuses later ones', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await open(folder);
     const pending = events(10).map((each) => journal.append(each));
@@ -127,7 +127,7 @@ describe('a journal', () => {
     await again.close();
   });
 
-  it('refuses an event that the format cannot hold, and goes on', async (t) => {
+  it('refuses an event that the format cannot hold, and stays usable', async (t) => {
     const journal = await open(await temporaryFolder(t));
     t.after(() => journal.close());
     const { id, envelope, body } = event();
@@ -142,7 +142,7 @@ describe('a journal', () => {
     assert.equal(journal.size, 1);
   });
 
-  it('has room after its records while it is open, and none when it is closed', async (t) => {
+  it('preallocates space while it is open, and releases it on close', async (t) => {
     const folder = await temporaryFolder(t);
     const killed = await temporaryFolder(t);
     const journal = await open(folder);
@@ -166,7 +166,7 @@ describe('a journal', () => {
     assert.deepEqual(ids(await collect(again.read(0))).slice(0, 3), ids(written));
   });
 
-  it('is not opened by another node', async (t) => {
+  it('cannot be opened by another node', async (t) => {
     const folder = await temporaryFolder(t);
     await (await open(folder)).close();
     await assert.rejects(open(folder, { node: 'node-2' }), {
@@ -175,7 +175,7 @@ describe('a journal', () => {
     });
   });
 
-  it('keeps its files from other users', async (t) => {
+  it('makes its files inaccessible to other users', async (t) => {
     const folder = join(await temporaryFolder(t), 'journal');
     const journal = await open(folder);
     await journal.close();
@@ -235,7 +235,7 @@ describe('segments', () => {
     assert.deepEqual(ids(await collect(again.read(0))), ids(kept));
   });
 
-  it('are left, however old, from the entry on that somebody needs', async (t) => {
+  it('are kept past the retention, starting at the oldest entry still needed', async (t) => {
     const folder = await temporaryFolder(t);
     const { journal, written } = await filled(folder, 20, { retentionDays: 5 }, 3);
     t.after(() => journal.close());
@@ -248,7 +248,7 @@ describe('segments', () => {
     assert.ok(journal.first > 3);
   });
 
-  it('that retention has not removed are missed', async (t) => {
+  it('are reported as missing unless retention removed them', async (t) => {
     const folder = await temporaryFolder(t);
     const { journal } = await filled(folder, 20, { retentionDays: 5 });
     const first = String(journal.first).padStart(12, '0');

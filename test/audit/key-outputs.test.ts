@@ -51,7 +51,7 @@ async function serve(t: TestContext, folder: string) {
 }
 
 for (const write of [true, false])
-  test(`counts are the same after a ${write ? 'stop' : 'kill'}, and when the place in the journal is lost`, async (t) => {
+  test(`counts are unchanged after a ${write ? 'stop' : 'kill'}, and after the journal position is lost`, async (t) => {
     const folder = await temporaryFolder(t);
     const first = await serve(t, folder);
     await first.append();
@@ -75,7 +75,7 @@ for (const write of [true, false])
     assert.deepEqual(await fourth.count(), [10, [4], [4]]);
   });
 
-test('a write that was refused after it reached the rows is not counted twice', async (t) => {
+test('a write that fails after it was stored is not counted twice', async (t) => {
   const folder = await temporaryFolder(t);
   const store = await openSqliteStore(join(folder, 'store.db'));
   t.after(() => store.close());

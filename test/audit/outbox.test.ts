@@ -48,7 +48,7 @@ const idsIn = async (journal: FileJournal) => (await collect(journal.read(0))).m
 const idsOut = async (store: Store) => (await store.outbox(10_000)).map(({ id }) => id);
 
 describe('replaying the outbox', () => {
-  it('appends what the journal lacks, drops what it holds, and keeps each event once', async (t) => {
+  it('appends missing events and drops journalled ones, so each event appears once', async (t) => {
     const setting = await open(t);
     const { journal, store } = setting;
     const committed = [await commit(store), await commit(store), await commit(store), await commit(store)];
@@ -63,7 +63,7 @@ describe('replaying the outbox', () => {
     assert.deepEqual(await replayOutbox(setting), { appended: 0, dropped: 0 });
   });
 
-  it('gives the journal the very bytes that were committed', async (t) => {
+  it('appends exactly the bytes that were committed', async (t) => {
     const setting = await open(t);
     const committed = await commit(setting.store);
     await replayOutbox(setting);
@@ -81,7 +81,7 @@ describe('replaying the outbox', () => {
     assert.deepEqual(await idsOut(setting.store), [id]);
   });
 
-  it('refuses a row that Lockholm did not write: its event never happened', async (t) => {
+  it('refuses a forged row and does not journal its event', async (t) => {
     const setting = await open(t);
     const forged = event();
     const { mac } = await outboxRow(event(), authenticator);
@@ -112,7 +112,7 @@ describe('the outbox of a running server', () => {
     return { ...setting, outbox, reports };
   }
 
-  it('drops journalled rows by itself, and all of them when it closes', async (t) => {
+  it('drops journalled rows automatically, and all of them on close', async (t) => {
     const { journal, store, outbox } = await running(t);
     const first = await commit(store);
     await journal.append(first);
@@ -125,7 +125,7 @@ describe('the outbox of a running server', () => {
     assert.deepEqual(await idsOut(store), []);
   });
 
-  it('appends what a refused append left behind, and drops what nobody spoke of, two sweeps later', async (t) => {
+  it('retries refused appends and drops unconfirmed rows at the second sweep', async (t) => {
     const { journal, store, outbox, reports } = await running(t);
     const refused = await commit(store);
     const unspoken = await commit(store);
@@ -138,7 +138,7 @@ describe('the outbox of a running server', () => {
     assert.deepEqual(reports, []);
   });
 
-  it('journals nothing that somebody else put there, and says so', async (t) => {
+  it('reports forged rows and does not journal them', async (t) => {
     const { store, journal, outbox, reports } = await running(t);
     const forged = event();
     await store.commit({ event: { ...forged, mac: Buffer.alloc(33) } });
@@ -178,7 +178,7 @@ describe('the outbox of a running server', () => {
     assert.deepEqual([await idsOut(store), await idsIn(journal)], [[], [id]]);
   });
 
-  it('keeps a watermark that is never behind an event whose row is left', async (t) => {
+  it('never moves its watermark past an event whose row still exists', async (t) => {
     const { journal, store, outbox } = await running(t);
     const fill = () => Promise.all(Array.from({ length: 21_000 }, () => journal.append(event())));
     const watermark = async () => (await readViewRow(store, `outbox/${NODE}`))?.index ?? 0;

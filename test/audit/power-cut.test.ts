@@ -69,7 +69,7 @@ const some = (random: Random, of: readonly number[]) => {
 };
 
 describe('a power cut', () => {
-  it('may leave any sectors of the last write', async (t) => {
+  it('is survived whichever sectors of the last write were stored', async (t) => {
     const w = await written(t, [2, 3]);
     const all = KINDS.flatMap((kind) => sectors(w, kind, 2).map((at) => ({ kind, at })));
     assert(all.length >= 6 && all.length <= 12);
@@ -84,7 +84,7 @@ describe('a power cut', () => {
     await holds(w.folder, w.events, 2);
   });
 
-  it('may do so wherever in a sector the write begins', async (t) => {
+  it('is survived wherever in a sector the write begins', async (t) => {
     for (let begin = SECTOR - 10; begin < SECTOR + 3; begin += 1) {
       const w = await writtenAt(t, begin);
       for (const kind of KINDS) {
@@ -99,7 +99,7 @@ describe('a power cut', () => {
     }
   });
 
-  it('may do so at the first bytes of the length of a long body', async (t) => {
+  it('is survived within the length prefix of a long body', async (t) => {
     const requestParameters = { long: 'x'.repeat(70_000) };
     for (const begin of [SECTOR - 2, SECTOR - 1]) {
       const w = await writtenAt(t, begin, { requestParameters });
@@ -109,7 +109,7 @@ describe('a power cut', () => {
     }
   });
 
-  it('may do so in large writes, with large sectors, and where the file ended', async (t) => {
+  it('is survived with large writes, with large sectors, and at the end of the file', async (t) => {
     const random = seeded('power cuts');
     for (const batches of [[40], [1, 60], [3, 1, 25]]) {
       const w = await written(t, batches);
@@ -135,7 +135,7 @@ describe('a power cut', () => {
 
 const readLeft = (w: Written, name: string) => readFile(join(w.folder, name));
 
-describe('what is no end of one write', () => {
+describe('damage that is not a torn write', () => {
   it('is refused: a lost sector before a record of a later write, whatever else is lost', async (t) => {
     const w = await written(t, [2, 3, 3]);
     const random = seeded('lost sectors');
@@ -160,7 +160,7 @@ describe('what is no end of one write', () => {
     assert(refused > 20);
   });
 
-  it('is refused: the same records lost in both files, and later ones not', async (t) => {
+  it('is refused: the same records lost in both files, with later ones intact', async (t) => {
     const w = await written(t, [1, 20, 1, 20]);
     for (const [from, to] of [
       [1, 22],
@@ -212,7 +212,7 @@ describe('a segment of version 1', () => {
     return w;
   }
 
-  it('is cut back to any part of its last write, and goes on as it began', async (t) => {
+  it('is truncated after any torn write, and continues in the same format', async (t) => {
     const w = await old(t, [2, 4]);
     for (let logs = 2; logs <= 6; logs += 1) {
       for (let bodies = 2; bodies <= 6; bodies += 1) {
@@ -225,7 +225,7 @@ describe('a segment of version 1', () => {
     assert.equal(file.readUInt32BE(8), 1);
   });
 
-  it('is refused when records are lost before others', async (t) => {
+  it('is refused when records are missing in the middle', async (t) => {
     const w = await old(t, [2, 3, 4]);
     await refuses(w, { log: w.log.subarray(0, w.starts.log[4]) }, LOG);
     await refuses(w, { bodies: w.bodies.subarray(0, HEADER_SIZE) }, BODIES);

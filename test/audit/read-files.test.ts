@@ -22,7 +22,7 @@ async function fill(journal: FileJournal, count: number): Promise<EncodedEvent[]
 }
 
 describe('reading a journal from its files', () => {
-  it('gives all entries of a running server, or those from an index on', async (t) => {
+  it('returns all entries of a running server, or those starting at an index', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await open(folder);
     t.after(() => journal.close());
@@ -37,7 +37,7 @@ describe('reading a journal from its files', () => {
     assert.equal(last.next, 20);
   });
 
-  it('is right while the server appends as fast as it can', async (t) => {
+  it('is correct while the server appends at full speed', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(folder, { node: NODE, segmentBytes: 300_000 });
     const end = new AbortController();
@@ -59,7 +59,7 @@ describe('reading a journal from its files', () => {
     await journal.close();
   });
 
-  it('follows what is appended, across segments and restarts', async (t) => {
+  it('follows new entries across segments and restarts', async (t) => {
     const folder = await temporaryFolder(t);
     let journal = await open(folder);
     const events = await fill(journal, 3);
@@ -80,7 +80,7 @@ describe('reading a journal from its files', () => {
     assert.deepEqual(ids(found), ids(events));
   });
 
-  it('passes over what a kill tore, and refuses what is damaged', async (t) => {
+  it('skips a torn write, and refuses damaged records', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(folder, { node: NODE });
     const events = await fill(journal, 4);
@@ -182,7 +182,7 @@ describe('lockholm audit', () => {
     }
   });
 
-  it('tail follows', async (t) => {
+  it('tail follows new events', async (t) => {
     const { folder, journal } = await data(t);
     const out = new Printed();
     const interrupt = new AbortController();
@@ -200,7 +200,7 @@ describe('lockholm audit', () => {
     );
   });
 
-  it('an alias stands for the key that it named at the time', async (t) => {
+  it('an alias resolves to the key that it pointed to at the time', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(join(folder, 'journal'), { node: NODE });
     t.after(() => journal.close());
@@ -257,7 +257,7 @@ describe('lockholm audit', () => {
     assert.deepEqual(await usersOf({ data: folder, key: 'alias/payroll', day: '2026-11-23' }), []);
   });
 
-  it('names that nobody knows fail, and do not look like a journal without events', async (t) => {
+  it('unknown names cause an error instead of an empty result', async (t) => {
     const { folder, journal } = await data(t);
     const aliasName = 'alias/payroll';
     await journal.append(
@@ -273,7 +273,7 @@ describe('lockholm audit', () => {
     assert.deepEqual((await tail(folder, { event: 'Encrypt', since: '2026-12-24' })).lines, []);
   });
 
-  it('show finds an event by its id, or by that of its request', async (t) => {
+  it('show finds an event by event id or request id', async (t) => {
     const { folder, events } = await data(t);
     const requestId = JSON.parse(Buffer.from(events[2]?.envelope ?? []).toString()).requestId;
     for (const id of [events[2]?.id ?? '', requestId]) {
@@ -288,7 +288,7 @@ describe('lockholm audit', () => {
     assert.match(printed.join(), /^entry {3}0 of node node-1\nleaf .*"eventName": "Encrypt"/s);
   });
 
-  it('says what to do where there is nothing to show', async (t) => {
+  it('prints advice when there is nothing to show', async (t) => {
     const { folder } = await data(t);
     await assert.rejects(
       auditShow('no-such-id', { data: folder }, () => undefined),
@@ -297,7 +297,7 @@ describe('lockholm audit', () => {
     await assert.rejects(tail(join(folder, 'elsewhere'), {}), { name: 'Failure', message: /--data/ });
   });
 
-  it('prints nothing that a client could steer a terminal with', async (t) => {
+  it('prints no terminal control characters from clients', async (t) => {
     const { folder, journal } = await data(t);
     await journal.append(event({ name: '\u001b[2J', sourceIp: '\u0007' }));
     const { lines } = await tail(folder, { limit: '1' });

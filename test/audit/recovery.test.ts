@@ -9,9 +9,9 @@ import { rounds, seeded } from '../support/random.ts';
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
 import { BODIES, flip, holds, LOG, open, put, refuses, written } from './written.ts';
 
-describe('a torn end', () => {
+describe('a torn write', () => {
   for (const kind of ['log', 'bodies'] as const) {
-    it(`of the ${kind} file is cut off, wherever it was torn`, async (t) => {
+    it(`in the ${kind} file is truncated, wherever it was torn`, async (t) => {
       const w = await written(t, [1, 1]);
       const last = w.starts[kind][1] ?? 0;
       const file = w[kind];
@@ -25,7 +25,7 @@ describe('a torn end', () => {
       await holds(w.folder, w.events, 1);
     });
 
-    it(`of the ${kind} file that reads as zeros is cut off`, async (t) => {
+    it(`in the ${kind} file that reads as zeros is truncated`, async (t) => {
       const w = await written(t, [1, 1]);
       const last = w.starts[kind][1] ?? 0;
       await put(w, { [kind]: Buffer.concat([w[kind].subarray(0, last), Buffer.alloc(5000)]) });
@@ -33,7 +33,7 @@ describe('a torn end', () => {
     });
   }
 
-  it('may be any part of one write', async (t) => {
+  it('may affect any part of the last write', async (t) => {
     const w = await written(t, [2, 6]);
     for (let logs = 2; logs <= 8; logs += 1) {
       for (let bodies = 2; bodies <= 8; bodies += 1) {
@@ -46,7 +46,7 @@ describe('a torn end', () => {
     }
   });
 
-  it('is not what is missing from an earlier write', async (t) => {
+  it('is distinguished from data missing from an earlier write', async (t) => {
     const w = await written(t, [2, 3, 4]);
     await refuses(w, { log: w.log.subarray(0, w.starts.log[4]) }, LOG);
     await refuses(w, { bodies: w.bodies.subarray(0, w.starts.bodies[4]) }, BODIES);
@@ -55,7 +55,7 @@ describe('a torn end', () => {
 });
 
 describe('damage', () => {
-  it('of any byte of a record that others follow is refused', async (t) => {
+  it('to any byte of a record before the last is refused', async (t) => {
     const w = await written(t, [1, 1, 2]);
     for (const kind of ['log', 'bodies'] as const) {
       const [from = 0, to = 0] = w.starts[kind].slice(1, 3);
@@ -72,7 +72,7 @@ describe('damage', () => {
     }
   });
 
-  it('is named by file and byte', async (t) => {
+  it('is reported with file and offset', async (t) => {
     const w = await written(t, [1, 1, 1]);
     await refuses(w, { log: flip(w.log, (w.starts.log[1] ?? 0) + 60) }, LOG);
     await refuses(w, { bodies: flip(w.bodies, (w.starts.bodies[1] ?? 0) + 60) }, BODIES);
@@ -80,7 +80,7 @@ describe('damage', () => {
     await refuses(w, { bodies: flip(w.bodies, 20) }, BODIES);
   });
 
-  it('of a closed segment is found when it is read', async (t) => {
+  it('to a closed segment is detected when it is read', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(folder, { node: NODE, segmentBytes: 1024 });
     for (let count = 0; count < 6; count += 1) await journal.append(event());
@@ -105,7 +105,7 @@ describe('segments', () => {
     return { folder, bases: names.map((name) => name.slice(0, -4)) };
   }
 
-  it('that are missing are named', async (t) => {
+  it('that are missing are reported', async (t) => {
     const { folder, bases } = await several(t);
     for (const kind of ['log', 'bodies', 'idx']) await rm(join(folder, `${bases[1]}.${kind}`));
     await assert.rejects(open(folder), {
@@ -114,7 +114,7 @@ describe('segments', () => {
     });
   });
 
-  it('that lost one of their files are named', async (t) => {
+  it('that lost one of their files are reported', async (t) => {
     for (const kind of ['log', 'bodies']) {
       const { folder, bases } = await several(t);
       await rm(join(folder, `${bases.at(-1)}.${kind}`));
@@ -153,7 +153,7 @@ describe('segments', () => {
     await assert.rejects(open(folder), { code: 'corrupt' });
   });
 
-  it('that a rotation had only begun are begun again', async (t) => {
+  it('left incomplete by a rotation are recreated', async (t) => {
     for (const [log, bodies] of [
       [0, undefined],
       [100, 0],
@@ -184,7 +184,7 @@ describe('segments', () => {
   });
 });
 
-it('files damaged at random give a beginning of what was written, or are refused', async (t) => {
+it('randomly damaged files yield a prefix of the written events, or are refused', async (t) => {
   const w = await written(t, [3, 1, 4, 2]);
   const ids = w.events.map(({ id }) => id);
   const random = seeded('journal files');

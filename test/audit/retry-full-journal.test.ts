@@ -6,7 +6,7 @@ import { createEncoder } from '../../src/audit/event.ts';
 import { retryWhileFull } from '../../src/audit/journal/retry-full-journal.ts';
 import { NODE } from './sample.ts';
 
-it('a journal that was full is tried until it takes an event, which says since when it did not', async (t) => {
+it('a full journal is retried until it accepts an event, which records when the outage began', async (t) => {
   const full = new JournalError('full', 'no space');
   const { promise, resolve } = Promise.withResolvers<EncodedEvent>();
   let left = 3;

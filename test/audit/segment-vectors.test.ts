@@ -42,7 +42,7 @@ async function written(t: TestContext, version: string): Promise<string> {
 
 describe('the segment vector', () => {
   for (const version of ['1', '2']) {
-    it(`of version ${version} is read, entry by entry, and goes on`, async (t) => {
+    it(`of version ${version} can be read entry by entry and appended to`, async (t) => {
       const journal = await openJournal(await written(t, version), { node: NODE });
       t.after(() => journal.close());
       const added = [event(), event()];
@@ -58,7 +58,7 @@ describe('the segment vector', () => {
     });
   }
 
-  it('is what these events are written as', async (t) => {
+  it('matches the bytes written for the same events', async (t) => {
     const folder = await temporaryFolder(t);
     const journal = await openJournal(folder, { node: NODE, segmentBytes: 3000 });
     await Promise.all(events.slice(0, 2).map((each) => journal.append(each)));
@@ -70,7 +70,7 @@ describe('the segment vector', () => {
     }
   });
 
-  it('may have bodies erased, and only bodies that are zeros count as erased', async (t) => {
+  it('allows erased bodies, and only all-zero bodies count as erased', async (t) => {
     const folder = await written(t, '2');
     const path = join(folder, '000000000003.bodies');
     const bodies = await readFile(path);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AnswerReader } from '../../bench/answer.ts';
 
-test('the chunked answer to a long copy counts when it ends, unless it ends in an error', () => {
+test('the chunked response to a long copy counts when it ends, unless it ends in an error', () => {
   const reader = new AnswerReader();
   const take = (text: string) => reader.take(Buffer.from(text));
   const opening = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n \r\n';

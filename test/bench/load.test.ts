@@ -9,7 +9,7 @@ import { Meter } from '../../bench/meter.ts';
 const answer = (body: string, extra = '', status = '200 OK') =>
   Buffer.from(`HTTP/1.1 ${status}\r\nDate: now\r\nContent-Length: ${body.length}\r\n${extra}\r\n${body}`);
 
-test('an answer is whole only with its last byte, and the next one begins after it', () => {
+test('a response is complete at its last byte, and the next one begins after it', () => {
   const bytes = answer('{"a":1}', 'Connection: close\r\n', '400 Bad Request');
   const reader = new AnswerReader();
   for (let times = 0; times < 2; times += 1) {
@@ -24,11 +24,11 @@ test('an answer is whole only with its last byte, and the next one begins after 
   }
 });
 
-test('an answer without a body is whole with its head', () => {
+test('a response without a body is complete after its headers', () => {
   assert.equal(new AnswerReader().take(answer(''))?.length, 0);
 });
 
-test('of a large body no more than its beginning is kept, and nothing of what it came in', () => {
+test('only the start of a large body is kept, as a copy', () => {
   const reader = new AnswerReader();
   const body = 'b'.repeat(100_000);
   const chunk = answer(body);
@@ -40,7 +40,7 @@ test('of a large body no more than its beginning is kept, and nothing of what it
   assert.equal(`${whole.body}`, body.slice(0, whole.body.length));
 });
 
-test('an answer without a length is refused', () => {
+test('a response without a length is refused', () => {
   assert.throws(() => new AnswerReader().take(Buffer.from('HTTP/1.1 200 OK\r\n\r\n')), /Content-Length/);
 });
 
@@ -86,7 +86,7 @@ const drive = (
     });
   });
 
-test('a connection sends the next request when the answer is there, however it is cut', () =>
+test('a connection sends the next request after a complete response, however it is split', () =>
   withServer(
     (socket, request) => {
       const bytes = answer(`n${request}`);
@@ -96,13 +96,13 @@ test('a connection sends the next request when the answer is there, however it i
     async (port) => assert.deepEqual(await drive(port, 3), ['200 n0', '200 n1', '200 n2']),
   ));
 
-test('a server that closes after each answer is connected to again, and that is no error', () =>
+test('reconnects without an error if the server closes after each response', () =>
   withServer(
     (socket, request) => socket.end(answer(`n${request}`, 'Connection: close\r\n')),
     async (port) => assert.deepEqual(await drive(port, 3), ['200 n0', '200 n1', '200 n2']),
   ));
 
-test('a connection that is lost in mid-request is counted, and made again', () =>
+test('a connection lost in mid-request is counted and reopened', () =>
   withServer(
     (socket, request) => (request === 1 ? socket.destroy() : socket.write(answer(`n${request}`))),
     async (port) => {
@@ -137,12 +137,12 @@ const withUploads = (enough: number, body: (port: number) => Promise<void>) => {
 const upload = { first: Buffer.from('head'), piece: Buffer.alloc(100_000), times: 50 };
 const uploadBytes = 4 + 5_000_000;
 
-test('a large body is sent in its pieces, each request whole', () =>
+test('a large body is sent in pieces, and each request arrives complete', () =>
   withUploads(uploadBytes, async (port) =>
     assert.deepEqual(await drive(port, 3, upload), ['200 n0', '200 n1', '200 n2']),
   ));
 
-test('what was asked is told with its answer', () =>
+test('each response is reported with its request', () =>
   withUploads(1, async (port) => {
     const asked = { first: Buffer.from('x'), answerBytes: 2 };
     const seen = await new Promise<RequestBytes>((resolve) => {
@@ -160,7 +160,7 @@ test('what was asked is told with its answer', () =>
     assert.equal(seen, asked);
   }));
 
-test('after an answer in the middle of a body the next request goes over a new connection', () =>
+test('after a response in the middle of an upload, the next request uses a new connection', () =>
   withUploads(1000, async (port) => {
     const [first, second] = await drive(port, 2, upload);
     assert.deepEqual(
@@ -169,7 +169,7 @@ test('after an answer in the middle of a body the next request goes over a new c
     );
   }));
 
-test('what is measured begins and ends with an answer', async () => {
+test('the measured interval begins and ends with a response', async () => {
   const meter = new Meter();
   const timer = setInterval(() => meter.answered(5), 40);
   let begun = 0;
@@ -187,7 +187,7 @@ test('what is measured begins and ends with an answer', async () => {
   }
 });
 
-test('a load that only fails is told as such', async () => {
+test('a run in which every request fails is reported as failed', async () => {
   const meter = new Meter();
   const timer = setInterval(() => meter.failed('status 500'), 5);
   try {

@@ -18,12 +18,12 @@ const turn = (requestsPerSecond: number, more: Partial<Measurement> = {}): Measu
   ...more,
 });
 
-test('the median of an even number is the middle of the two', () => {
+test('the median of an even number of values is the mean of the middle two', () => {
   assert.equal(median([3, 1, 2]), 2);
   assert.equal(median([4, 1, 3, 2]), 2.5);
 });
 
-test('a ratio compares turns of the same round', () => {
+test('a ratio compares measurements from the same round', () => {
   const own = [turn(10), turn(40), turn(90, { errors: 2, firstError: 'status 500', maxMs: 50 })];
   const row = summarise('x', own, [turn(100), turn(100), turn(100)]);
   assert.equal(row.ofYardstick, 0.4);
@@ -32,11 +32,11 @@ test('a ratio compares turns of the same round', () => {
   assert.equal(row.requestsPerCpuSecond, undefined);
 });
 
-test('without a yardstick there is no ratio', () => {
+test('without a baseline there is no ratio', () => {
   assert.equal(summarise('x', [turn(10)], []).ofYardstick, undefined);
 });
 
-test('options that make no sense are refused', () => {
+test('invalid options are refused', () => {
   const choices = { kms: ['lockholm', 'moto'], s3: ['sse-s3'] };
   for (const args of [
     ['--seconds', '0'],
@@ -62,13 +62,13 @@ test('options that make no sense are refused', () => {
   });
 });
 
-test('a group stands for all of its contenders', () => {
+test('a group name selects all of its contenders', () => {
   const choices = { kms: ['lockholm', 'moto'], s3: ['sse-s3', 'sse-kms'] };
   const { only } = readOptions(['--only', 's3,Moto'], choices) ?? {};
   assert.deepEqual(only, ['sse-s3', 'sse-kms', 'moto']);
 });
 
-test('CPU time of a process that works is seen', { skip: process.platform !== 'linux' }, () => {
+test('the CPU time of a busy process is measured', { skip: process.platform !== 'linux' }, () => {
   const before = cpuSeconds(process.pid) ?? 0;
   const until = process.cpuUsage().user + 100_000;
   while (process.cpuUsage().user < until);

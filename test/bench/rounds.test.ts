@@ -55,7 +55,7 @@ const quietly = async <T>(work: () => Promise<T>): Promise<T> => {
   }
 };
 
-test('contenders take turns in each round, after a warm-up at the fullest', async () => {
+test('contenders take turns in each round, after a warm-up at the highest load', async () => {
   const taken: string[] = [];
   const bench = new Workbench(optionsOf('--seconds', '1', '--rounds', '2'));
   const group = groupOf(async () =>
@@ -78,7 +78,7 @@ test('contenders take turns in each round, after a warm-up at the fullest', asyn
   );
 });
 
-test('what was started is closed, last first, also where a group fails', async () => {
+test('resources are closed in reverse order, even if a group fails', async () => {
   const closed: number[] = [];
   const bench = new Workbench(optionsOf());
   const group = groupOf(async () => {
@@ -91,7 +91,7 @@ test('what was started is closed, last first, also where a group fails', async (
   assert.deepEqual([closed, bench.skipped], [[2, 1], { group: 'no way' }]);
 });
 
-test('the report names the size, the yardstick and the bytes a second', () => {
+test('the report shows the size, the baseline and bytes per second', () => {
   const rows = [
     { contender: 'ours', ofYardstick: 0.8, firstError: '' },
     { contender: 'plain', ofYardstick: undefined, firstError: 'status 500' },

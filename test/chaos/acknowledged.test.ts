@@ -28,7 +28,7 @@ async function callAndKill(server: TestServer, operation: string, input: object)
   return String(response.headers['x-amzn-requestid']);
 }
 
-test(`what was acknowledged is there after kill -9 at once, ${ROUNDS} times`, { skip: unseen }, async (t) => {
+test(`acknowledged changes survive an immediate kill -9, ${ROUNDS} times`, { skip: unseen }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-chaos-'));
   const data = join(folder, 'data');
   let server = await startServer({ data });

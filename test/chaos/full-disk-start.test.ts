@@ -31,7 +31,7 @@ for (const [name, limits] of [
   ['files: none for its process id', 'size=24m,nr_inodes=5'],
   ['files: none for the seal', 'size=24m,nr_inodes=6'],
 ] as const) {
-  test(`a first start on a disk without room for ${name} says so, and leaves nothing`, (t) => {
+  test(`a first start without disk space for ${name} reports it and leaves no files`, (t) => {
     const seen = startOn(limits);
     if (seen === undefined) {
       t.skip('no user namespace to mount a small file system in');

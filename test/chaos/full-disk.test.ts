@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runOnSmallDisk } from './small-disk.ts';
 
-test('a full disk: calls fail, health says why, nothing is lost, and room is all that it needs', async (t) => {
+test('on a full disk, calls fail, the health check explains why, and freeing space recovers without loss', async (t) => {
   const outcome = runOnSmallDisk(t, 'full-disk.ts');
   if (outcome === undefined) return;
   const { start, statuses, before, toldWhileFull, withLittleRoom, diskProblem, ...seen } = outcome;
@@ -27,7 +27,7 @@ test('a full disk: calls fail, health says why, nothing is lost, and room is all
   });
 });
 
-test('a full disk under S3: what cannot be put is refused, and what was put stays whole', async (t) => {
+test('on a full disk, S3 refuses uploads that do not fit and keeps stored objects intact', async (t) => {
   const outcome = runOnSmallDisk(t, 'full-disk-objects.ts');
   if (outcome === undefined) return;
   const { refused, ...seen } = outcome;
@@ -43,7 +43,7 @@ test('a full disk under S3: what cannot be put is refused, and what was put stay
   });
 });
 
-test('a full disk under HSMs: they say so, use their keys, and go on by themselves once there is room', (t) => {
+test('on a full disk, HSMs report it, keep their keys usable, and recover once space is free', (t) => {
   const outcome = runOnSmallDisk(t, 'full-disk-hsms.ts');
   if (outcome === undefined) return;
   const { full, logged, startedFull, room } = outcome;
@@ -56,7 +56,7 @@ test('a full disk under HSMs: they say so, use their keys, and go on by themselv
   assert.deepEqual(seen, { goesOn: true, active: true, decrypts: true, makesKeys: true });
 });
 
-test('a full disk under packs: one is replaced by a whole copy, or not at all', (t) => {
+test('on a full disk, a pack is replaced by a complete copy or not at all', (t) => {
   const outcome = runOnSmallDisk(t, 'full-disk-packs.ts');
   if (outcome === undefined) return;
   assert.deepEqual(outcome, [

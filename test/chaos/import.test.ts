@@ -48,7 +48,7 @@ async function callAndKill(
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
-test(`an import and a deletion hold or never were, across ${ROUNDS} kills`, { skip: unseen }, async (t) => {
+test(`imports and deletions are atomic across ${ROUNDS} kills`, { skip: unseen }, async (t) => {
   const random = seeded('kills of imports');
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-chaos-'));
   const data = join(folder, 'data');

@@ -112,23 +112,23 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
   });
   await t.test('every alias is as acknowledged', () => assert.deepEqual(wrongAliases(found, workers), []));
   await enableAll(kms, found);
-  await t.test('every ciphertext opens', async () => {
+  await t.test('every ciphertext decrypts', async () => {
     assert(sealed.length > 0);
     assert.deepEqual(await wrongCiphertexts(kms, sealed), []);
   });
   const served = await readServed(kms);
-  await t.test('the server stops in order', async () => assert.equal(await victim.server.stop(), 0));
+  await t.test('the server shuts down cleanly', async () => assert.equal(await victim.server.stop(), 0));
 
   const { events, counters, torn } = await readJournal(data);
   say(`${events.length} events, ${counters.uses} uses in ${counters.sessions} engine sessions`);
-  await t.test('the journal is whole', () => {
+  await t.test('the journal is intact', () => {
     assert.equal(torn, 0);
     assert.deepEqual(wrongOrder(events), []);
   });
   await t.test('the journal has every acknowledged call once', () =>
     assert.deepEqual(wrongCalls(events, acknowledged), []),
   );
-  await t.test('the journal has every effect that is served', () =>
+  await t.test('the journal has every change that clients can see', () =>
     assert.deepEqual(wrongEffects(events, served), []),
   );
   await t.test('no use of a key is missing from the journal', () => {

@@ -172,7 +172,7 @@ describe('a start is refused, and nothing is overwritten, when', () => {
     });
   }
 
-  it('the seal is that of another server', async () => {
+  it('the seal belongs to another server', async () => {
     const other = await startServer({ data: join(folder, 'other') });
     assert.equal(await other.stop(), 0);
     const path = join(folder, 'with-another-seal');
@@ -187,7 +187,7 @@ describe('a start is refused, and nothing is overwritten, when', () => {
     await serves(path);
   });
 
-  it('somebody put an event into the outbox', async () => {
+  it('the outbox contains a forged event', async () => {
     const path = join(folder, 'with-an-event');
     cpSync(data, path, { recursive: true });
     const node = readFileSync(join(path, 'node'), 'utf8').trim();
@@ -208,7 +208,7 @@ describe('a start is refused, and nothing is overwritten, when', () => {
   });
 });
 
-it('what was refused starts again once it is put right', async () => {
+it('a server that refused to start does start once the cause is fixed', async () => {
   const path = join(folder, 'put-right');
   cpSync(data, path, { recursive: true });
   chmodSync(path, 0o755);
@@ -220,7 +220,7 @@ it('what was refused starts again once it is put right', async () => {
   await serves(path);
 });
 
-it('a journal that was given up begins anew, and says so', async () => {
+it('an abandoned journal is replaced by a new one, and this is reported', async () => {
   const path = join(folder, 'given-up');
   cpSync(data, path, { recursive: true });
   const before = await readJournal(data);

@@ -43,7 +43,7 @@ async function beginCall(operation: string, input: object): Promise<{ sent: Clie
   return { sent, rest: body.slice(half) };
 }
 
-test('a second server on the same folder is refused, and told who holds it', async () => {
+test('a second server on the same folder is refused with the holder of the lock', async () => {
   const args = [lockholmMain, 'serve', '--data', server.data, '--listen', '127.0.0.1:0'];
   const second = spawnSync(process.execPath, args, {
     encoding: 'utf8',
@@ -57,7 +57,7 @@ test('a second server on the same folder is refused, and told who holds it', asy
   assert.equal(await refused(server.endpoint), false);
 });
 
-test('SIGTERM answers what is under way, then exits with 0', { skip: unseen }, async () => {
+test('SIGTERM finishes requests in flight, then exits with 0', { skip: unseen }, async () => {
   const children = [...partsOf(server.pid).values()];
   const calls = await Promise.all(
     Array.from({ length: CALLS }, (_, i) => beginCall('CreateKey', { Description: `call ${i}` })),

@@ -39,20 +39,20 @@ interface Made {
   readonly AccessKey: { readonly AccessKeyId: string; readonly SecretAccessKey?: string };
 }
 
-test('version', async () => {
+test('version prints the version', async () => {
   const { stdout } = await run('version');
   assert.equal(stdout, `lockholm ${lockholmVersion()}, node ${process.versions.node}\n`);
   assert.deepEqual(await json('version'), { lockholm: lockholmVersion(), node: process.versions.node });
 });
 
-test('help and --version are known as words and as flags', async () => {
+test('help and version work as commands and as flags', async () => {
   const [byWord, byFlag] = [await run('help'), await run('--help')];
   assert.deepEqual([byWord.code, byWord.stdout], [0, byFlag.stdout]);
   assert.match((await run('help', 'status')).stdout, /^Usage: lockholm status/);
   assert.deepEqual(await run('--version'), await run('version'));
 });
 
-test('help ends with 0, a wrong command line with 2', async () => {
+test('help exits with 0, and an invalid command line with 2', async () => {
   const help = await run('--help');
   assert.equal(help.code, 0);
   for (const command of [
@@ -77,7 +77,7 @@ test('help ends with 0, a wrong command line with 2', async () => {
   await fails(2, /Usage: lockholm account/, 'account');
 });
 
-test('an empty path, as of an unset variable, is refused instead of being this folder', async () => {
+test('an empty path, as from an unset variable, is refused instead of meaning the current folder', async () => {
   const empty = /is invalid.*It is empty: name a path, or \. for this folder/;
   await fails(2, empty, 'backup', 'create', '');
   await fails(2, empty, 'backup', 'verify', '');
@@ -86,7 +86,7 @@ test('an empty path, as of an unset variable, is refused instead of being this f
   await fails(2, empty, 'account', 'create', '--profile-file', '');
 });
 
-test('a receipt that is not there is named', async () => {
+test('a missing receipt file is named in the error', async () => {
   const file = join(folder, 'none.receipt');
   await fails(2, /none\.receipt cannot be read \(ENOENT\)/, 'custody', 'receipt', 'add', file);
 });
@@ -99,13 +99,13 @@ test('the help of serve lists each flag with its variable and default', async ()
   assert.match(text, /--seal <file> .*\(LOCKHOLM_SEAL; default: <data>\/seal\)/);
 });
 
-test('an older Node is refused: its sandbox is not one', () => {
+test('an older Node is refused because its sandbox is incomplete', () => {
   assert.throws(() => requireNode('24.21.0'), /runs on Node 26 or newer, and this is 24\.21\.0/);
   assert.doesNotThrow(() => requireNode('26.0.0'));
   assert.doesNotThrow(() => requireNode('100.1.0'));
 });
 
-test('status, for people and for programs', async () => {
+test('status prints text or JSON', async () => {
   const { stdout, code } = await run('status');
   assert.equal(code, 0);
   assert.match(stdout, /^endpoint +http:\/\/127\.0\.0\.1:4566$/m);
@@ -130,7 +130,7 @@ test('the data folder comes from a flag, a variable or the settings file', async
   );
 });
 
-test('an account is made with its key shown once, for AWS clients', async () => {
+test('creating an account shows its access key once, in the format of AWS clients', async () => {
   const { stdout, code } = await run('account', 'create', '--name', 'Treasury', '--id', '222233334444');
   assert.equal(code, 0);
   assert.match(
@@ -145,7 +145,7 @@ test('an account is made with its key shown once, for AWS clients', async () => 
   await fails(1, /Account 222233334444 exists/, 'account', 'create', '--id', '222233334444');
 });
 
-test('a key goes into a file of credentials instead of the terminal', async () => {
+test('an access key can be written to a credentials file instead of the terminal', async () => {
   const file = join(folder, 'credentials');
   writeFileSync(file, '[other]\naws_access_key_id = A', { mode: 0o600 });
   const made = await json<Made & { Profile: string }>(
@@ -170,7 +170,7 @@ test('a key goes into a file of credentials instead of the terminal', async () =
   }
 });
 
-test('a file that cannot take the key is refused before there is one', async () => {
+test('an unusable credentials file is refused before the key is created', async () => {
   const file = join(folder, 'refused');
   const before = (await json<{ Accounts: readonly object[] }>('account', 'list')).Accounts.length;
   const create = ['account', 'create', '--profile-file', file, '--profile', 'taken'];
@@ -192,13 +192,13 @@ test('a file that cannot take the key is refused before there is one', async () 
   assert.equal((await json<{ Accounts: readonly object[] }>('account', 'list')).Accounts.length, before);
 });
 
-test('a new file of credentials is for its owner alone', async () => {
+test('a new credentials file is accessible only to its owner', async () => {
   const file = join(folder, 'new-credentials');
   assert.equal((await run('account', 'create', '--profile-file', file)).code, 0);
   assert.equal(statSync(file).mode & 0o777, 0o600);
 });
 
-test('access keys are listed, named, switched off and on', async () => {
+test('access keys are listed, named, disabled and enabled', async () => {
   const { AccountId, AccessKey } = await json<Made>('account', 'create');
   const id = AccessKey.AccessKeyId;
   const statuses = async () => (await run('access-key', 'list', '--account', AccountId)).stdout;
@@ -218,7 +218,7 @@ test('access keys are listed, named, switched off and on', async () => {
   assert.match(await statuses(), /Active .* web shop\n/);
 });
 
-test('the clock is acknowledged by somebody who says that it is right', async () => {
+test('acknowledging the clock requires confirmation that it is correct', async () => {
   const { clock, rows, runner } = operator;
   assert.match((await run('clock', 'acknowledge')).stdout, /not in doubt/);
   await rows.commit(schedule({ id: 'k', kind: 'destroy', due: clock.time, payload: {} }));
@@ -247,7 +247,7 @@ test('without a server, commands say how to start one', async () => {
   assert.match(none.stderr, /No server runs on the data folder .*\. Start it: lockholm serve --data /);
 });
 
-test('stacks are for those who ask for them', async () => {
+test('stack traces are printed only on request', async () => {
   const { stderr } = await lockholm(['status', '--data', folder], { env: { LOCKHOLM_DEBUG: '1' } });
   assert.match(stderr, /^ {4}at /m);
 });

@@ -33,7 +33,7 @@ after(() => cluster.remove());
 const ALICE = ['--user', 'alice', '--password-file', 'alice.txt'];
 const file = (name: string): Buffer => readFileSync(commands.path(name));
 
-test('the audit log is shown, kept and checked without the HSM', async () => {
+test('the audit log is shown, saved, and verified without the HSM', async () => {
   const shown = await commands.run(['audit', 'list', '--json', ...ALICE]);
   const entries = shown.stdout
     .trim()
@@ -68,7 +68,7 @@ test('the audit log is shown, kept and checked without the HSM', async () => {
   for (const wrong of ['audit.log', part]) assert.equal((await verified(wrong, ...other)).code, 1);
 });
 
-test('an altered audit log is found out', async () => {
+test('an altered audit log is detected', async () => {
   const lines = file('audit.log').toString().split('\n');
   const [json = ''] = lines[4]?.replace('"boot":1', '"boot":2').split('\t') ?? [];
   // The first entry is START, which an HSM without its keys writes too.

@@ -54,7 +54,7 @@ const listUsers = ['user', 'list', '--user', 'admin', '--password-file', 'admin.
 const lookedUp = () =>
   commands.run([...listUsers, '--cluster-id', cluster.clusterId, '--data', operator.data]);
 
-test('looked up by its id, only who is under the cluster’s own certificate gets a password', async () => {
+test("an HSM selected by id gets a password only if it chains to the cluster's certificate", async () => {
   address = hsm.address;
   const { code, stderr } = await lookedUp();
   assert.equal(code, 0, stderr);
@@ -65,7 +65,7 @@ test('looked up by its id, only who is under the cluster’s own certificate get
   assert.equal(impostor.heard, 0);
 });
 
-test('at an address, who shows a certificate for something else gets none', async () => {
+test('an HSM selected by address gets no password if its certificate is for something else', async () => {
   const subject = '/CN=www.example.com/O=Example';
   const web = await Impostor.start({ ca: cluster.ca, clusterId: cluster.clusterId, subject });
   try {

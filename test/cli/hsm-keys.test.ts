@@ -50,7 +50,7 @@ async function generate(label: string, ...options: readonly string[]): Promise<K
   return key;
 }
 
-test('a key is made, and never leaves unless that was said', async () => {
+test('a new key is not extractable unless requested', async () => {
   const { attributes, origin } = await generate('stays');
   assert.deepEqual(
     [attributes.extractable, attributes['never-extractable'], attributes.encrypt, attributes.wrap, origin],
@@ -174,7 +174,7 @@ test('encryption inside the HSM', async () => {
   assert.deepEqual([both.code, /not both/.test(both.stderr)], [2, true]);
 });
 
-test('a sharee uses a key, and does nothing else to it', async () => {
+test('a user can use a shared key but not manage it', async () => {
   const key = ['--filter', 'attr.label=stays'];
   await commands.alice('key', 'share', ...key, '--username', 'carol');
   const open = ['crypto', 'decrypt', 'aes-gcm', ...key, '--in', 'sealed.bin', '--aad', 'a', ...CAROL];
@@ -186,7 +186,7 @@ test('a sharee uses a key, and does nothing else to it', async () => {
   assert.equal((await commands.run(open)).code, 1);
 });
 
-test('an extractable key leaves, wrapped under an RSA key, with a receipt', async () => {
+test('an extractable key is exported under an RSA key, with a receipt', async () => {
   await commands.fails(
     2,
     /openssl pkey -pubin -inform DER/,
@@ -286,7 +286,7 @@ test('receipts are kept by the HSM, and checked without it', async () => {
   assert.deepEqual([unlike.code, /another certificate/.test(unlike.stderr)], [1, true]);
 });
 
-test('a key goes out and in again under an AES key', async () => {
+test('a key is wrapped and unwrapped under an AES key', async () => {
   for (const [out, back] of [
     ['aes-kw', 'aes-no-pad'],
     ['aes-zero-pad', 'aes-kwp'],
@@ -326,7 +326,7 @@ test('a key goes out and in again under an AES key', async () => {
   assert.deepEqual([receipt.wrappingKey, `0x${receipt.wrappingHandle}`], [undefined, made.get('wrapper')]);
 });
 
-test('two keys of one label have to be told apart', async () => {
+test('a label shared by two keys is ambiguous', async () => {
   await generate('twin');
   await generate('twin');
   await commands.fails(

@@ -24,7 +24,7 @@ interface Info {
 }
 const code = (): string => readFileSync(commands.path('code.txt'), 'utf8').trim();
 
-test('an HSM without a certificate is shown, and not believed', async () => {
+test('an HSM without a certificate is shown but not trusted', async () => {
   const { hsms } = await commands.json<Info>('info');
   const { identity } = await hsm.describe();
   assert.deepEqual(
@@ -36,7 +36,7 @@ test('an HSM without a certificate is shown, and not believed', async () => {
   await commands.fails(1, /Nothing was sent to it/, 'activate', '--password-file', 'admin.txt');
 });
 
-test('a command says what is missing', async () => {
+test('a command reports missing input', async () => {
   await commands.fails(2, /empty/, 'activate', '--password-file', commands.write('empty.txt', ''));
   await commands.failsInJson(2, /--password-file FILE \(- for standard input\)/, 'activate');
   await commands.fails(2, /cannot be read.*nowhere \(ENOENT\)/, 'activate', '--password-file', 'nowhere');
@@ -50,7 +50,7 @@ test('a command says what is missing', async () => {
   await commands.fails(2, /customerCA\.crt in the guide/, 'info', '--trust-anchor', 'nowhere');
 });
 
-test('activation of an unattended HSM is asked for by name, and the mode is shown', async () => {
+test('unattended activation must be requested explicitly, and the mode is shown', async () => {
   const other = new TestCluster('cluster-unattended0');
   try {
     const unattended = await other.first({ mode: 'unattended' });
@@ -68,7 +68,7 @@ test('activation of an unattended HSM is asked for by name, and the mode is show
   }
 });
 
-test('activation writes the unlock code into a file of its own, and never twice', async () => {
+test('activation writes the unlock code to a new file, and only once', async () => {
   await cluster.initialize(hsm);
   await commands.fails(
     1,
@@ -155,7 +155,7 @@ test('users are made, listed, given passwords and deleted', async () => {
   await commands.alice('key', 'list');
 });
 
-test('wrong passwords delay their address, but not who has the unlock code', async () => {
+test('wrong passwords delay logins from their address, except with the unlock code', async () => {
   commands.write('wrong.txt', 'wrong-password');
   const wrong = ['key', 'list', '--user', 'alice', '--password-file', 'wrong.txt'];
   for (let i = 0; i < 10; i++)
@@ -172,7 +172,7 @@ test('wrong passwords delay their address, but not who has the unlock code', asy
   await commands.run(['unlock', '--unlock-code-file', 'code.txt']);
 });
 
-test('a password is never said', async () => {
+test('a password is never printed', async () => {
   const { stdout, stderr } = await commands.run(
     ['key', 'list', '--user', 'nobody', '--password-file', 'alice.txt'],
     {
@@ -223,7 +223,7 @@ test('the unlock code is replaced, and the mode is changed', async () => {
   assert.deepEqual([exit, /attended or unattended/.test(stderr)], [2, true]);
 });
 
-test('only who has the customer’s CA is talked to', async () => {
+test("commands connect only to HSMs certified by the customer's CA", async () => {
   const other = makeCustomerCa();
   try {
     const anchor = commands.write('other.crt', other.certificate);
@@ -249,7 +249,7 @@ test('only who has the customer’s CA is talked to', async () => {
   }
 });
 
-test('an HSM that joins is approved by its identity alone', async () => {
+test('a joining HSM is approved only by its identity', async () => {
   const joining = cluster.hsm('hsm-second234567', { bootstrap: 'join' });
   await joining.start();
   const { identity } = await joining.describe();
@@ -283,7 +283,7 @@ test('an HSM that joins is approved by its identity alone', async () => {
   );
 });
 
-test('zeroizing asks twice, and of a cluster for all its HSMs', async () => {
+test('zeroizing needs confirmation, and zeroizing a cluster needs all its HSMs', async () => {
   const [, joined] = cluster.hsms;
   assert.ok(joined !== undefined);
   const both = new HsmCommands(cluster, hsm, joined);

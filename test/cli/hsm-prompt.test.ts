@@ -15,7 +15,7 @@ function terminal(isTTY = true) {
   return { input, output, shown: () => settled().then(() => shown) };
 }
 
-test('a password is asked for and not shown, with what was taken back', async () => {
+test('a password prompt hides the input and handles backspace', async () => {
   const { input, output, shown } = terminal();
   const asked = askHidden('Password: ', 'unused', { input, output });
   input.write('secrex\u007ft\r');
@@ -23,7 +23,7 @@ test('a password is asked for and not shown, with what was taken back', async ()
   assert.equal(await shown(), 'Password: \n');
 });
 
-test('an interrupted question does nothing', async () => {
+test('an interrupted prompt does nothing', async () => {
   for (const given of ['\u0003', '\u0004']) {
     const { input, output } = terminal();
     const asked = askHidden('Password: ', 'unused', { input, output });
@@ -32,7 +32,7 @@ test('an interrupted question does nothing', async () => {
   }
 });
 
-test('where nobody can be asked, it says how else', async () => {
+test('without a terminal, the error names an alternative to the prompt', async () => {
   const { input, output, shown } = terminal(false);
   await assert.rejects(askHidden('Password: ', 'Use --password-file.', { input, output }), {
     exitCode: 2,
@@ -41,7 +41,7 @@ test('where nobody can be asked, it says how else', async () => {
   assert.equal(await shown(), '');
 });
 
-test('a question that may be seen', async () => {
+test('an ordinary prompt shows the question and returns the answer', async () => {
   const { input, output, shown } = terminal();
   const asked = ask('Approve it? ', 'unused', { input, output });
   input.write('yes\n');

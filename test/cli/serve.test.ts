@@ -52,7 +52,7 @@ test('a second server on one data folder is refused, and names the first', async
   );
 });
 
-test('an address that cannot be had is refused with what to do', async () => {
+test('an unavailable address is refused with advice', async () => {
   const address = taken.address();
   const port = typeof address === 'object' ? address?.port : undefined;
   const use = `127.0.0.1:${port}`;
@@ -66,7 +66,7 @@ test('an address that cannot be had is refused with what to do', async () => {
   assert.equal(existsSync(join(folder, 'data')), false, 'and nothing was made');
 });
 
-test('localhost is both loopback addresses', async (t) => {
+test('localhost listens on both loopback addresses', async (t) => {
   const local = await startServer({ listen: 'localhost:0' });
   t.after(() => local.stop());
   const { port } = new URL(local.endpoint);
@@ -78,7 +78,7 @@ test('localhost is both loopback addresses', async (t) => {
   assert.equal(await local.stop(), 0);
 });
 
-test('a folder for the seal that is not there is not made', async () => {
+test('a missing folder for the seal is not created', async () => {
   const seal = join(folder, 'stick', 'seal');
   await refused(
     /lockholm: The folder .*stick for the seal does not exist/,
@@ -91,18 +91,18 @@ test('a folder for the seal that is not there is not made', async () => {
   assert.equal(existsSync(join(folder, 'other')), false);
 });
 
-test('a first start with a seal that cannot be used makes nothing', async () => {
+test('a first start with an unusable seal creates nothing', async () => {
   const [seal, data] = [join(folder, 'seal-link'), join(folder, 'unmade')];
   symlinkSync(join(server.data, 'seal'), seal);
   await refused(/lockholm: The seal .* is a symbolic link.*--seal/, 1, '--seal', seal, '--data', data);
   assert.equal(existsSync(data), false);
 });
 
-test('a setting that is not allowed starts nothing', async () => {
+test('an invalid setting prevents the start', async () => {
   await refused(/lockholm: --log-level: "loud" is not allowed: one of/, 2, '--log-level', 'loud');
 });
 
-test('a running server takes new facts and settings, and names those that need a restart', async () => {
+test('a running server reloads facts and settings, and lists those that need a restart', async () => {
   const reload = () => lockholm(['reload', '--data', server.data]);
   const facts = async () =>
     JSON.parse((await lockholm(['status', '--data', server.data, '--json'])).stdout).Facts;
@@ -145,14 +145,14 @@ async function served(stdio: StdioOptions, args: readonly string[]) {
   return { child, seen, exited };
 }
 
-test('a server that was started with a channel stops when its starter is gone', async () => {
+test('a server started with an IPC channel stops when its parent exits', async () => {
   const data = join(folder, 'by-another');
   const { child, exited } = await served(['ignore', 'pipe', 'pipe', 'ipc'], ['--data', data]);
   child.disconnect();
   assert.deepEqual(await exited, [0, null]);
 });
 
-test('a server opens no debugger at SIGUSR1, and takes settings of any size', async () => {
+test('a server opens no debugger on SIGUSR1, and accepts very large settings', async () => {
   const data = join(folder, 'large');
   const facts = Array.from(
     { length: 2_000 },
@@ -172,7 +172,7 @@ test('a server opens no debugger at SIGUSR1, and takes settings of any size', as
   assert.doesNotMatch(seen.text, /debugger/i);
 });
 
-test('a server that runs is told by status, and stopped is not', async () => {
+test('status distinguishes a running server from a stopped one', async () => {
   const own = await startServer({ data: join(folder, 'own') });
   const status = () => lockholm(['status', '--data', own.data, '--json']);
   const { ProcessId, Endpoint, Accounts } = JSON.parse((await status()).stdout);
@@ -183,7 +183,7 @@ test('a server that runs is told by status, and stopped is not', async () => {
   assert.match(stopped.stderr, /No server runs/);
 });
 
-test('a killed server leaves a folder that the next one serves, with the same account', async () => {
+test('after a kill, the next server uses the same folder and account', async () => {
   const data = join(folder, 'killed');
   const killed = await startServer({ data });
   const accounts = async () => (await lockholm(['access-key', 'list', '--data', data])).stdout;

@@ -74,7 +74,7 @@ test('defaults need no file', () => {
   });
 });
 
-test('each setting can come from each source: a flag before a variable before the file', () => {
+test('a flag overrides a variable, which overrides the file, for every setting', () => {
   const values: Readonly<Record<string, readonly [inFile: string, inVariable: string, inFlag: string]>> = {
     data: ['/d/file', '/d/variable', '/d/flag'],
     listen: ['h:1', 'h:2', 'h:3'],
@@ -145,7 +145,7 @@ test('the settings file is named by a flag or a variable, and an empty one sets 
   );
 });
 
-test('paths start from where they are written; the seal follows the data', () => {
+test('paths are relative to their source, and the default seal path follows the data folder', () => {
   assert.equal(load({ data: 'here' }).data, join(folder, 'here'));
   assert.equal(load({ data: 'here' }).seal, join(folder, 'here', 'seal'));
   const elsewhere = mkdtempSync(join(folder, 'etc-'));
@@ -154,7 +154,7 @@ test('paths start from where they are written; the seal follows the data', () =>
   assert.deepEqual([settings.data, settings.seal], [join(elsewhere, 'd'), join(folder, 'seal')]);
 });
 
-test('addresses', () => {
+test('addresses are parsed and validated', () => {
   const listen = (text: string) => load({ listen: text }).listen;
   assert.deepEqual(listen('[::1]:0'), { host: '::1', port: 0 });
   assert.deepEqual(listen('kms.example.org:443'), { host: 'kms.example.org', port: 443 });
@@ -178,13 +178,13 @@ test('addresses', () => {
   }
 });
 
-test('HSMs get their addresses from a loopback network of 16 bits alone', () => {
+test('the address range for HSMs must be a /16 loopback network', () => {
   const refusal = (network: string) => problems(() => load({}, { LOCKHOLM_HSM_NETWORK: network }))[0] ?? '';
   for (const network of ['10.0.0.0/16', '127.0.0.0/8', '127.256.0.0/16', '127.1.2.0/16', 'loopback'])
     assert.match(refusal(network), /is not allowed: 127\.0\.0\.0\/16 to 127\.255\.0\.0\/16/);
 });
 
-test('unknown names are refused with their place and the nearest name', () => {
+test('unknown names are refused with their location and the closest match', () => {
   assert.deepEqual(
     problems(() => load({ config: file('log-level: info\nlisten-on: h:1\nlisen: h:1\nzzzzzzzz: 1\n') })),
     [
@@ -199,7 +199,7 @@ test('unknown names are refused with their place and the nearest name', () => {
   );
 });
 
-test('values that are not allowed are refused together, each with its setting, source and what is allowed', () => {
+test('invalid values are reported together, each with its setting, source and allowed values', () => {
   const config = file('log-level: loud\ndrain-timeout: 1.5\nmax-connections: many\nregions: [mars]\n');
   assert.deepEqual(
     problems(() => load({ config, journalSegmentSize: '1kb' }, { LOCKHOLM_JOURNAL_RETENTION_DAYS: '' })),
@@ -215,7 +215,7 @@ test('values that are not allowed are refused together, each with its setting, s
   );
 });
 
-test('a value that a stronger source overrides must be allowed too', () => {
+test('an overridden value must be valid too', () => {
   const config = file('log-level: loud\n');
   assert.deepEqual(
     problems(() => load({ config, logLevel: 'info' }, { LOCKHOLM_LOG_LEVEL: 'quiet' })).map(
@@ -225,7 +225,7 @@ test('a value that a stronger source overrides must be allowed too', () => {
   );
 });
 
-test('a file that is no map of settings is refused where it is wrong', () => {
+test('a file that is not a map of settings is refused with the location of the error', () => {
   const said = (text: string) => problems(() => load({ config: file(text) }))[0] ?? '';
   assert.match(said('- data\n'), /^lockholm\.yaml:1: settings are a map/);
   assert.match(said('data: "x\n'), /^lockholm\.yaml:\d: /);
@@ -266,7 +266,7 @@ test('declared facts name who declared them and when', () => {
   ]);
 });
 
-test('a fact that says too little or too much is refused at its line', () => {
+test('a fact with missing or extra fields is refused with its line number', () => {
   const said = (fact: string) =>
     problems(() => load({ config: file(`# facts\nfacts:\n  - ${fact}\n`) }))[0] ?? '';
   const by = 'declared-by: A, declared-at: 2026-11-24';
@@ -298,7 +298,7 @@ test('a fact that says too little or too much is refused at its line', () => {
   for (const [fact, wanted] of cases) assert.match(said(fact), wanted, fact);
 });
 
-test('the result is frozen to its depth, and crosses to another process as JSON', () => {
+test('the result is deeply frozen, and survives a JSON round trip', () => {
   const settings = load();
   assert.throws(() => Object.assign(settings.listen, { port: 1 }), TypeError);
   const crossed = freezeSettings(JSON.parse(JSON.stringify(settings)));
@@ -306,6 +306,6 @@ test('the result is frozen to its depth, and crosses to another process as JSON'
   assert.throws(() => Object.assign(crossed.listen, { port: 1 }), TypeError);
 });
 
-test('a switch refuses the names that every JavaScript object has', () => {
+test('a boolean setting refuses the property names of Object.prototype', () => {
   for (const name of ['constructor', '__proto__']) assert.throws(() => flag(name, '.'), NotAllowed);
 });

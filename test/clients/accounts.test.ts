@@ -75,7 +75,7 @@ describe('a second account', () => {
     );
   });
 
-  test('looks for key ids and aliases among its own', async () => {
+  test('resolves key ids and aliases within its own account', async () => {
     const message = new RegExp(`Key 'arn:aws:kms:us-east-1:${account}:key/${KeyId}' does not exist`);
     await assert.rejects(second.send(new DescribeKeyCommand({ KeyId })), named('NotFoundException', message));
     await assert.rejects(
@@ -84,7 +84,7 @@ describe('a second account', () => {
     );
   });
 
-  test("may not use the first's key, nor learn whether it is there", async () => {
+  test("can neither use the first account's key nor learn whether it exists", async () => {
     const missing = arn.replace(KeyId, '00000000-0000-4000-8000-000000000000');
     const Plaintext = Buffer.from('a');
     for (const KeyId of [arn, missing, arn.replace(/key\/.*/, 'alias/shared')]) {
@@ -133,7 +133,7 @@ describe('a request is refused', () => {
       },
     }));
 
-  test('signed an hour ago, or in an hour', async () => {
+  test('signed an hour in the past or in the future', async () => {
     await refused('InvalidSignatureException', { now: new Date(Date.now() - 3_600_000) });
     await refused('InvalidSignatureException', { now: new Date(Date.now() + 3_600_000) });
   });
@@ -154,7 +154,7 @@ describe('a request is refused', () => {
       },
     }));
 
-  test('of an operation that is none', async () => {
+  test('for an unknown operation', async () => {
     const { status, json } = await raw('MakeCoffee', {});
     assert.equal(status, 400);
     assert.equal(json?.__type, 'UnknownOperationException');

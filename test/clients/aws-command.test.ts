@@ -96,7 +96,7 @@ describe('a key', () => {
     await refused('DryRunOperationException', ...encrypt, '--dry-run');
   });
 
-  test('makes data keys and random bytes, and moves ciphertexts', async () => {
+  test('generates data keys and random bytes, and re-encrypts', async () => {
     const size = async (query: string, ...args: readonly string[]) =>
       Buffer.from(await text(query, ...args), 'base64').length;
     assert.equal(await size('Plaintext', 'generate-data-key', '--key-id', key, '--key-spec', 'AES_256'), 32);
@@ -140,7 +140,7 @@ describe('a key', () => {
     assert.equal(await text('KeyLastUsage.Operation', 'get-key-last-usage', '--key-id', key), 'Decrypt');
   });
 
-  test('is disabled, nearly deleted, and used again', async () => {
+  test('is disabled, scheduled for deletion, and used again', async () => {
     const decrypt = ['decrypt', '--ciphertext-blob', ciphertext, ...context];
     assert.equal(await kms('disable-key', '--key-id', key), '');
     await refused('DisabledException', ...decrypt);
@@ -156,7 +156,7 @@ describe('a key', () => {
   });
 });
 
-test('a service that is not served is refused by name', async () => {
+test('an unsupported service is refused with an error that names it', async () => {
   for (const [service, operation] of [
     ['ec2', 'describe-volumes'],
     ['lambda', 'list-functions'],

@@ -8,4 +8,4 @@ before(async () => {
 });
 after(() => server.stop());
 
-test('boto3 does the whole life of a key', () => runPythonSuite('boto3_life', server, 19));
+test('boto3 takes a key through its whole life cycle', () => runPythonSuite('boto3_life', server, 19));

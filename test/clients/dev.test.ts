@@ -51,7 +51,7 @@ const send = (
 
 const hashed = { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
 
-test('signatures of chunks are not checked, and their framing is', async () => {
+test('chunk framing is checked, but chunk signatures are not', async () => {
   assert.equal((await send('PUT', '/chunks', hashed))[0], 200);
   const chunked = {
     'x-amz-content-sha256': 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD',
@@ -66,7 +66,7 @@ test('signatures of chunks are not checked, and their framing is', async () => {
   assert.equal((await send('PUT', '/chunks/b', chunked, body.replace('hello', 'hel')))[0], 400);
 });
 
-test('a reset leaves what the init file says, and nothing else', async () => {
+test('a reset leaves only the resources of the init file', async () => {
   const kms = new KMSClient({
     endpoint: server.endpoint,
     region: 'us-east-1',
@@ -97,7 +97,7 @@ test('a reset leaves what the init file says, and nothing else', async () => {
   assert.equal(KeyMetadata?.KeyId, KEY);
 });
 
-test('a site that a developer visits cannot use the server', async () => {
+test("a website open in a developer's browser cannot use the server", async () => {
   for (const refused of [
     { host: 'rebound.example.com' },
     { origin: 'https://example.com' },
@@ -115,13 +115,13 @@ test('a site that a developer visits cannot use the server', async () => {
     assert.equal((await send('GET', '/', { ...hashed, ...served }))[0], 200, JSON.stringify(served));
 });
 
-test('other machines are served only if that is asked for', async () => {
+test('remote clients are served only if explicitly enabled', async () => {
   const { code, stderr } = await lockholm(['serve', '--dev', '--listen', '0.0.0.0:0']);
   assert.equal(code, 2);
   assert.match(stderr, /--dev-open/);
 });
 
-test('the mark of a dev folder stays, and no other folder is opened with --dev', async () => {
+test('a dev folder stays marked as one, and --dev opens no other folder', async () => {
   const { data } = server;
   const custody = () => lockholm(['custody', 'report', '--data', data]);
   assert.match((await custody()).stdout, /created with --dev/);
@@ -149,7 +149,7 @@ test('the mark of a dev folder stays, and no other folder is opened with --dev',
   }
 });
 
-test('a run in memory can be waited for, and leaves nothing', async () => {
+test('an in-memory server can be awaited, and leaves no files', async () => {
   const starting = startServer({ data: ':memory:', args: ['--dev'], listen: '127.0.0.1:0' });
   const { endpoint, pid, stop } = await starting;
   const isThere = () =>

@@ -54,7 +54,7 @@ const opens = async (message: Buffer, arn: string): Promise<void> => {
   assert.equal(opened.messageHeader.encryptionContext.purpose, 'test');
 };
 
-test('the Encryption SDK for JavaScript follows the whole life of a key', async () => {
+test('the Encryption SDK for JavaScript works throughout the life cycle of a key', async () => {
   const arn = await createKey();
   const KeyId = arn;
   const alias = arn.replace(/key\/.*$/, 'alias/encryption-sdk');
@@ -80,7 +80,7 @@ test('the Encryption SDK for JavaScript follows the whole life of a key', async 
   await opens(message, arn);
 });
 
-test('a message under two keys opens with either, and with no third', async () => {
+test('a message under two keys decrypts with either, but not with a third', async () => {
   const [one, two, three] = [await createKey(), await createKey(), await createKey()];
   const { result } = await encrypt(keyring(one, two), plaintext, { encryptionContext });
   await opens(result, one);
@@ -88,7 +88,7 @@ test('a message under two keys opens with either, and with no third', async () =
   await assert.rejects(decrypt(keyring(three), result));
 });
 
-test('a message under a multi-Region key opens in each Region that has a replica', async () => {
+test('a message under a multi-Region key decrypts in each Region that has a replica', async () => {
   const { KeyMetadata } = await kms.send(new CreateKeyCommand({ MultiRegion: true }));
   const arn = KeyMetadata?.Arn ?? '';
   const strict = buildAwsKmsMrkAwareStrictMultiKeyringNode;
@@ -103,5 +103,5 @@ test('a message under a multi-Region key opens in each Region that has a replica
   assert.deepEqual((await decrypt(strict({ generatorKeyId: arn }), back.result)).plaintext, plaintext);
 });
 
-test('the Encryption SDK for Python follows the whole life of a key', () =>
+test('the Encryption SDK for Python works throughout the life cycle of a key', () =>
   runPythonSuite('encryption_sdk_life', server, 4));

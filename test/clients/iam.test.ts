@@ -39,7 +39,7 @@ test('boto3 manages grants, which users and roles of two accounts use', async ()
   });
 });
 
-test('the journal leads from the call that made a session to the role behind each of its events', async () => {
+test('the journal links each event of a session to its role and to the call that created it', async () => {
   const events = await Array.fromAsync(readJournalFiles(join(server.data, 'journal')), parseBody);
   const made = events.flatMap((body) => {
     const { credentials, assumedRoleUser } = (body?.responseElements ?? {}) as {
@@ -60,7 +60,7 @@ test('the journal leads from the call that made a session to the role behind eac
   assert.doesNotMatch(JSON.stringify(events), /"sessionToken"|LKS1\./);
 });
 
-test('an operator lists who can use a key, and resets a policy that nobody can change', async () => {
+test('an operator lists who can use a key, and resets a policy that locks everyone out', async () => {
   const kms = kmsClient(server);
   const root = 'arn:aws:iam::000000000000:root';
   const statement = (arn: string, Action: string, Condition?: object) => ({
@@ -101,7 +101,7 @@ test('an operator lists who can use a key, and resets a policy that nobody can c
   assert.deepEqual(event?.resources, [KeyId]);
 });
 
-test('an account uses the key of another as far as its policy allows, and learns nothing of others', async () => {
+test('cross-account use is limited by the key policy, and reveals nothing about other keys', async () => {
   const made = await callOperator<{
     AccountId: string;
     AccessKey: { AccessKeyId: string; SecretAccessKey: string };

@@ -61,7 +61,7 @@ async function wrapped(
   };
 }
 
-test('the AWS SDK for JavaScript brings material in, deletes it and brings it back', async () => {
+test('the AWS SDK for JavaScript imports, deletes and reimports key material', async () => {
   const kms = client(server);
   const { KeyId = '', Arn } = (await kms.createKey({ Origin: 'EXTERNAL' })).KeyMetadata ?? {};
   const material = randomBytes(32);
@@ -95,9 +95,10 @@ test('the AWS SDK for JavaScript brings material in, deletes it and brings it ba
   kms.destroy();
 });
 
-test('boto3 does the same, and rotates to new material', () => runPythonSuite('import_life', server, 4));
+test('boto3 imports, deletes and reimports key material, and rotates to new material', () =>
+  runPythonSuite('import_life', server, 4));
 
-test('the aws command does the same', async () => {
+test('the aws command imports, deletes and reimports key material', async () => {
   const env = { ...clientEnvironment(server), AWS_DEFAULT_OUTPUT: 'json' };
   const run = async (...args: readonly string[]) => {
     const { stdout } = await promisify(execFile)(aws, ['kms', ...args], { env });

@@ -51,7 +51,7 @@ test('keys are listed in pages, each once', async () => {
   for (const id of created) assert.ok(ids.includes(id));
 });
 
-test('an AWS managed alias makes its key when it is used, and the key stays as it is', async () => {
+test('an AWS managed key is created on first use of its alias, and cannot be changed', async () => {
   const { KeyMetadata } = await kms.send(new DescribeKeyCommand({ KeyId: 'alias/aws/s3' }));
   const KeyId = KeyMetadata?.KeyId;
   assert.equal(KeyMetadata?.KeyManager, 'AWS');
@@ -61,14 +61,14 @@ test('an AWS managed alias makes its key when it is used, and the key stays as i
   await assert.rejects(kms.send(new DisableKeyCommand({ KeyId })), KMSServiceException);
 });
 
-test('what is not built yet says so', async () => {
+test('unsupported features return an error', async () => {
   await fails(
     kms.send(new CreateKeyCommand({ KeySpec: 'SM2', KeyUsage: 'SIGN_VERIFY' })),
     UnsupportedOperationException,
   );
 });
 
-test('keys with a public key work with the SDK', async () => {
+test('asymmetric keys work with the SDK', async () => {
   const made = await kms.send(new CreateKeyCommand({ KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' }));
   const KeyId = made.KeyMetadata?.KeyId;
   const Message = Buffer.from('attack at dawn');

@@ -93,7 +93,7 @@ describe('a key', () => {
     ]);
   });
 
-  test('is described, by its ARN too, and gets another description', async () => {
+  test('is described by id or ARN, and its description can be updated', async () => {
     await kms.send(new UpdateKeyDescriptionCommand({ KeyId, Description: 'second' }));
     for (const id of [KeyId, arn]) {
       const { KeyMetadata } = await kms.send(new DescribeKeyCommand({ KeyId: id }));
@@ -107,7 +107,7 @@ describe('a key', () => {
     );
   });
 
-  test('is found by aliases, which move', async () => {
+  test('is found by aliases, which can be reassigned', async () => {
     const AliasName = 'alias/first';
     const { KeyMetadata: other } = await kms.send(new CreateKeyCommand({}));
     await kms.send(new CreateAliasCommand({ AliasName, TargetKeyId: KeyId }));
@@ -161,7 +161,7 @@ describe('a key', () => {
     );
   });
 
-  test('refuses what is too long or empty, with the words of AWS', async () => {
+  test("refuses empty or oversized input with AWS's messages", async () => {
     await failsNamed(
       kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.alloc(4097) })),
       'ValidationException',
@@ -194,7 +194,7 @@ describe('a key', () => {
     assert.equal(new Set(random).size, 2);
   });
 
-  test('hands ciphertexts over to another key', async () => {
+  test('re-encrypts ciphertexts under another key', async () => {
     const { KeyMetadata: other } = await kms.send(new CreateKeyCommand({}));
     const moved = await kms.send(
       new ReEncryptCommand({
@@ -212,7 +212,7 @@ describe('a key', () => {
     await fails(kms.send(new DecryptCommand({ ...input, KeyId })), IncorrectKeyException);
   });
 
-  test('tries without doing', async () => {
+  test('supports dry runs', async () => {
     await fails(
       kms.send(new EncryptCommand({ KeyId, Plaintext: plaintext, DryRun: true })),
       DryRunOperationException,
@@ -298,7 +298,7 @@ describe('a key', () => {
     assert.equal(KeyMetadata?.CurrentKeyMaterialId, fresh.KeyMaterialId);
   });
 
-  test('says when it was used last', async () => {
+  test('reports its last use', async () => {
     const used = await kms.send(new EncryptCommand({ KeyId, Plaintext: plaintext }));
     const { KeyLastUsage } = await kms.send(new GetKeyLastUsageCommand({ KeyId }));
     assert.equal(KeyLastUsage?.Operation, 'Encrypt');
@@ -320,7 +320,7 @@ describe('a key', () => {
     await kms.send(new EncryptCommand({ KeyId, Plaintext: plaintext }));
   });
 
-  test('waits to be deleted, and is saved', async () => {
+  test('is scheduled for deletion, and the deletion is cancelled', async () => {
     await failsNamed(
       kms.send(new ScheduleKeyDeletionCommand({ KeyId, PendingWindowInDays: 6 })),
       'ValidationException',

@@ -105,7 +105,7 @@ const decryptsNow = () =>
     () => undefined,
   );
 
-test('the SDK for JavaScript takes a store to its keys again, with another password', async () => {
+test('the SDK for JavaScript reconnects a store with a new password and uses its keys', async () => {
   await setPassword(given(1));
   const change = { CustomKeyStoreId: store, KeyStorePassword: given(1), NewCustomKeyStoreName: 'renamed' };
   await kms.send(new UpdateCustomKeyStoreCommand(change));
@@ -121,12 +121,12 @@ test('the SDK for JavaScript takes a store to its keys again, with another passw
   assert.equal(shown.KeyMetadata?.KeyState, 'Enabled');
 });
 
-test('a front that is killed is connected again by the next one', async () => {
+test('a store is reconnected after the front is killed', async () => {
   killProcesses(server.pid, FRONT);
   await waitFor('the next front', decryptsNow);
 });
 
-test('kills of the front at any moment of connecting and disconnecting lose nothing', async () => {
+test('killing the front at any point of a connect or disconnect loses nothing', async () => {
   for (const [n, pause] of [0, 40, 120].entries()) {
     if ((await show()).ConnectionState === 'CONNECTED')
       await kms.send(new DisconnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
@@ -155,7 +155,7 @@ async function killFront(): Promise<void> {
   });
 }
 
-test('a server that is killed whole has stores that wait for the tenant', async () => {
+test('after the whole server is killed, stores wait for the tenant', async () => {
   kms.destroy();
   await server.kill();
   await start();

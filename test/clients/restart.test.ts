@@ -20,7 +20,7 @@ before(() => {
 });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-test('a file, its key, alias and tags outlive kill -9', async () => {
+test('a file, its key, alias and tags survive kill -9', async () => {
   const data = join(folder, 'data');
   const [source, encrypted, target] = ['plain', 'encrypted', 'opened'].map((name) => join(folder, name)) as [
     string,

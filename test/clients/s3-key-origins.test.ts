@@ -56,7 +56,7 @@ async function isAway(Key: string, keyArn: string): Promise<void> {
   );
 }
 
-test('an object under an imported key is read while its material is there', async () => {
+test('an object under an imported key is readable only while the material is present', async () => {
   const { KeyId = '', Arn = '' } = (await kms.createKey({ Origin: 'EXTERNAL' })).KeyMetadata ?? {};
   const material = randomBytes(32);
   const bringIn = async () => {
@@ -79,7 +79,7 @@ test('an object under an imported key is read while its material is there', asyn
   assert.equal(await get('imported'), TEXT);
 });
 
-test('an object under a key in HSMs is read while its key store is connected', async (t) => {
+test('an object under an HSM key is readable only while the key store is connected', async (t) => {
   const user = new HsmUser(server);
   t.after(() => user.close());
   const { id: CloudHsmClusterId, hsm } = await user.active();

@@ -197,7 +197,7 @@ describe('the AWS SDK for JavaScript', () => {
     assert.equal(defaulted.ServerSideEncryption, 'aws:kms');
   });
 
-  test('knows the errors', async () => {
+  test('recognises the errors', async () => {
     const fails = (call: Promise<unknown>, name: string, status: number) =>
       assert.rejects(call, (error: unknown) => {
         assert.ok(error instanceof S3ServiceException, String(error));
@@ -213,7 +213,7 @@ describe('the AWS SDK for JavaScript', () => {
     await fails(s3.send(open), 'AccessControlListNotSupported', 400);
   });
 
-  test('does not ask again for what was altered in the data folder', async () => {
+  test('does not retry an object that was altered on disk', async () => {
     await s3.send(new PutObjectCommand({ ...object('altered'), Body: 'a'.repeat(123_456) }));
     const objects = join(server.data, 'objects');
     const path = readdirSync(objects, { recursive: true })

@@ -58,7 +58,7 @@ const found = async (input: GetResourcesCommandInput) => {
   return ResourceTagMappingList.map(({ ResourceARN }) => ResourceARN);
 };
 
-test('keys and buckets are tagged, each with its other tags kept', async () => {
+test('tagging keys and buckets preserves their other tags', async () => {
   const all = [...keys, BUCKET, 'arn:aws:sqs:us-east-1:000000000000:queue'];
   const { FailedResourcesMap: failed = {} } = await tagging.send(
     new TagResourcesCommand({ ResourceARNList: all, Tags: { env: 'test', old: '' } }),
@@ -89,7 +89,7 @@ test('tagged resources are found by tags, types and ARNs, in pages', async () =>
   await assert.rejects(found({ PaginationToken: 'x' }), { name: 'InvalidParameterException' });
 });
 
-test('the keys of tags are listed once, and the values of one', async () => {
+test('tag keys are listed without duplicates, as are the values of a key', async () => {
   assert.deepEqual((await tagging.send(new GetTagKeysCommand({}))).TagKeys, ['cost', 'env', 'team']);
   assert.deepEqual((await tagging.send(new GetTagValuesCommand({ Key: 'team' }))).TagValues, ['a', 'b']);
 });
@@ -130,7 +130,7 @@ test('the pages of a long list are read together', async () => {
   assert.equal(listed, 2 * Math.ceil(tags.length / 500));
 });
 
-test('tagging needs the right to the resource itself', async () => {
+test('tagging requires permission on the resource itself', async () => {
   const [first = ''] = keys;
   const deny = { Effect: 'Deny', Principal: '*', Action: 'kms:TagResource', Resource: '*' };
   const allow = { Effect: 'Allow', Principal: { AWS: first.split(':')[4] }, Action: 'kms:*', Resource: '*' };
@@ -143,7 +143,7 @@ test('tagging needs the right to the resource itself', async () => {
   assert.equal(failed[first]?.ErrorCode, 'AccessDeniedException');
 });
 
-test('a policy knows which tags are taken from a bucket', async () => {
+test('a policy can check which tags are removed from a bucket', async () => {
   const Statement = {
     Effect: 'Deny',
     Principal: '*',

@@ -89,7 +89,7 @@ async function exchange(members: Form): Promise<string> {
   return (await fetch(server.endpoint, { method: 'POST', body })).text();
 }
 
-test('a job takes a role with the token of its issuer, and no access key', async () => {
+test("a job assumes a role with its issuer's token and no access key", async () => {
   const token = await issuer.token({});
   const args = ['sts', 'assume-role-with-web-identity', '--role-arn', 'arn:aws:iam::000000000000:role/ci'];
   const { stdout } = await promisify(execFile)(
@@ -109,7 +109,7 @@ test('a job takes a role with the token of its issuer, and no access key', async
   await kmsClient(server, session).send(new ListKeysCommand({}));
 });
 
-test('a token counts only as its issuer, the operator, the account and the role have it', async () => {
+test("a token must satisfy the issuer, the operator's settings, the account and the role", async () => {
   const code = async (...given: Parameters<TestIssuer['token']>) =>
     unsigned({ WebIdentityToken: await issuer.token(...given) });
   assert.equal(await code({ sub: 'job:fork' }), 'AccessDenied');
@@ -139,7 +139,7 @@ test('a token counts only as its issuer, the operator, the account and the role 
   assert.equal(await unsigned({ WebIdentityToken, Action: 'CreateUser' }), 'MissingAuthenticationToken');
 });
 
-test('the clock of an issuer may be ahead by five minutes, and a token lasts a day at most', async () => {
+test("an issuer's clock may be five minutes ahead, and a token is valid for at most a day", async () => {
   const now = Math.floor(Date.now() / 1000);
   const code = async (claims: Parameters<TestIssuer['token']>[0]) =>
     unsigned({ WebIdentityToken: await issuer.token(claims) });
@@ -151,7 +151,7 @@ test('the clock of an issuer may be ahead by five minutes, and a token lasts a d
   assert.equal(await code({ iat: now - 87_000 }), 'ExpiredTokenException');
 });
 
-test('policies can ask for the claims of a token, and for its subject during the session', async () => {
+test('policies can check the claims of a token, and its subject during the session', async () => {
   const trust = {
     Statement: [
       { Effect: 'Allow', Condition: { StringLike: { [`${provider}:sub`]: 'job:*' } } },

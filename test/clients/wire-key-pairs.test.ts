@@ -55,7 +55,7 @@ test('Encapsulate and Decapsulate', async () => {
   assert.equal((await answer('Decapsulate', input, fields)).SharedSecret, SharedSecret);
 });
 
-test('GenerateDataKeyPair, without plaintext too', async () => {
+test('GenerateDataKeyPair, with and without plaintext', async () => {
   const input = { KeyId: await newKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'), KeyPairSpec: 'ECC_NIST_P256' };
   const fields = ['KeyId', 'KeyMaterialId', 'KeyPairSpec', 'PrivateKeyCiphertextBlob', 'PublicKey'];
   await answer('GenerateDataKeyPair', input, [...fields, 'KeyOrigin', 'PrivateKeyPlaintext']);

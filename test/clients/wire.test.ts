@@ -58,7 +58,7 @@ const metadataFields = [
   'Origin',
 ];
 
-describe('answers', () => {
+describe('responses', () => {
   let KeyId: string;
 
   before(async () => {
@@ -144,7 +144,7 @@ describe('answers', () => {
     assert.equal(moved.SourceKeyMaterialId, KeyMaterialId);
   });
 
-  test('GenerateDataKey, without plaintext too, and GenerateRandom', async () => {
+  test('GenerateDataKey, with and without plaintext, and GenerateRandom', async () => {
     const withPlaintext = await answer('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }, [
       'CiphertextBlob',
       'KeyId',
@@ -296,7 +296,7 @@ test('an error has a type and a message, and no message where AWS sends none', a
   assert.deepEqual(foreign.json, { __type: 'InvalidCiphertextException' });
 });
 
-test('material is brought in and taken away', async () => {
+test('key material is imported and deleted', async () => {
   const { KeyMetadata } = await answer('CreateKey', { Origin: 'EXTERNAL' }, ['KeyMetadata']);
   const { KeyId } = KeyMetadata as { readonly KeyId: string };
   const wrapping = { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
@@ -322,7 +322,7 @@ test('material is brought in and taken away', async () => {
   assert.deepEqual(await answer('DeleteImportedKeyMaterial', { KeyId }, ['KeyId', 'KeyMaterialId']), brought);
 });
 
-test('custom key stores: without one', async () => {
+test('custom key store operations when no store exists', async () => {
   const none = await answer('DescribeCustomKeyStores', {}, ['CustomKeyStores', 'Truncated']);
   assert.deepEqual(none, { CustomKeyStores: [], Truncated: false });
 });

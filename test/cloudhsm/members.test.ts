@@ -55,7 +55,7 @@ test('the other HSMs are healthy after one is deleted, despite concurrent status
   );
 });
 
-test('a problem of the host is cleared once its cause is gone', async () => {
+test('a host problem is cleared once its cause is gone', async () => {
   await hsm.call('DeleteHsm', { ClusterId: id, HsmId: (await cluster()).Hsms[0].HsmId });
   await hsm.runJobs();
   const { Backups } = await hsm.call('DescribeBackups', { SortAscending: false });

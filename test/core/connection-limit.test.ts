@@ -9,7 +9,7 @@ class Connection {
   }
 }
 
-describe('the limit of connections', () => {
+describe('the connection limit', () => {
   const open = (limit: ConnectionLimit<Connection>, count: number, source?: string): Connection[] =>
     Array.from({ length: count }, () => {
       const connection = new Connection();
@@ -28,7 +28,7 @@ describe('the limit of connections', () => {
     assert.equal(limit.size, 4);
   });
 
-  test('authenticated connections keep their place, and the last is refused', () => {
+  test('authenticated connections are never displaced, so a new one is refused', () => {
     const limit = new ConnectionLimit<Connection>({ total: 2, unauthenticated: 1, perSource: 2 });
     const known = open(limit, 1);
     limit.authenticate(known[0] as Connection);
@@ -53,7 +53,7 @@ describe('the limit of connections', () => {
     assert.deepEqual(closed(open(limit, 5)), [false, false, false, false, false]);
   });
 
-  test('idle connections of a source take no place from its authenticated ones', () => {
+  test('idle connections do not displace authenticated ones from the same source', () => {
     const limits = { total: 10, unauthenticated: 5, perSource: 10, unauthenticatedPerSource: 2 };
     const limit = new ConnectionLimit<Connection>(limits);
     const [other, ...known] = [...open(limit, 1, 'b'), ...open(limit, 2, 'a')] as Connection[];
@@ -63,7 +63,7 @@ describe('the limit of connections', () => {
     assert.deepEqual(closed([other as Connection, ...known]), [false, false, false]);
   });
 
-  test('the addresses that one client can choose from are one source', () => {
+  test('addresses that one client controls count as one source', () => {
     for (const [address, source] of [
       ['192.0.2.7', '192.0.2.7'],
       ['::ffff:192.0.2.7', '192.0.2.7'],

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { findDuplicateKey } from '../../src/core/duplicate-key.ts';
 import { rounds, seeded } from '../support/random.ts';
 
-test('a key that one object has twice is found at any depth and in any spelling', () => {
+test('a duplicate key is found at any depth, however it is escaped', () => {
   for (const [json, key] of [
     ['{"a":1,"a":2}', 'a'],
     ['{"a":1,"\\u0061":2}', 'a'],
@@ -16,7 +16,7 @@ test('a key that one object has twice is found at any depth and in any spelling'
     assert.equal(findDuplicateKey(json), key, json);
 });
 
-test('equal keys of different objects, and equal values, are no repetition', () => {
+test('equal keys in different objects, and equal values, are not duplicates', () => {
   for (const json of [
     '{"a":{"a":"a"},"b":"a"}',
     '[{"a":1},{"a":1},"a","a"]',
@@ -29,7 +29,7 @@ test('equal keys of different objects, and equal values, are no repetition', () 
     assert.equal(findDuplicateKey(json), undefined, json);
 });
 
-test('what JSON.stringify wrote repeats no key, and with one key doubled it does', () => {
+test('JSON.stringify output has no duplicate key, and an inserted one is found', () => {
   const random = seeded('repeated keys');
   const value = (depth: number): unknown => {
     const kind = depth === 0 ? random.below(2) : random.below(4);

@@ -3,12 +3,12 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { canonicalContext } from '../../src/core/encryption-context.ts';
 
-test('absent and empty are the same', () => {
+test('an absent context equals an empty one', () => {
   assert.deepEqual(canonicalContext(undefined), canonicalContext({}));
   assert.equal(canonicalContext({}).toString('hex'), '00000000');
 });
 
-test('pairs are sorted by the bytes of their keys, each text with its length', () => {
+test('pairs are sorted by key bytes, and each string is length-prefixed', () => {
   assert.equal(
     canonicalContext({ b: 'é', a: '' }).toString('hex'),
     '00000002' + '00000001' + '61' + '00000000' + '00000001' + '62' + '00000002' + 'c3a9',

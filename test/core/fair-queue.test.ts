@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FairQueue } from '../../src/core/fair-queue.ts';
 
-test('parties take turns, whatever one of them has waiting', async () => {
+test('parties take turns regardless of their queue lengths', async () => {
   const queue = new FairQueue(2);
   const order: string[] = [];
   let [running, most] = [0, 0];

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LruCache } from '../../src/core/lru-cache.ts';
 
-describe('a map of what was used lately', () => {
-  it('keeps what is used, forgets what is not, and never holds more than it may', () => {
+describe('an LRU cache', () => {
+  it('keeps used entries, evicts unused ones, and stays within its capacity', () => {
     const recent = new LruCache<number>({ entries: 20 });
     recent.set('used', 0);
     for (let i = 0; i < 100; i++) {
@@ -20,7 +20,7 @@ describe('a map of what was used lately', () => {
     assert.deepEqual([recent.get('once-99'), recent.size], [undefined, 0]);
   });
 
-  it('holds no more than its size, whatever is set again, deleted or larger than all', () => {
+  it('stays within its size with overwritten, deleted and oversized entries', () => {
     const recent = new LruCache<string>({ entries: 1000, size: 100, sizeOf: ({ length }) => length });
     let seed = 7;
     const held = () => Array.from({ length: 50 }, (_, i) => recent.get(`k${i}`)?.length ?? 0);
@@ -42,7 +42,7 @@ describe('a map of what was used lately', () => {
     assert.equal(recent.get('large')?.length, 500);
   });
 
-  it('deletes what matches from all that it holds', () => {
+  it('deletes all matching entries', () => {
     const recent = new LruCache<number>({ entries: 8 });
     for (let i = 0; i < 8; i += 1) recent.set(`${i}`, i);
     recent.deleteWhere((value) => value % 2 === 0);

@@ -22,7 +22,7 @@ const steering = [
   '\r',
 ];
 
-test('what would steer a terminal is shown as its code, and the rest as it is', () => {
+test('terminal control characters are escaped, and other text is unchanged', () => {
   assert.equal(printable('a\u009b2J\u202eb\nc'), 'a\\u009b2J\\u202eb\\u000ac');
   assert.equal(printable('\u{e0041}'), '\\udb40\\udc41');
   assert.equal(printable('Schlüssel 鍵 🔑 – ok'), 'Schlüssel 鍵 🔑 – ok');
@@ -30,7 +30,7 @@ test('what would steer a terminal is shown as its code, and the rest as it is', 
   for (const text of steering) assert.doesNotMatch(printable(text), /[^ -~]/, JSON.stringify(text));
 });
 
-test('JSON stays exact', () => {
+test('escaping does not change the value of JSON', () => {
   for (const indent of [0, 2]) {
     const shown = printableJson({ steering }, indent);
     assert.doesNotMatch(shown, /[^ -~\n]/);
@@ -38,7 +38,7 @@ test('JSON stays exact', () => {
   }
 });
 
-test('commands print in no other way', () => {
+test('commands print only through the escaping functions', () => {
   const folder = join(import.meta.dirname, '..', '..', 'src', 'cli');
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.endsWith('.ts'),

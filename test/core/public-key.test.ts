@@ -12,12 +12,12 @@ test('a public key goes from PEM to DER and back', () => {
   assert.equal(pemOfSpki(spki), pem);
 });
 
-test('a private key is not taken for its public one', () => {
+test('a private key is not accepted as a public key', () => {
   const secret = privateKey.export({ type: 'pkcs8', format: 'pem' });
   assert.throws(() => spkiOfPem(Buffer.from(secret)), /private key/);
 });
 
-test('what is no public key is refused', () => {
+test('input that is not a public key is refused', () => {
   assert.throws(() => spkiOfPem(Buffer.from('nothing')));
   assert.throws(() => pemOfSpki(spki.subarray(1)));
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { takeRandom } from '../../src/core/random-pool.ts';
 
-test('nobody gets bytes that somebody had, and what is taken stays as it is', () => {
+test('random bytes are never returned twice or overwritten later', () => {
   const taken = Array.from({ length: 1000 }, (_, i) => takeRandom(16 + (i % 3) * 8));
   const shown = taken.map((bytes) => bytes.toString('hex'));
   assert.equal(new Set(shown.map((text) => text.slice(0, 32))).size, taken.length);

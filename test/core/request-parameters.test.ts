@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { requestParameters } from '../../src/core/request-parameters.ts';
 import { operations } from '../../src/core/shapes/kms.ts';
 
-test('request parameters have small first letters, in lists of structures too', () => {
+test('request parameter names start in lower case, including in lists of structures', () => {
   const show = requestParameters(operations.TagResource.input, ['KeyId', 'Tags']);
   const Tags = [{ TagKey: 'Department', TagValue: 'IT' }];
   assert.deepEqual(show({ KeyId: 'A', Tags }), {
@@ -14,7 +14,7 @@ test('request parameters have small first letters, in lists of structures too', 
   assert.deepEqual(untag({ KeyId: 'A', TagKeys: ['Department'] }), { keyId: 'A', tagKeys: ['Department'] });
 });
 
-test('an encryption context stays as its user wrote it, and what is not to be shown is left out', () => {
+test('an encryption context is recorded verbatim, and unlisted parameters are omitted', () => {
   const show = requestParameters(operations.Encrypt.input, ['KeyId', 'EncryptionContext', 'DryRun']);
   const EncryptionContext = { Tenant: 'A', other: 'B' };
   assert.deepEqual(show({ KeyId: 'A', EncryptionContext, Plaintext: 'secret' }), {

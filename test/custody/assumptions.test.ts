@@ -31,7 +31,7 @@ const declaration = (text: string): Declared => {
   return fact ?? assert.fail();
 };
 
-test('each declaration that is proposed is one that the settings take, and settles its question for its first name', async () => {
+test('each suggested declaration is a valid setting, and resolves its assumption for the first name', async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, Buffer.alloc(32, 7));
   const given = { declared: [], machine: { listensBeyondHost: true } };
@@ -44,7 +44,7 @@ test('each declaration that is proposed is one that the settings take, and settl
   }
 });
 
-test('the tenant’s people are proposed as the tenant’s', async () => {
+test("suggested declarations assign the tenant's people to the tenant", async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const kinds = ['staff', 'service-account', 'root', 'keeper', 'build'];
   const declared = kinds.map((kind) => declare('party', { party: `a ${kind}`, kind, owner: 'operator' }));
@@ -55,7 +55,7 @@ test('the tenant’s people are proposed as the tenant’s', async () => {
   );
 });
 
-test('an authority says beside its answer what makes it more exact, until each law is declared', async () => {
+test("the row of an authority has a hint until each party's jurisdiction is declared", async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const { report, open } = await asked(arn, { declared: [] });
   const undeclared = report.subjects[0]?.rows.find(({ actor }) => actor.kind === 'authority');
@@ -77,6 +77,6 @@ test('an authority says beside its answer what makes it more exact, until each l
   );
 });
 
-test('of nothing there is nothing to declare', () => {
+test('an empty report has no assumptions', () => {
   assert.deepEqual(assumptionsOf([]), []);
 });

@@ -65,7 +65,7 @@ async function running(facts?: readonly object[]): Promise<RunningServer> {
   return server;
 }
 
-test('on the operator’s machine a cluster is as a key store that is disconnected', async () => {
+test("a cluster on the operator's machine is judged like a disconnected key store", async () => {
   const server = await running();
   const { id, user, alice, handle } = await clusterOn(server);
   const case5 = ['O or T. / O or T.', 'alone / alone', 'alone / alone', 'T / T', 'T / T'];
@@ -128,7 +128,7 @@ test('a cluster that is switched to unattended mode is judged as such at once', 
   assert.deepEqual(await server.cells(id, ['thief-of-disk']), ['alone / alone']);
 });
 
-test('on the tenant’s machine the operator has at most what is locked', async () => {
+test("with a cluster on the tenant's machine, the operator holds at most locked copies", async () => {
   const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
   const party = 'Example';
   const server = await running([
@@ -141,7 +141,7 @@ test('on the tenant’s machine the operator has at most what is locked', async 
   assert.deepEqual(await server.cells(id, actors), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
 });
 
-test('a key that left its HSMs is judged by itself, as with somebody unknown until it is known where it went', async () => {
+test('an exported key is judged separately, with an unknown holder until its destination is known', async () => {
   const server = await running();
   const { id, alice } = await clusterOn(server);
   const asked = { label: 'master', usage: 0, extractable: true };
@@ -191,7 +191,7 @@ test('a key that left its HSMs is judged by itself, as with somebody unknown unt
   assert.deepEqual(await server.cells(id, ['staff']), ['O or T. / O or T.'], 'what never left');
 });
 
-test('a key that was brought into its HSMs is judged by itself, as with somebody unknown', async () => {
+test('a key imported into HSMs is judged separately, with an unknown holder', async () => {
   const server = await running();
   const { id, alice } = await clusterOn(server);
   const wrapping = (await alice.call('generateKey', { label: 'kek', usage: 2, extractable: false })).key

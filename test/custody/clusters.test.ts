@@ -70,7 +70,7 @@ const material = {
 };
 const held = async () => (await clustersNow().clustersWithMaterial(material))?.[0] ?? assert.fail();
 
-test('a backup made in unattended mode is under the seal, whatever the cluster is since', async () => {
+test('a backup made in unattended mode stays under the seal after the mode changes', async () => {
   await put(clusterRow(place, cluster.id), cluster);
   const opened = async (made: BackupContent | undefined) => {
     const { content: _, ...backup } = { ...newBackup(cluster, 'backup-1', 2), content: undefined };
@@ -83,7 +83,7 @@ test('a backup made in unattended mode is under the seal, whatever the cluster i
   assert.deepEqual(await opened(undefined), [false], 'it is being made');
 });
 
-test('a backup that was deleted is left where a backup of the server has a copy of it', async () => {
+test('a deleted cluster backup still counts if a server backup has a copy', async () => {
   const made = { ...newBackup(cluster, 'backup-1', 2), state: 'DELETED' } as const;
   await put(backupRow(place, 'backup-1'), made);
   const left = async (...copies: readonly string[]) => {
@@ -93,7 +93,7 @@ test('a backup that was deleted is left where a backup of the server has a copy 
   assert.deepEqual([await left(), await left('backup-1')], [[], ['backup-1']]);
 });
 
-test('a password counts as thrown away only where every HSM heard of it', async () => {
+test('a password counts as discarded only if every HSM was notified', async () => {
   await put(backupRow(place, 'backup-1'), newBackup(cluster, 'backup-1', 2));
   const discarded = async (credential: Credential) => {
     const store: KeyStoreRecord = {
@@ -118,7 +118,7 @@ test('a password counts as thrown away only where every HSM heard of it', async 
   assert.equal(await discarded({ since: 1, state: 'destroyed' }), false);
 });
 
-test('an HSM costs until it is deleted, whatever its state, and the report says so', async () => {
+test('the report counts the cost of an HSM in any state until it is deleted', async () => {
   const hsm = { id: 'hsm-1', zone: '', eniId: '', address: '', beginning: 'first', created: 0 } as const;
   await put(clusterRow(place, cluster.id), { ...cluster, hsms: [{ ...hsm, state: 'ACTIVE' }] });
   const [, ahead] = hsmCosts(await clustersNow().hours(place));
@@ -126,7 +126,7 @@ test('an HSM costs until it is deleted, whatever its state, and the report says 
   assert.match(ahead?.how ?? '', /^1 HSM, /);
 });
 
-test('what HSMs did not tell before they were removed is not known of a cluster restored from their backup', async () => {
+test('a restored cluster has unknown exports if the source HSMs were removed before reporting theirs', async () => {
   const hsm = { id: 'hsm-1', zone: '', eniId: '', address: '', beginning: 'first', created: 0 } as const;
   const hsms = [{ ...hsm, state: 'ACTIVE' }] as const;
   const restored = { ...cluster, id: 'cluster-2', created: 5, hsms: [{ ...hsms[0], id: 'hsm-2' }] };
@@ -155,7 +155,7 @@ test('what HSMs did not tell before they were removed is not known of a cluster 
   assert.deepEqual(await unheard(), [true]);
 });
 
-test('keys of a cluster that was restored from a backup are where those are that the backup is of, too', async () => {
+test('the keys of a restored cluster also count as held by the source cluster', async () => {
   const hsm = { id: 'hsm-5', zone: '', eniId: '', address: '', beginning: 'first', created: 0 } as const;
   const first = { ...cluster, id: 'cluster-first222222', hsms: [{ ...hsm, state: 'ACTIVE' }] } as const;
   const source = { ...first, family: first.id, start: 'unattended' } as const;

@@ -42,7 +42,7 @@ async function judged(subject: string, given: Given = {}) {
 const cells = async (subject: string, given: Given = {}) =>
   reportedCells(await judged(subject, given), actors);
 
-test('case 2d: a destroyed key is nobody’s on record, once the last backup is gone and the store is erased', async () => {
+test('case 2d: a destroyed key has no recorded reader once the last backup is gone and the store erased', async () => {
   const arn = await newKey();
   const kept = backupAt(kms.clock.time);
   await kms.call('ScheduleKeyDeletion', { KeyId: arn, PendingWindowInDays: 7 });
@@ -69,7 +69,7 @@ test('case 2d: a destroyed key is nobody’s on record, once the last backup is 
   assert.equal((await judged(arn.slice(-36))).name, arn);
 });
 
-test('a seal elsewhere, a moved folder, a listener for everybody: each changes what it should', async () => {
+test('an external seal, a moved folder and a public listener each change the expected verdicts', async () => {
   const arn = await newKey();
   const backups = [backupAt(kms.clock.time)];
   const plain = await cells(arn, { backups });
@@ -86,14 +86,14 @@ test('a seal elsewhere, a moved folder, a listener for everybody: each changes w
   assert.deepEqual(await cells(arn, { backups, machine: noFile }), plain.with(3, 'K / K'));
 });
 
-test('staff is the server’s user and makes itself credentials; a rule of sudo leaves it the latter', async () => {
+test('staff can read key material by default, but only use the key under a sudo rule', async () => {
   const arn = await newKey();
   const use = async (given: Given) => (await cells(arn, given))[0];
   assert.equal(await use({ declared: [] }), 'alone / alone');
   assert.equal(await use({}), `O. / alone`);
 });
 
-test('backups that hold the same are one place, and each is named', async () => {
+test('backups with the same content count as one place, and each is listed', async () => {
   const arn = await newKey();
   const backups = [1, 2, 3].map((n) => backupAt(kms.clock.time + n));
   const { facts, lineage } = await judged(arn, { backups });
@@ -169,7 +169,7 @@ for (const [name, given, backed, ...expected] of [
     ...['O. / O or T.', 'alone / alone', 'alone / alone', 'alone / alone', 'K or T / K or T'],
   ],
 ] as const) {
-  test(`case ${name}, as its HSMs tell it`, async () => {
+  test(`case ${name}, from the state that its HSMs report`, async () => {
     const arn = await hsmKey(kms);
     const backups = backed ? [backupAt(kms.clock.time)] : [];
     const machine = { listensBeyondHost: true };
@@ -182,7 +182,7 @@ for (const [name, given, backed, ...expected] of [
   });
 }
 
-test('who was root on the tenant’s machine of HSMs could have taken a copy, whoever is now', async () => {
+test("a former root on the tenant's HSM machine could have taken a copy", async () => {
   const members = [{ ...member, host: 'tenants' }];
   const open = { hosts: ['tenants', 'renamed'], from: 0, to: undefined };
   const arn = await hsmKey(kms);
@@ -206,7 +206,7 @@ test('who was root on the tenant’s machine of HSMs could have taken a copy, wh
   assert.ok(!exposed.some(({ party }) => party === 'service-account'));
 });
 
-test('a crypto user is in the report of a key store’s key, of which it has nothing', async () => {
+test("a crypto user appears in the report of a key store's key, but cannot read or use it alone", async () => {
   const arn = await hsmKey(kms);
   const keeper = declare('keeper', { party: 'ops', secret: 'crypto-user:cluster-1' });
   const declared = [declare('party', { party: 'ops', kind: 'crypto-user', owner: 'operator' }), keeper];
@@ -264,7 +264,7 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
   assert.deepEqual(await cells(KeyId, { hsm }), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
 });
 
-test('what also left the HSM under a key of nobody knows whom is with whoever has that key', async () => {
+test("material also exported under an unknown wrapping key counts as held by that key's holder", async () => {
   const KeyId = await importedFromHsm('lineage-7');
   const hsm = {
     ...noHsms,
@@ -277,7 +277,7 @@ test('what also left the HSM under a key of nobody knows whom is with whoever ha
   assert.match((await cells(KeyId, { hsm }))[0] ?? '', /not known/);
 });
 
-test('so it is where the cluster was another account’s, and nothing of it is left', async () => {
+test('an export to an unknown holder counts even from a deleted cluster of another account', async () => {
   const KeyId = await importedFromHsm('lineage-9');
   const owner = assertDefined(parseAccountId('444455556666'), 'account');
   const hsm = { ...noHsms, clustersWithMaterial: async () => [], ownerOf: async () => owner };
@@ -287,7 +287,7 @@ test('so it is where the cluster was another account’s, and nothing of it is l
   assert.match((await cells(KeyId, { hsm }))[0] ?? '', /^O or (?:T or )?not known/);
 });
 
-test('case 3d: deleted material of which a tenant is declared to have the only copy', async () => {
+test("case 3d: deleted material whose only copy is declared to be the tenant's", async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
@@ -298,7 +298,7 @@ test('case 3d: deleted material of which a tenant is declared to have the only c
   assert.deepEqual(await cells(KeyId, { declared: [...commandOnly, tenant, sole] }), everywhere('T.'));
 });
 
-test('material that another key has too is not gone with the one', async () => {
+test('material shared by two keys is not gone when one of them loses it', async () => {
   const [first, second] = [await importedFromHsm('lineage-8'), await emptyKey()];
   const hsm = {
     ...noHsms,
@@ -310,7 +310,7 @@ test('material that another key has too is not gone with the one', async () => {
   assert.equal((await cells(first, { hsm }))[2], 'alone / alone');
 });
 
-test('the same material in two keys is named in both', async () => {
+test('material shared by two keys is reported for both', async () => {
   const material = randomBytes(32);
   const [a, b] = [await emptyKey(), await emptyKey()];
   await importInto(a.KeyId, material);
@@ -319,7 +319,7 @@ test('the same material in two keys is named in both', async () => {
   assert.match(lineage[0]?.sameAs.join() ?? '', new RegExp(`^eu-central-1/${b.KeyId}/[0-9a-f]{64}$`));
 });
 
-test('a replica of a multi-Region key is as good as the key, also once that is destroyed', async () => {
+test('a replica gives the same access as its multi-Region key, even after that key is destroyed', async () => {
   const { KeyId } = (await kms.call('CreateKey', { MultiRegion: true })).KeyMetadata;
   const [home, region] = ['eu-central-1', 'eu-west-3'];
   const alone = await cells(KeyId);
@@ -346,7 +346,7 @@ test('a replica of a multi-Region key is as good as the key, also once that is d
   assert.deepEqual(await cells(destroyed), everywhere('nobody on record'));
 });
 
-test('a report of everything names each subject once, however small its pages: keys, then destroyed ones', async () => {
+test('a full report lists each subject once at any page size, with destroyed keys last', async () => {
   const destroyed = await newKey();
   await kms.call('ScheduleKeyDeletion', { KeyId: destroyed, PendingWindowInDays: 7 });
   await pass(8);

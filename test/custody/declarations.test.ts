@@ -33,7 +33,7 @@ const then = (from: number, facts: Declaration['facts']): DeclaredSince => ({
   user: machine.user,
 });
 
-test('whoever was root then is exposed for that time, and known as a former administrator', async () => {
+test('a former root is reported as a former administrator, with the period of exposure', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const made = kms.clock.time;
   const [ann, bob] = [rootIs('ann'), [...rootIs('bob'), declare('law', { party: 'bob', law: 'DE' })]];
@@ -55,7 +55,7 @@ test('whoever was root then is exposed for that time, and known as a former admi
   assert.ok(!row('operator-as-one')?.actor.parties.includes('ann'));
 });
 
-test('whoever is root still is no former administrator, also where nobody says whose party that is', async () => {
+test('a current root is not a former administrator, even if its owner is undeclared', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const bob = [declare('root', { party: 'bob', host: HOST })];
   const declared = [...bob, declare('law', { party: 'bob', law: 'DE' })];
@@ -66,7 +66,7 @@ test('whoever is root still is no former administrator, also where nobody says w
   assert.ok(row('operator-as-one')?.parties.includes('bob'), 'so it counts as the operator’s');
 });
 
-test('whoever once kept the seal counts as keeping it, whatever is declared of them now', async () => {
+test('a former keeper of the seal still counts as one, regardless of later declarations', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const staff = [declare('party', { party: 'ann', kind: 'staff', owner: 'operator' })];
   const keeper = declare('keeper', { party: 'ann', secret: 'seal' });
@@ -81,7 +81,7 @@ test('whoever once kept the seal counts as keeping it, whatever is declared of t
   assert.equal(await keeps([then(1, staff)]), false);
 });
 
-test('of a time before anything was recorded it is said what it rests on', async () => {
+test('facts about the time before the first record are marked as assumed', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const ann = rootIs('ann');
   const given = { declared: ann, sources: { declarations: async () => [then(kms.clock.time + 10, ann)] } };
@@ -94,7 +94,7 @@ test('of a time before anything was recorded it is said what it rests on', async
   assert.equal(found?.exposed.filter(({ party }) => party === 'ann').length, 1, 'shown as one time');
 });
 
-test('a declaration goes on record when it differs from the last, in the order of time', async () => {
+test('a declaration is recorded, in time order, if it differs from the previous one', async () => {
   const { rows } = kms;
   const put = async (now: number, facts: Declaration['facts']) => {
     const change = await changedDeclaration(
@@ -119,7 +119,7 @@ test('a declaration goes on record when it differs from the last, in the order o
   );
 });
 
-test('a server that starts with other facts keeps who was declared before', async () => {
+test('a restart with different facts keeps the parties declared earlier', async () => {
   const folder = await temporaryFolder();
   const [data, config] = [join(folder.path, 'data'), join(folder.path, 'lockholm.yaml')];
   const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
@@ -172,7 +172,7 @@ const declaredTo = async (...declared: readonly Declared[]) => {
 };
 const hoster = declare('party', { party: 'Hoster', kind: 'host-provider', owner: 'Hoster' });
 
-test('a declaration about a machine that is not there counts for this one, and is said first', async () => {
+test('a declaration about an unknown machine applies to this one, with a warning at the top', async () => {
   for (const host of [HOST, 'this']) {
     const { cells, warnings } = await declaredTo(hoster, declare('provider', { party: 'Hoster', host }));
     assert.deepEqual([cells('Hoster'), warnings], ['alone / alone', []]);
@@ -188,7 +188,7 @@ test('a declaration about a machine that is not there counts for this one, and i
   assertCounted(found, 'Hoster material alone');
 });
 
-test('each name that nothing has counts at its worst', async () => {
+test('an unknown name in a declaration is interpreted as the worst case', async () => {
   for (const [fact, about, worst] of [
     ['account', { user: 'lokholm' }, { user: machine.user }],
     ['keeper', { secret: 'Seal' }, { secret: 'seal' }],
@@ -207,7 +207,7 @@ test('each name that nothing has counts at its worst', async () => {
   assert.ok(operator?.parties.includes('Bob'), 'nobody declared who Operations is');
 });
 
-test('a declaration does not beat what the server knows', async () => {
+test('a declaration does not override facts that the server observed', async () => {
   const group = ['Ann', 'Bob', 'Cem'];
   const seal = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: true };
   const over = { place: 'seal-file', kind: 'seal', until: '2026-01-01' };

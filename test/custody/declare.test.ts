@@ -33,7 +33,7 @@ function terminal(answers: readonly string[]) {
   return { input, output };
 }
 
-test('asks who rents the machine out, who administers it, where the seal is, and under which law', async () => {
+test('asks for the hosting provider, the administrators, the location of the seal and the jurisdiction', async () => {
   const config = join(folder.path, 'asked.yaml');
   await declare({ ...none, config }, {}, terminal(['Acme', 'Bob, Cem', 'here', 'US', 'EU, CH', '']));
   const facts = factsIn(config);
@@ -86,7 +86,7 @@ test('replaces the earlier answer to the same question, and nothing else', async
   );
 });
 
-test('without a terminal it says how else, and changes nothing', async () => {
+test('without a terminal it names an alternative and changes nothing', async () => {
   const config = join(folder.path, 'not-there.yaml');
   const input = Object.assign(new PassThrough(), { isTTY: false });
   await assert.rejects(declare({ ...none, config }, {}, { input, output: new PassThrough() }), {

@@ -26,7 +26,7 @@ test('a host without a named root is the operator’s', () => {
   );
 });
 
-test('a process and a place without a host are on the operator’s, whose root is made up when nobody names one', () => {
+test("processes and places default to the operator's host, which gets a default root", () => {
   const { at, facts } = without(arrange({}), ({ fact }) => fact === 'root' || fact === 'account');
   const homeless = facts
     .filter((fact) => !('party' in fact && fact.party === 'root'))
@@ -38,7 +38,7 @@ test('a process and a place without a host are on the operator’s, whose root i
   assert.equal(cell({ at, facts: homeless }, "operator's root M"), 'alone');
 });
 
-test('parties without a law are under every law', () => {
+test('a party without a declared jurisdiction falls under all of them', () => {
   const facts = arrange({});
   const law = (party: string, name: string): Fact => ({
     fact: 'law',
@@ -52,22 +52,22 @@ test('parties without a law are under every law', () => {
   assert.notEqual(cell(root, 'authority:de M'), 'alone');
 });
 
-test('a process without a user of its own shares it with every account', () => {
+test('a process without a declared user shares its user with every account', () => {
   assert.equal(cell(inHsm(), 'service-account M'), 'T');
   assert.equal(cell(inHsm({ user: 'shared' }), 'service-account M'), 'alone');
 });
 
-test('a material is extractable unless somebody says no', () => {
+test('key material is extractable unless declared otherwise', () => {
   const silent = without(inHsm(), (fact) => fact.fact === 'extractable' && fact.process === 'hsm');
   assert.equal(cell(silent, 'service-account M'), 'alone');
 });
 
-test('material without an origin came from outside', () => {
+test('key material without an origin is assumed to be external', () => {
   const silent = without(arrange({}), ({ fact }) => fact === 'came');
   assert.equal(cell(silent, 'staff M'), 'O or not known');
 });
 
-test('a passphrase can be guessed from what it locks, unless it is declared strong', () => {
+test('a passphrase can be guessed offline unless it is declared strong', () => {
   const facts = arrange({ seal: 'passphrase', credentialsFile: false });
   assert.equal(cell(facts, 'thief-of-backup M'), 'K');
   const weak = without(facts, ({ fact }) => fact === 'strong');
@@ -75,14 +75,14 @@ test('a passphrase can be guessed from what it locks, unless it is declared stro
   assert.equal(cell(weak, 'thief-of-disk U'), 'alone');
 });
 
-test('without TLS whoever is on the network path sees what passes', () => {
+test('without TLS, anyone on the network path sees the traffic', () => {
   const open = without(arrange({}), ({ fact }) => fact === 'tls');
   assert.equal(cell(open, `${NETWORK} P`), 'alone');
   assert.equal(cell(open, `${NETWORK} M`), 'O.');
   assert.equal(cell(arrange({}), `${NETWORK} P`), undefined);
 });
 
-test('a party of whom nobody says whose it is counts as the operator’s', () => {
+test("a party without a declared owner counts as the operator's", () => {
   const facts = arrange({ inKms: 'never', hsm: { ...cluster, host: 'tenant' } });
   const basis = { basis: 'declared', by: 'counsel', at: '2026-11-01' } as const;
   const visitor: Fact = { fact: 'root', party: 'visitor', host: 'tenant-host', basis };
@@ -90,7 +90,7 @@ test('a party of whom nobody says whose it is counts as the operator’s', () =>
   assert.equal(cell({ ...facts, facts: [...facts.facts, visitor] }, 'operator-as-one M'), 'alone');
 });
 
-test('what the defaults add is marked assumed; what was said keeps its basis; a second pass adds nothing', () => {
+test('defaults are marked as assumed, leave given facts unchanged, and are idempotent', () => {
   const given = without(inHsm({ user: 'shared' }), ({ fact }) =>
     ['came', 'tls', 'root', 'extractable'].includes(fact),
   );
@@ -105,7 +105,7 @@ test('what the defaults add is marked assumed; what was said keeps its basis; a 
   assert.deepEqual(cellsOf(once), cellsOf(given));
 });
 
-test('a key of which nothing is recorded is not known', () => {
+test('a key without recorded facts is reported as not known', () => {
   const cells = cellsOf(arrange({}), { key: 'another' });
   assert.deepEqual([...new Set(cells.values())], ['not known']);
 });

@@ -9,7 +9,7 @@ const basis = { basis: 'recorded', in: 'journal', entry: '7' } as const;
 const fileOf = (...facts: readonly unknown[]): string =>
   JSON.stringify({ at: '2026-11-24T12:00:00Z', facts });
 
-test('facts come back from a file as they went, and give the same table', () => {
+test('facts survive a round trip through a file, and give the same table', () => {
   const facts = arrange({ seal: 'quorum', hsm: cluster });
   const read = parseFacts(JSON.stringify(facts));
   assert.deepEqual(read, facts);
@@ -58,7 +58,7 @@ test('the schema has each fact and each basis', () => {
     assert.ok(schema.includes(`{"const":"${name}"}`), name);
 });
 
-test('facts and what they rest on are written as the rules write them', () => {
+test('facts and their bases are printed in the notation of the rules', () => {
   const fact: Fact = { fact: 'approve', act: 'use', group: ['a', 'b'], k: 2, basis };
   assert.equal(factText(fact), 'approve(use, [a, b], 2, -)');
   assert.deepEqual(

@@ -183,7 +183,7 @@ for (const [name, before, after, expected] of flips) {
   });
 }
 
-test('the last backup gone, a deleted key is gone for everybody, and nothing passes more or less', () => {
+test('without backups no actor can read a deleted key, and verdicts on plaintext are unchanged', () => {
   const [before, after] = [simple({ deleted: true }), simple({ deleted: true, backups: false })].map(
     (facts) => cellsOf(facts),
   );
@@ -193,7 +193,7 @@ test('the last backup gone, a deleted key is gone for everybody, and nothing pas
   }
 });
 
-test('a backup past its end holds nothing', () => {
+test('an expired backup holds nothing', () => {
   const { at, facts } = simple({ deleted: true });
   const until = (time: string): Facts => ({
     at,

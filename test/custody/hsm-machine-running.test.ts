@@ -16,7 +16,7 @@ const tenants = [
   { fact: 'root', party: 'Example', host: 'localhost', ...by },
 ];
 
-test('what the operator alone reaches of HSMs on the tenant’s machine', async () => {
+test("the operator's unaided access to HSMs on the tenant's machine", async () => {
   const folder = await temporaryFolder();
   const machine = await startHsmMachine(join(folder.path, 'hsms'));
   const hsms = withHsmsAt(machine);

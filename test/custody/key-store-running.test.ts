@@ -40,7 +40,7 @@ test('case 4, connected: the operator uses the key alone', async () => {
   assert.match(JSON.stringify(subject?.cost), /"2 HSMs, 8760 hours each"/);
 });
 
-test('an object under such a key is judged as the key', async () => {
+test("an object under a key store's key gets the same verdicts as the key", async () => {
   const s3 = new S3Client({
     endpoint: server.endpoint,
     region: 'us-east-1',
@@ -77,7 +77,7 @@ test('case 5, disconnected: staff and thieves need the tenant', async () => {
   ]);
 });
 
-test('case 7, an unattended cluster: as if KMS had the key, and a backup opens by the seal or by the tenant', async () => {
+test('case 7, unattended: judged like a KMS key, and either the seal or the tenant opens a backup', async () => {
   const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
   const second = await user.createHsm(id, ZONES[1]);
   await user.hsmReaches(id, second, 'ACTIVE');

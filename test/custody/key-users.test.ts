@@ -44,11 +44,11 @@ const others = async (arn: string) => {
   return [Object.fromEntries(able), notes.some((note) => note.includes('who-can'))];
 };
 
-test('by default its own account alone', async () => {
+test("by default only the key's own account can use it", async () => {
   assert.deepEqual(await others(await newKey()), [{}, false]);
 });
 
-test('an account that the policy names, also under conditions, or by a grant', async () => {
+test('an account named in the policy, even with conditions, or in a grant can use the key', async () => {
   const condition = { Condition: { StringEquals: { 'kms:EncryptionContext:tenant': 'one' } } };
   const shared = await keyWith(own, allow(rootArn(OTHER_ACCOUNT), condition));
   assert.deepEqual(await others(shared), [{ [other]: 'alone' }, true]);
@@ -58,7 +58,7 @@ test('an account that the policy names, also under conditions, or by a grant', a
   assert.deepEqual(await others(granted), [{ [other]: 'alone' }, true]);
 });
 
-test('any account, unless a condition names the accounts', async () => {
+test('a wildcard principal means any account, unless a condition names the accounts', async () => {
   assert.deepEqual(await others(await keyWith(own, allow('*'))), [{ 'any account': 'alone' }, true]);
   const to = (account: string) => ({ Condition: { StringEquals: { 'kms:CallerAccount': account } } });
   assert.deepEqual(await others(await keyWith(own, allow('*', to(OTHER_ACCOUNT)))), [
@@ -73,7 +73,7 @@ test('an account that may only encrypt reads nothing', async () => {
   assert.deepEqual(await others(await keyWith(own, encrypting)), [{}, false]);
 });
 
-test('not its own account where the policy leaves that out; but staff resets such a policy', async () => {
+test('an owner excluded by the policy cannot use the key, but staff can reset the policy', async () => {
   const locked = await keyWith(allow(rootArn(OTHER_ACCOUNT), { Action: 'kms:Decrypt' }));
   const owner = (await judged(locked)).rows.find(({ actor }) => actor.kind === 'tenant');
   assert.notEqual(owner?.cells.U.text, 'alone');

@@ -36,7 +36,7 @@ const choose = (of: readonly string[], count: number): readonly (readonly string
     ? [[]]
     : of.flatMap((first, index) => choose(of.slice(index + 1), count - 1).map((rest) => [first, ...rest]));
 
-test('verdicts are those of trying every coalition', () => {
+test('verdicts match a brute-force search of all coalitions', () => {
   const random = seeded('custody brute force');
   const seen = { alone: 0, needs: 0, nobody: 0 };
   for (let round = 0; round < rounds(150); round++) {
@@ -69,7 +69,7 @@ const able = (facts: Facts, question: Question): readonly number[] => {
   );
 };
 
-test('one more party never weakens an actor; one more positive fact takes no ability away', () => {
+test('adding a party or a positive fact never removes an ability', () => {
   const random = seeded('custody monotone');
   for (let round = 0; round < rounds(60); round++) {
     const before = withDefaults(randomFacts(random));
@@ -98,7 +98,7 @@ test('one more party never weakens an actor; one more positive fact takes no abi
   }
 });
 
-test('no set of a verdict contains another, and the order of the facts changes nothing', () => {
+test('the sets of a verdict are minimal, and independent of the order of facts', () => {
   const random = seeded('custody minimal');
   for (let round = 0; round < rounds(60); round++) {
     const facts = randomFacts(random);
@@ -117,7 +117,7 @@ test('no set of a verdict contains another, and the order of the facts changes n
 
 const factsOf = (step: Step): readonly Fact[] => [...step.facts, ...step.because.flatMap(factsOf)];
 
-test('each verdict has a path, whose facts alone give it', () => {
+test('each verdict has a path whose facts are enough to derive it', () => {
   const random = seeded('custody explain');
   for (let round = 0; round < rounds(60); round++) {
     const facts = randomFacts(random);

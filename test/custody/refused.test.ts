@@ -11,7 +11,7 @@ before(async () => {
 });
 after(() => kms.stop());
 
-test('names that nothing can have are refused as those that nothing has', async () => {
+test('malformed subject names are refused like unknown ones', async () => {
   const long = 'x'.repeat(2000);
   const arn = 'arn:aws:kms:eu-central-1:111122223333';
   for (const name of [
@@ -26,7 +26,7 @@ test('names that nothing can have are refused as those that nothing has', async 
     await assert.rejects(reporterOf(kms).about(name), { name: 'SubjectError' }, name.slice(0, 40));
 });
 
-test('facts of more parties than can be told apart are refused with what to do', async () => {
+test('facts with too many parties are refused with advice', async () => {
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
   const group = Array.from({ length: 16 }, (_, i) => `keeper ${i}`);
   const declared = [

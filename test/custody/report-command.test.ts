@@ -39,7 +39,7 @@ before(async () => {
 });
 after(() => server.stop());
 
-test('the JSON is what its schema says, of one key and of everything, and its facts give the same verdicts', async () => {
+test('JSON reports match their schema, and their facts reproduce the verdicts', async () => {
   for (const report of [await server.report('alias/payroll'), await server.report()]) {
     assert.deepEqual(schemaProblems(reportSchema(), packReport(report)), []);
     const [subject] = report.subjects;
@@ -60,7 +60,7 @@ test('the JSON is what its schema says, of one key and of everything, and its fa
   ]);
 });
 
-test('the published schemas are those of the code', () => {
+test('the published schemas match the code', () => {
   for (const [name, schema] of [
     ['custody-report', reportSchema()],
     ['custody-facts', factsSchema()],
@@ -76,7 +76,7 @@ test('the published schemas are those of the code', () => {
 
 const ofOneScreen = { least: 24, most: 40 };
 
-test('one subject is one screen of 80 columns, in words', async () => {
+test('the text report of one subject fits one screen of 80 columns', async () => {
   const { stdout, code } = await server.custody('report', 'alias/payroll');
   assert.equal(code, 0);
   const text = reportText(await server.report('alias/payroll'), 80);
@@ -97,7 +97,7 @@ test('one subject is one screen of 80 columns, in words', async () => {
   assert.doesNotMatch(stdout, /\b[OKHXT]\.|\balone\b|operator-as-one/);
 });
 
-test('on request the report tells all that is behind its answers', async () => {
+test('on request the report shows the details behind its verdicts', async () => {
   const { stdout, code } = await server.custody('report', 'alias/payroll', '--details');
   assert.equal(code, 0);
   for (const wanted of [
@@ -116,7 +116,7 @@ test('on request the report tells all that is behind its answers', async () => {
   assert.ok(stdout.split('\n').every((line) => line.length <= 120));
 });
 
-test('the page is whole, escapes every name, and asks for nothing from elsewhere', async () => {
+test('the HTML page is complete, escapes every name, and loads no external resources', async () => {
   const path = join(server.folder, 'page.html');
   const { code, stderr } = await server.custody('report', '--html', path);
   assert.equal(code, 0, stderr);
@@ -137,7 +137,7 @@ test('the page is whole, escapes every name, and asks for nothing from elsewhere
     assert.ok(page.includes(wanted), wanted);
 });
 
-test('of several subjects the page shows the main answers at a glance', async () => {
+test('the HTML page summarises the main verdicts of several subjects', async () => {
   const { stdout } = await server.custody('report', '--json');
   const report = unpackReport(JSON.parse(stdout));
   const one = reportPage(report);
@@ -161,7 +161,7 @@ function assertBalanced(page: string): void {
   assert.deepEqual(open, []);
 }
 
-test('a condition that holds fails with an exit code of its own; unknown words are refused', async () => {
+test('a matching failure condition has its own exit code, and unknown terms are refused', async () => {
   const codes: (readonly [number, readonly string[], RegExp])[] = [
     [3, ['operator-as-one material alone'], /operator-as-one material alone: arn:.*: operator-as-one: alone/],
     [0, ['staff material alone'], /^$/],
@@ -184,7 +184,7 @@ test('a condition that holds fails with an exit code of its own; unknown words a
   }
 });
 
-test('a cell is explained by rules and facts, each with what it rests on', async () => {
+test('a cell is explained by rules and facts, each with its basis', async () => {
   const explain = (...args: readonly string[]) => server.custody('explain', 'alias/payroll', ...args);
   const { stdout, code } = await explain('--actor', 'service-account', '--question', 'material');
   assert.equal(code, 0);
@@ -200,7 +200,7 @@ test('a cell is explained by rules and facts, each with what it rests on', async
   assert.equal((await explain('--actor', 'staff', '--question', 'X')).code, 2);
 });
 
-test('as if the machine were off: every form says so, and is judged so', async () => {
+test('every format states and applies the assumption that the machine is off', async () => {
   const page = join(server.folder, 'off.html');
   const { stdout, code } = await server.custody('report', arn, '--stopped', '--html', page);
   assert.equal(code, 0);
@@ -256,7 +256,7 @@ test('a question is answered in four sentences: whether, why, who would notice, 
   assert.match(stderr, /^\(Nobody declared who rents out /);
 });
 
-test('an answer that is not known is never no', async () => {
+test('an unknown answer is never reported as no', async () => {
   // Nobody is declared to be under this law, which may be a misspelled one.
   const { code, lines } = await ask('EUU authority');
   assert.ok(code === 4 || code === 3, lines.join('\n'));
@@ -264,14 +264,14 @@ test('an answer that is not known is never no', async () => {
   assert.equal((await ask('staff', KeyMetadata?.KeyId)).code, 1, 'there is no material yet');
 });
 
-test('the answer as data, also as if the machine were off', async () => {
+test('the answer is available as JSON, including for a machine assumed to be off', async () => {
   const { lines } = await ask('thief of the disk', 'payroll', '--json', '--stopped');
   const { Subject, Actor, Stopped, Ability, Answer } = JSON.parse(lines.join('\n'));
   assert.deepEqual([Subject, Actor, Stopped, Ability], [arn, 'thief-of-disk', true, 'yes']);
   assert.match(Answer, /^Yes, /);
 });
 
-test('who and what is not known is refused with what there is', async () => {
+test('an unknown actor or subject is refused with the valid choices', async () => {
   for (const [who, what, said] of [
     ['hostng company', 'payroll', /called "hostng company"\. Did you mean "hosting company"\?/],
     ['Zoe', 'payroll', /called "Zoe"\. Ask about .*the operator’s staff.* such as "US authority"/],
@@ -284,7 +284,7 @@ test('who and what is not known is refused with what there is', async () => {
   }
 });
 
-test('what there is not is said, and reading is journalled', async () => {
+test('a missing subject is reported, and reading a report is journalled', async () => {
   for (const [subject, said] of [
     ['alias/none', /there is no key alias\/none/],
     [arn.replace(/.$/, arn.endsWith('0') ? '1' : '0'), /there is no key/],

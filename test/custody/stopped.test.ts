@@ -16,17 +16,17 @@ const reached = (facts: Facts) => {
   return actors.map((actor) => `${cells.get(`${actor} M`)} / ${cells.get(`${actor} U`)}`);
 };
 
-test('case 2t is case 2s then, in every cell', () => {
+test('with the machine off, case 2t equals case 2s in every cell', () => {
   assert.deepEqual(off(arrange({ seal: 'tenant' })), cellsOf(arrange({ seal: 'tenant', running: false })));
 });
 
-test('cases 4 and 5 are case 5s then: a connection and unlocked HSMs end with the machine', () => {
+test('with the machine off, cases 4 and 5 equal case 5s: connections end and HSMs lock', () => {
   const case5s = cellsOf(hsm({ state: 'stopped', connected: false }, { running: false }));
   assert.deepEqual(off(hsm({ connected: false })), case5s);
   assert.deepEqual(off(hsm({})), case5s);
 });
 
-test('what opens by the seal is open to whoever has both', () => {
+test('an actor who has both the seal and the sealed data can read it', () => {
   const open = ['O. / O.', 'alone / alone', 'alone / alone', 'alone / alone'];
   assert.deepEqual(reached(arrange({})), [...open, 'K / K']);
   assert.deepEqual(reached(hsm({ mode: 'unattended' })), [...open, 'K or T / K or T']);
@@ -34,14 +34,14 @@ test('what opens by the seal is open to whoever has both', () => {
   assert.deepEqual(reached(apart), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
 });
 
-test('HSMs on another machine run on, and take the password that lies on this one', () => {
+test('HSMs on another machine keep running, and accept the password stored on this one', () => {
   const connected = hsm({ host: 'tenant' });
   assert.deepEqual(reached(connected).slice(0, 3), ['T. / O or T.', 'T / alone', 'T / alone']);
   const sealedApart = hsm({ host: 'tenant' }, { seal: 'tenant' });
   assert.deepEqual(reached(sealedApart).slice(0, 3), ['T. / T.', 'T / T', 'T / T']);
 });
 
-test('nothing passes a machine that is off', () => {
+test('no plaintext passes through a machine that is off', () => {
   for (const [cell, text] of off(arrange({})))
     if (cell.endsWith(' P')) assert.equal(text, 'nobody on record', cell);
 });

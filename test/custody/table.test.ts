@@ -28,7 +28,7 @@ const words = (facts: Facts, id: string, question: Question) =>
 const inHsm = (change: Partial<typeof cluster>) =>
   arrange({ inKms: 'never', hsm: { ...cluster, ...change } });
 
-test('a way is written in full: whom, what the actor brings, who sees it', () => {
+test('a verdict states who is needed, what the actor holds, and who would notice', () => {
   assert.deepEqual(words(arrange({}), 'root', 'M'), ['alone (seen by nobody)']);
   assert.deepEqual(words(arrange({}), 'staff', 'U'), [
     "2 of approver-1, approver-2, approver-3 approve (seen by the operator's log only)",
@@ -41,7 +41,7 @@ test('a way is written in full: whom, what the actor brings, who sees it', () =>
   ]);
 });
 
-test('what somebody unknown may hold is said to be not known, not called a need', () => {
+test('a possible unknown holder is reported as not known, not as a required party', () => {
   assert.deepEqual(words(arrange({ inKms: 'imported' }), 'staff', 'M'), [
     'needs root (holds no part; seen by nobody)',
     'needs service-account (holds no part; seen by nobody)',
@@ -51,7 +51,7 @@ test('what somebody unknown may hold is said to be not known, not called a need'
   assert.deepEqual(words(gone, 'root', 'U'), ['not known']);
 });
 
-test('use is seen by whoever keeps a log that the operator cannot rewrite', () => {
+test('a use is visible to any party with a log that the operator cannot rewrite', () => {
   assert.deepEqual(words(arrange({}), 'tenant', 'U'), ["alone (seen by the operator's log only)"]);
   const apart = inHsm({ host: 'tenant', connected: false });
   const administrator = also(
@@ -64,7 +64,7 @@ test('use is seen by whoever keeps a log that the operator cannot rewrite', () =
   assert.deepEqual(words(administrator, 'tenant', 'U'), ['alone (seen by nobody)']);
 });
 
-test('whoever chooses the build has it from the next start; with the tenant, where the tenant chooses too', () => {
+test('choosing the build gives access from the next start, with the tenant if the tenant must agree', () => {
   const deployer = (mode: 'auto' | 'tenant') =>
     also(
       arrange({}),
@@ -88,7 +88,7 @@ test('whoever chooses the build has it from the next start; with the tenant, whe
   assert.equal(cellOf(deployer('auto'), 'thief-of-disk', 'M').cell.fromNextStart, undefined);
 });
 
-test('what was once exposed stays so, whatever became of host, seal and key', () => {
+test('past exposure is still reported after host, seal or key change', () => {
   const ever: FactWithoutBasis = {
     fact: 'ever',
     material: MATERIAL,
@@ -104,7 +104,7 @@ test('what was once exposed stays so, whatever became of host, seal and key', ()
   );
 });
 
-test('an object is judged by its own material, not by what its key has now', () => {
+test("an object is judged by the material that encrypted it, not by the key's current material", () => {
   const rotated = also(
     arrange({ inKms: 'never', hsm: { ...cluster, connected: false, state: 'stopped' } }),
     { fact: 'material', key: KEY, material: 'newer' },
@@ -121,7 +121,7 @@ test('an object is judged by its own material, not by what its key has now', () 
   assert.equal(staff(rotated, { object: OBJECT }, 'U'), 'T');
 });
 
-test('a path names each rule and each fact with what it rests on', () => {
+test('a path lists each rule, and each fact with its basis', () => {
   const judged = judge(arrange({ seal: 'passphrase' }), subject);
   const thief = actorsOf(judged).find(({ id }) => id === 'thief-of-backup');
   assert.ok(thief);
@@ -138,7 +138,7 @@ test('a path names each rule and each fact with what it rests on', () => {
   );
 });
 
-test('interchangeable custodians are counted, not listed: forty of eighty is one way', () => {
+test('interchangeable custodians are counted, not listed: 40 of 80 is one entry', () => {
   const many = Array.from({ length: 80 }, (_, index) => `holder-${index}`);
   const facts = also(
     arrange({ seal: 'tenant' }),
@@ -158,7 +158,7 @@ test('interchangeable custodians are counted, not listed: forty of eighty is one
   );
 });
 
-test('more ways than can be told are an error, never a shorter list', () => {
+test('too many ways of access cause an error, never a truncated list', () => {
   const many = Array.from({ length: 24 }, (_, index) => `holder-${index}`);
   const facts = also(
     arrange({}),

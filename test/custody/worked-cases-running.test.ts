@@ -107,7 +107,7 @@ test('case 1: an object under SSE-S3, one under SSE-KMS, and the bucket of both'
   await drop(id);
 });
 
-test('the key of a bucket counts as use of the S3 root while the front has it open', async () => {
+test('a bucket key cached by the front counts as use of the S3 root', async () => {
   const s3 = s3Client();
   const isLive = async () => {
     const [root] = (await server.report('sse-s3:000000000000')).subjects;
@@ -146,7 +146,7 @@ test('cases 3 and 3d: imported material, and after its deletion', async () => {
   assert.deepEqual(await server.cells(KeyId, actors), everywhere('not known'));
 });
 
-test('no actor gets further than the report says: each tries', async () => {
+test('real attempts by each actor obtain no more than the report states', async () => {
   const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({}));
   const KeyId = KeyMetadata?.Arn ?? '';
   const Plaintext = Buffer.from('the payroll');
@@ -202,7 +202,7 @@ test('no actor gets further than the report says: each tries', async () => {
   await drop(id);
 });
 
-test('an empty key has nothing to judge, and is named', async () => {
+test('a key without material is listed as omitted', async () => {
   const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({ Origin: 'EXTERNAL' }));
   const { omitted } = await server.report();
   assert.deepEqual(

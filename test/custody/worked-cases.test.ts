@@ -110,7 +110,7 @@ test('every arrangement of the table has its case', () => {
   );
 });
 
-test('plaintext passes the operator wherever its front serves the data', () => {
+test('plaintext passes through the operator whenever its front serves the data', () => {
   for (const hsm of [undefined, cluster, tenantsCluster]) {
     const table = cellsOf(arrange(hsm ? { ...inHsm, hsm } : {}));
     assert.equal(table.get('operator-as-one P'), 'alone');

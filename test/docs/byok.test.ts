@@ -19,7 +19,7 @@ after(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-test('key material goes in, away and in again as the page says', async () => {
+test('key material is imported, deleted and reimported as the page describes', async () => {
   const blocks = shellBlocks('docs/byok.md');
   const { code, stdout, stderr } = await runShell(blocks.join('\n'), {
     cwd: folder,

@@ -16,7 +16,7 @@ after(() => kms.stop());
 
 const page = join(import.meta.dirname, '..', '..', 'docs', 'compatibility.md');
 
-test('the page is what its generator writes', async () => {
+test('the page matches the output of its generator', async () => {
   assert.equal(await readFile(page, 'utf8'), compatibility());
 });
 

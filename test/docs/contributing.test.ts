@@ -10,7 +10,7 @@ const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 /** Without the indentation that a list gives to a block. */
 const unindented = (block: string): string => block.replace(/^ {3}/gm, '');
 
-test('the steps of adding an operation are those of an operation that there is', () => {
+test('the steps for adding an operation match the code of a real operation', () => {
   const text = read('CONTRIBUTING.md');
   const section = text.slice(text.indexOf('## Adding an operation'), text.indexOf('## Adding a key spec'));
   const blocks = [...section.matchAll(/`((?:src|test)\/[^`]+\.ts)`[^`]*\n {3}```ts\n(.*?)^ {3}```$/gms)];

@@ -28,7 +28,7 @@ echo plain > plain
 aws s3api put-object --bucket invoices --key 2026/11 --body plain > /dev/null
 `;
 
-test('every command of the page answers', async () => {
+test('every command on the page works', async () => {
   const script = [lockholmFunction, setting, ...shellBlocks('docs/custody.md')].join('\n');
   const { code, stdout, stderr } = await runShell(script, {
     cwd: folder,

@@ -78,7 +78,7 @@ test('a key store is made, used, disconnected and connected as the page says', a
   assert.ok(!(await readFile(join(folder, 'sealed'))).includes('attack'));
 });
 
-test('a key goes from an HSM into KMS, and again from its backup', () => {
+test('a key is imported from an HSM into KMS, and again from its backup', () => {
   const [, , shown = ''] = pages;
   assert.equal([...shown.matchAll(/attack at dawn/g)].length, 2, 'decrypted before, and after the restore');
   assert.equal([...shown.matchAll(/^on record +for imports of account 000000000000$/gm)].length, 2);

@@ -39,7 +39,7 @@ test('the commands of the page print what the page shows', async () => {
 
 const request = { principal: 'anonymous', action: 's3:GetObject', resource: 'arn:aws:s3:::bucket/a' };
 
-test('an unexpected decision ends with 1, a malformed document with 2 after the others are decided', async () => {
+test('an unexpected decision exits with 1; a malformed document exits with 2 after the rest are decided', async () => {
   const lines = [
     { request, policies: {}, expect: 'allowed' },
     { request, policies: { identitiy: [] } },

@@ -46,7 +46,7 @@ test('the first five minutes work with the stock aws command, across a kill -9',
   assert.equal(again.stdout, 'attack at dawn', again.stderr);
 });
 
-test('the commands that look at it show what happened', async () => {
+test('the inspection commands show what happened', async () => {
   const lockholm = `${process.execPath} ${lockholmMain}`;
   const script = look.replaceAll('npm run -s lockholm --', lockholm);
   const { code, stdout, stderr } = await runShell(script, {
@@ -58,7 +58,7 @@ test('the commands that look at it show what happened', async () => {
     assert.ok(stdout.includes(expected));
 });
 
-test('the two commands are those of package.json', async () => {
+test('the two commands match the scripts in package.json', async () => {
   const { scripts } = JSON.parse(
     await readFile(join(import.meta.dirname, '..', '..', 'package.json'), 'utf8'),
   );

@@ -40,7 +40,7 @@ test('systemd accepts the unit', (t) => {
   else assert.deepEqual([status, stderr.split('\n').filter((line) => line.includes('lockholm'))], [0, []]);
 });
 
-test('its commands serve and reload with the settings that are shipped', async () => {
+test("the unit's commands start and reload the server with the shipped settings", async () => {
   writeFileSync(join(folder, 'lockholm.yaml'), shipped('lockholm.yaml'));
   for (const name of settingOf('StateDirectory').split(' '))
     mkdirSync(join(folder, name), { mode: Number.parseInt(settingOf('StateDirectoryMode'), 8) });

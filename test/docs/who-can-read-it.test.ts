@@ -35,7 +35,7 @@ const obtained = (stdout: string): readonly (readonly [string, string, string])[
 
 const TOUR_MS = 300_000;
 
-test('the tour comes out as the page says, and leaves nothing but two pages', {
+test('the tour gives the documented results, and leaves only two HTML pages', {
   timeout: TOUR_MS,
 }, async () => {
   const env = { ...programEnvironment, HOME: folder, TMPDIR: folder, NO_UPDATE_NOTIFIER: '1' };
@@ -66,7 +66,7 @@ test('the tour comes out as the page says, and leaves nothing but two pages', {
   }
 });
 
-test('the report of a server of one’s own', async () => {
+test("the commands for a report on the reader's own server work", async () => {
   const server = await startServer();
   const kms = kmsClient(server);
   try {

@@ -72,7 +72,7 @@ for (const vector of hsmCases) {
   });
 }
 
-test('no altered ciphertext, context or material opens', () => {
+test('decryption fails if the ciphertext, context or material was altered', () => {
   const [vector] = cases;
   assert.ok(vector);
   const material = createSecretKey(hex(vector.material));
@@ -87,7 +87,7 @@ test('no altered ciphertext, context or material opens', () => {
   assert.equal(openMessage(createSecretKey(Buffer.alloc(32)), whole, context), undefined);
 });
 
-test('a header that parses is encoded to the same bytes, and no bytes make the parser throw', () => {
+test('a parsed header encodes to the same bytes, and the parser never throws', () => {
   const random = seeded('ciphertext headers');
   let parsed = 0;
   for (let round = 0; round < rounds(3000); round += 1) {

@@ -54,19 +54,19 @@ function setUp(options: Partial<EngineClientOptions> = {}, automatic = true) {
   return { client, connect, far, lost, load };
 }
 
-test('calls made before there is a pair are sent on the first one', async () => {
+test('calls made before a socket pair exists are sent on the first one', async () => {
   const { client, connect } = setUp();
   const call = client.call('random', { length: 16 });
   await connect('fast');
   assert.equal((await call).value.length, 16);
 });
 
-test('an answer in time or `unavailable`', async () => {
+test('a call is answered in time or fails as `unavailable`', async () => {
   const { client } = setUp({ deadlineMs: 50 });
   await assert.rejects(client.call('random', { length: 16 }), code('unavailable'));
 });
 
-test('what waits is bounded by number and by bytes', async () => {
+test('pending calls are limited in number and in bytes', async () => {
   const few = setUp({ maxPending: 2 }).client;
   const kept = [few.call('random', { length: 1 }), few.call('random', { length: 1 })];
   await assert.rejects(few.call('random', { length: 1 }), code('unavailable'));
@@ -80,7 +80,7 @@ test('what waits is bounded by number and by bytes', async () => {
   await assert.rejects(few.call('random', { length: 1 }), code('unavailable'));
 });
 
-test('a message that fits in no frame is refused, and harms no other', async () => {
+test('a message too large for a frame is refused without affecting others', async () => {
   const { client, connect } = setUp();
   await connect('fast');
   const other = client.call('random', { length: 1 });
@@ -89,7 +89,7 @@ test('a message that fits in no frame is refused, and harms no other', async () 
   assert.equal((await other).value.length, 1);
 });
 
-test('a reply that fits in no frame is refused', async () => {
+test('a reply too large for a frame is refused', async () => {
   const { client, connect, load } = setUp();
   await connect('slow');
   await connect('fast');
@@ -104,7 +104,7 @@ test('a reply that fits in no frame is refused', async () => {
   await assert.rejects(client.call('authenticateRows', { rows }), code('refused'));
 });
 
-test('while no domain state is known, calls that need one fail as sealed at once', async () => {
+test('without a domain state, calls that need one fail immediately as sealed', async () => {
   const { client, connect } = setUp();
   await connect('fast');
   await connect('slow');
@@ -113,11 +113,11 @@ test('while no domain state is known, calls that need one fail as sealed at once
   await assert.rejects(client.call('describeDomain', {}), code('sealed'));
 });
 
-test('hello is the client`s own affair', async () => {
+test('callers cannot send the hello message', async () => {
   await assert.rejects(setUp().client.call('hello', {}), code('refused'));
 });
 
-test('a session ends with its pair and reports the last counters seen; a dry run counts nothing', async () => {
+test('a session ends with its socket pair and reports its last counters; dry runs are not counted', async () => {
   const ended: EndedSession[] = [];
   const { client, connect, load, far } = setUp({ onSessionEnd: (session) => ended.push(session) });
   await connect('slow');
@@ -156,7 +156,7 @@ test('a session ends with its pair and reports the last counters seen; a dry run
   assert.deepEqual(ended[1], { session: last, counters: new Map([[a.materialId, 1]]) });
 });
 
-test('a newer pair takes over from one that still lives, without asking for a third', async () => {
+test('a new socket pair replaces a live one without requesting a third', async () => {
   const ended: EndedSession[] = [];
   const { client, connect, lost } = setUp({ onSessionEnd: (session) => ended.push(session) });
   await connect('fast');
@@ -168,7 +168,7 @@ test('a newer pair takes over from one that still lives, without asking for a th
   assert.deepEqual([ended.length, lost], [1, []]);
 });
 
-test('every call comes through when pairs break at any point', async () => {
+test('every call succeeds when socket pairs break at any point', async () => {
   const { client, connect, load, far } = setUp();
   await connect('slow');
   await connect('fast');
@@ -204,7 +204,7 @@ const garbage: readonly [string, Buffer][] = [
   ['an unknown error', Buffer.from('0000000a000000000063' + '00000000', 'hex')],
 ];
 for (const [name, bytes] of garbage) {
-  test(`${name} from the engine closes the pair, and work goes on over a new one`, async () => {
+  test(`${name} from the engine closes the socket pair, and calls continue on a new one`, async () => {
     const { client, connect, lost } = setUp();
     const call = client.call('random', { length: 8 });
     await connect('fast', (socket) => {
@@ -216,7 +216,7 @@ for (const [name, bytes] of garbage) {
   });
 }
 
-test('whatever bytes a front sends, its pair closes or is answered; the engine lives on', async () => {
+test('arbitrary bytes from a front get a reply or close its socket pair, and the engine survives', async () => {
   const random = seeded('front garbage');
   const logged: string[] = [];
   const { client, connect } = setUp();

@@ -85,7 +85,7 @@ for (const vector of materialNames) {
   });
 }
 
-test('no altered domain state opens, nor does one under another root key', () => {
+test('a domain state does not decrypt if altered or under another root key', () => {
   const [vector] = cases;
   assert.ok(vector);
   const root = secret(vector.rootKey);
@@ -107,7 +107,7 @@ function sealRecords(rootKey: string, records: Buffer): Buffer {
   return blob;
 }
 
-test('unknown, missing, doubled and cut records are refused', () => {
+test('unknown, missing, duplicate and truncated records are refused', () => {
   const [vector] = cases;
   assert.ok(vector);
   const root = secret(vector.rootKey);
@@ -129,7 +129,7 @@ test('unknown, missing, doubled and cut records are refused', () => {
   }
 });
 
-test('a domain: sealed, proposed, in force, rotated, retired; its epoch only grows', () => {
+test('the epoch only grows as a domain is unsealed, proposed, activated, rotated and retired', () => {
   const seen: number[] = [];
   const domain = new Domain((state) => seen.push(state.epoch));
   assert.throws(() => domain.proposeFirst(false), code('sealed'));
@@ -163,7 +163,7 @@ test('a domain: sealed, proposed, in force, rotated, retired; its epoch only gro
   assert.deepEqual(seen, [1, 2, 3, 4, 9, 10, 2 ** 32]);
 });
 
-test('every state that follows the first of a dev folder has its mark', () => {
+test('every later state of a dev folder keeps the dev mark', () => {
   const domain = new Domain(() => undefined);
   domain.setRootKey(hex('11'.repeat(32)));
   const load = (blob: Uint8Array) => domain.apply(domain.examine(blob));

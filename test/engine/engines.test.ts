@@ -87,7 +87,7 @@ describe('engines that are killed', () => {
     });
   }
 
-  test('a lone engine is unsealed by the other one, never by the seal', () => {
+  test('a single restarted engine is unsealed by its peer, never by the seal', () => {
     assert.equal(engines.sealUses(), 1);
   });
 
@@ -103,7 +103,7 @@ describe('engines that are killed', () => {
     assert.equal(engines.sealUses(), 4);
   });
 
-  test('a slow engine left without root key, because its peer dies too, is given the seal', async () => {
+  test('a slow engine is unsealed by the seal if its peer dies before passing the root key', async () => {
     const before_ = engines.sealUses();
     await engines.killLane('slow');
     await engines.killLane('fast');
@@ -114,14 +114,14 @@ describe('engines that are killed', () => {
   });
 });
 
-describe('engines that live', () => {
+describe('running engines', () => {
   let engines: TestEngines;
   before(async () => {
     engines = await startEngines();
   });
   after(() => engines.stop());
 
-  test('a malformed frame closes its pair only; the engine goes on', async () => {
+  test('a malformed frame closes only its socket pair, and the engine keeps running', async () => {
     const key = await createKey(engines.engine);
     for (const lane of lanes) {
       const pid = engines.pid(lane);
@@ -145,7 +145,7 @@ describe('engines that live', () => {
     assert.equal(await decrypt(engines, key, await encrypt(engines, key, 'still')), 'still');
   });
 
-  test('no front can unseal or ask for a root key: the messages of engines are unknown on its pair', async () => {
+  test('a front cannot unseal or request a root key: its socket pair refuses engine messages', async () => {
     for (const message of ['c8', 'c9', 'ca']) {
       const socket = await engines.rawPair('fast');
       const seen: Buffer[] = [];
@@ -191,7 +191,7 @@ describe('engines that live', () => {
   });
 });
 
-test('before a domain exists engines answer `sealed`, and the seal alone makes none', async () => {
+test('engines return `sealed` until a domain exists, and the seal alone does not create one', async () => {
   const engines = await startEngines({ domain: false });
   try {
     const binding = Buffer.of(1);

@@ -88,12 +88,12 @@ for (const vector of vectors.errors) {
   });
 }
 
-test('no two messages share a code, and those of engines are none of a front', () => {
+test('message codes are unique, and engine messages are separate from front messages', () => {
   const codes = [...Object.values(messages), ...Object.values(peerMessages)].map(({ code }) => code);
   assert.equal(new Set([ERROR_CODE, ...codes]).size, codes.length + 1);
 });
 
-test('frames arrive whole however the stream is cut', () => {
+test('frames are reassembled however the stream is split', () => {
   const random = seeded('cuts');
   const sent = Array.from({ length: 200 }, (_, id) => ({
     id,
@@ -114,7 +114,7 @@ test('frames arrive whole however the stream is cut', () => {
   }
 });
 
-test('lengths out of bounds are refused before anything is kept', () => {
+test('out-of-range lengths are refused before anything is buffered', () => {
   for (const length of [0, 1, 4, MAX_FRAME + 1, 0xffff_ffff]) {
     const head = Buffer.alloc(4);
     head.writeUInt32BE(length);
@@ -154,7 +154,7 @@ test('a batch is erased once taken', () => {
   assert.deepEqual(writer.take(), Buffer.alloc(10));
 });
 
-test('decoders read what was encoded, and answer noise with FrameError alone', () => {
+test('decoders round-trip encoded data, and throw only FrameError on random input', () => {
   const random = seeded('bodies');
   for (let round = 0; round < rounds(4000); round += 1) {
     const message = random.pick(Object.values(table));

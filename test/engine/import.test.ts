@@ -103,7 +103,7 @@ for (const vector of vectors.wrapped.cases) {
 
 for (const usage of Object.keys(opensslWraps)) {
   for (const keySpec of ['RSA_2048', 'RSA_3072', 'RSA_4096']) {
-    test(`what openssl wraps by ${usage} under ${keySpec} is used as it is`, async () => {
+    test(`material that openssl wraps with ${usage} under ${keySpec} is imported unchanged`, async () => {
       const made = await createImportKey(importKey({ usage, keySpec }));
       assert.equal(made.publicKeyHash, createHash('sha256').update(made.publicKey).digest('hex'));
       const secret = randomBytes(32);
@@ -128,7 +128,7 @@ for (const usage of Object.keys(opensslWraps)) {
   }
 }
 
-test('the engine itself knows whether material is new, whatever the front would like', async () => {
+test("the engine checks the front's claim that material is new or existing", async () => {
   const made = await createImportKey();
   const wrapped = wrap(made, randomBytes(32));
   const { materialId } = await bring(made, wrapped);
@@ -146,7 +146,7 @@ test('the engine itself knows whether material is new, whatever the front would 
   assert.equal((await bring(made, wrapped, { known: [other] })).materialId, materialId);
 });
 
-test('material of another size is refused, and what does not unwrap in one way', async () => {
+test('material of the wrong size is refused, and all unwrap failures give the same error', async () => {
   for (const usage of Object.keys(opensslWraps)) {
     const made = await createImportKey(importKey({ usage }));
     for (const size of [1, 16, 31, 33])
@@ -156,7 +156,7 @@ test('material of another size is refused, and what does not unwrap in one way',
   }
 });
 
-test('a mask by another hash than that of the padding does not unwrap', async () => {
+test('unwrapping fails if the MGF1 hash differs from the OAEP hash', async () => {
   const made = await createImportKey();
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-mgf1-'));
   try {
@@ -175,7 +175,7 @@ test('a mask by another hash than that of the padding does not unwrap', async ()
   }
 });
 
-test('an import key brings material into its own key, by its own algorithm, and does nothing else', async () => {
+test('an import key works only for imports, and only with its own key and algorithm', async () => {
   const made = await createImportKey();
   const wrapped = wrap(made, randomBytes(32));
   const foreign: readonly Partial<Binding>[] = [
@@ -211,7 +211,7 @@ test('an import key brings material into its own key, by its own algorithm, and 
     await assert.rejects(attempt(), code('refused'));
 });
 
-test('import keys are made for keys with imported material alone', async () => {
+test('import keys are created only for keys with imported material', async () => {
   for (const change of [
     { kind: 'key-material' },
     { origin: 'AWS_KMS' },
@@ -230,7 +230,7 @@ test('import keys are made for keys with imported material alone', async () => {
   await assert.rejects(engines.engine.call('createMaterial', { binding: empty }), code('refused'));
 });
 
-test('the slow lane goes on while RSA keys are made', async () => {
+test('the slow lane keeps responding while RSA keys are generated', async () => {
   const order: string[] = [];
   const note = (name: string) => () => order.push(name);
   await Promise.all([

@@ -29,7 +29,7 @@ async function lanes(): Promise<{
   return { fast, slow, domain, create: (binding) => createKey({ call } as never, binding) };
 }
 
-test('encrypt, decrypt, re-encrypt and data keys give back what went in, and count uses', async () => {
+test('encrypt, decrypt, re-encrypt and data keys round-trip, and uses are counted', async () => {
   const { fast, create } = await lanes();
   const [a, b] = [
     await create(),
@@ -71,7 +71,7 @@ test('encrypt, decrypt, re-encrypt and data keys give back what went in, and cou
   assert.equal(silent.plaintext.length, 0);
 });
 
-test('two sessions count apart', async () => {
+test('two sessions have separate counters', async () => {
   const { fast, create } = await lanes();
   const key = await create();
   const request = { ...key, plaintext: Buffer.of(1), context };
@@ -81,7 +81,7 @@ test('two sessions count apart', async () => {
   assert.equal((await fast.encrypt(request, two)).counter, 1);
 });
 
-test('a ciphertext decrypts under its key, material and context only, with one error for all', async () => {
+test('decrypting with the wrong key, material or context always gives the same error', async () => {
   const { fast, create } = await lanes();
   const a = await create();
   const sameKeyNewMaterial = await create();
@@ -114,7 +114,7 @@ test('sizes out of bounds are refused', async () => {
   }
 });
 
-test('a token serves nothing but its kind, whatever the front asks', async () => {
+test('a token works only for operations of its kind', async () => {
   const { fast, slow, create } = await lanes();
   const key = await create();
   const binding = encodeBinding(accessKeyBinding);
@@ -132,7 +132,7 @@ test('a token serves nothing but its kind, whatever the front asks', async () =>
   );
 });
 
-test('material is made only for bindings that a key can have', async () => {
+test('material is generated only for valid key bindings', async () => {
   const { create } = await lanes();
   const bad: readonly Partial<Binding>[] = [
     { kind: 'access-key-secret' },
@@ -154,7 +154,7 @@ test('material is made only for bindings that a key can have', async () => {
   await create({ ...keyBinding, keyId: 'mrk-1234abcd12ab34cd56ef1234567890ab', region: '*' });
 });
 
-test('access keys are made only for bindings of access keys', async () => {
+test('access keys are generated only for access key bindings', async () => {
   const { slow } = await lanes();
   for (const change of [
     { kind: 'key-material' },
@@ -182,7 +182,7 @@ test('rows are authenticated and verified', async () => {
   assert.deepEqual((await fast.verifyRows({ rows }, session)).valid, [true, false, false]);
 });
 
-test('tokens move to the current domain key; retired ones open no more', async () => {
+test('tokens are re-encrypted under the current domain key, and fail under a retired one', async () => {
   const { fast, slow, create } = await lanes();
   const key = await create();
   const load = async (proposal: { blob: Uint8Array }) => slow.loadDomain({ blob: proposal.blob }, session);

@@ -51,7 +51,7 @@ const bytes = (each: Readonly<Record<string, string>>, name: string): Buffer => 
 const where = ({ file: name }: Group, { tcId }: Readonly<Record<string, string>>) => `${name} ${tcId}`;
 const session = new Session();
 
-test('there are as many cases as were taken', () => {
+test('the expected number of vectors is present', () => {
   const cases = groups.flatMap(({ tests }) => tests);
   assert.deepEqual([cases.length, cases.filter(({ result }) => result === 'valid').length], [234, 91]);
 });
@@ -70,7 +70,7 @@ const signers: readonly (readonly [prefix: string, Signer])[] = [
   ['mldsa_', mlDsaSigner],
 ];
 for (const [prefix, signer] of signers)
-  test(`signatures of ${prefix} are valid or not, by their message and by what is computed of it`, async () => {
+  test(`signatures of ${prefix} verify as expected, from the message and from its digest`, async () => {
     for (const group of of(prefix)) {
       const publicKey = publicKeyOf(group);
       const key = { publicKey, privateKey: publicKey };
@@ -104,7 +104,7 @@ const holding =
 const bound = { binding: Buffer.alloc(0), token: Buffer.alloc(0) };
 const code = (expected: string) => (error: { code?: string }) => error.code === expected;
 
-test('RSAES-OAEP decrypts what is valid alone, and fails in one way', async () => {
+test('RSAES-OAEP decrypts only valid ciphertexts, and always fails with the same error', async () => {
   for (const group of of('rsa_oaep_')) {
     const { algorithm, privateKey = '' } = group;
     const key = createPrivateKey({ key: hex(privateKey), format: 'der', type: 'pkcs8' });
@@ -119,7 +119,7 @@ test('RSAES-OAEP decrypts what is valid alone, and fails in one way', async () =
   }
 });
 
-test('ECDH gives the shared secret, and refuses what is no point on the curve of the key', async () => {
+test("ECDH derives the shared secret, and refuses points that are not on the key's curve", async () => {
   for (const group of of('ecdh_')) {
     const size = group.curve.slice(4, 7);
     const [crv, name] = [`P-${size}`, size === '256' ? 'prime256v1' : group.curve];
@@ -143,7 +143,7 @@ test('ECDH gives the shared secret, and refuses what is no point on the curve of
   }
 });
 
-test('ML-KEM opens ciphertexts of its size', async () => {
+test('ML-KEM decapsulates ciphertexts of the correct size', async () => {
   for (const group of of('mlkem_')) {
     const asymmetricKeyType = group.parameters.toLowerCase() as 'ml-kem-512';
     const key = createPrivateKey({ key: hex(group.seed ?? ''), format: 'raw-seed', asymmetricKeyType });

@@ -22,7 +22,7 @@ test('there are vectors of row MACs, all different', () => {
   assert.equal(new Set(cases.map(({ mac }) => mac)).size, cases.length);
 });
 
-test('the MAC of an event in the outbox is over its id and envelope', () => {
+test('the MAC of an outbox event covers its id and envelope', () => {
   const vector = cases.find(({ table }) => table === 'outbox');
   assert.ok(vector !== undefined);
   const event = { id: vector.id, envelope: hex(vector.content), body: Buffer.of(1) };

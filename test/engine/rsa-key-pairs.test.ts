@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RsaKeyPairPool } from '../../src/engine/algorithms/rsa/key-pair-pool.ts';
 
-test('key pairs are in stock before they are wanted, as many as were asked for, and each is given out once', async () => {
+test('the pool pregenerates the configured number of key pairs, and returns each only once', async () => {
   const pairs = new RsaKeyPairPool(new Map([[512, 2]]));
   const filled = async () => {
     while (pairs.count(512) < 2) await sleep(20);

@@ -16,7 +16,7 @@ const binding = encodeBinding(facts);
 const context = Buffer.from('context');
 const code = (expected: string) => ({ code: expected });
 
-test('data keys under an S3 root open in their context, under their root', async () => {
+test('data keys under an S3 root decrypt only with the same context and root', async () => {
   const { engine } = engines;
   const { token } = await engine.call('createS3Root', { binding });
   const made = await engine.call('generateS3DataKey', { binding, token, context });
@@ -42,7 +42,7 @@ test('data keys under an S3 root open in their context, under their root', async
   await assert.rejects(unwrap({ binding: foreign }), code('wrong-token'));
 });
 
-test('an S3 root is used for nothing else, and nothing else as an S3 root', async () => {
+test('an S3 root and other kinds of key are not interchangeable', async () => {
   const { engine } = engines;
   const { token } = await engine.call('createS3Root', { binding });
   const plaintext = Buffer.from('x');

@@ -9,7 +9,7 @@ import { assertAllRefused, probeFlags } from '../support/sandbox-outcome.ts';
 
 const probe = join(import.meta.dirname, '..', 'support', 'sandbox-probe.ts');
 
-test('an engine that runs can open no file, socket, process, worker or database', async () => {
+test('a running engine cannot open a file, socket, process, worker or database', async () => {
   const flags = [...engineFlags(), ...probeFlags(probe)];
   const stdio = ['ignore', 'ignore', 'inherit', 'ignore', 'ipc'] as const;
   await assertAllRefused(startSandboxed(flags, [probe, 'fast'], [...stdio]));

@@ -33,7 +33,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 test('there are vectors of seal files', () => assert.deepEqual([valid.length, invalid.length], [1, 11]));
 
-test('a seal of the vectors is written and read to the byte', () => {
+test('seal vectors are written and read byte for byte', () => {
   for (const { rootKey, text } of valid) {
     assert.equal(encodeSeal(hex(rootKey)).toString(), text);
     const parsed = parseSeal(Buffer.from(text));
@@ -43,7 +43,7 @@ test('a seal of the vectors is written and read to the byte', () => {
 });
 
 for (const { name, text, problem } of invalid) {
-  test(`no seal: ${name}`, () => {
+  test(`an invalid seal is refused: ${name}`, () => {
     assert.deepEqual(parseSeal(Buffer.from(text)), { problem });
     writeFileSync(path, text, { mode: 0o600 });
     assert.throws(() => openSealFile(path), { name: 'SealError', code: problem });
@@ -51,7 +51,7 @@ for (const { name, text, problem } of invalid) {
   });
 }
 
-test('a new seal is private, whole, alone in its folder, and different each time', () => {
+test('a new seal is private, complete and unique, and leaves no temporary file', () => {
   createSealFile(path);
   assert.equal(statSync(path).mode & 0o777, 0o600);
   assert.deepEqual(readdirSync(folder), ['seal']);
@@ -78,7 +78,7 @@ test('a seal that others may read or write is refused, and the message says what
   }
 });
 
-test('a seal in a folder that others may write to is neither made nor used, unless only owners rename there', () => {
+test('a seal is neither created nor used in a folder writable by others, unless it is sticky', () => {
   createSealFile(path);
   for (const mode of [0o777, 0o720, 0o702]) {
     chmodSync(folder, mode);
@@ -91,7 +91,7 @@ test('a seal in a folder that others may write to is neither made nor used, unle
   }
 });
 
-test('a missing seal, one through a symbolic link, and a folder are refused', () => {
+test('a missing seal, a symbolic link and a folder are refused', () => {
   assert.throws(() => openSealFile(path), { code: 'missing', message: /--seal/ });
   createSealFile(path);
   symlinkSync(path, `${path}-link`);

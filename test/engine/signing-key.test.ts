@@ -11,7 +11,7 @@ test("the signing key of AWS's published example", () => {
   assert.equal(key.toString('hex'), 'c4afb1cc5771d871763a393e44b703571b55cc28424d1a5e86da6ed3c154a4b9');
 });
 
-test('what is no scope is refused', () => {
+test('an invalid scope is refused', () => {
   const secret = createSecretKey(Buffer.from('x'));
   const scope = { date: '20150830', region: 'us-east-1', service: 'iam' };
   for (const bad of [
@@ -24,7 +24,7 @@ test('what is no scope is refused', () => {
   }
 });
 
-test('secrets have the form that AWS gives them', () => {
+test("secrets have AWS's format", () => {
   const secrets = Array.from({ length: 50 }, () => generateAccessKeySecret().toString());
   for (const secret of secrets) assert.match(secret, /^[A-Za-z0-9+/]{40}$/);
   assert.equal(new Set(secrets).size, 50);

@@ -23,20 +23,20 @@ const code = (expected: string) => (error: { code?: string }) => error.code === 
 const open = (token: Uint8Array, of: Binding = store) =>
   engines.engine.call('openStoreCredential', { binding: encodeBinding(of), token });
 
-test('a password that was given comes back for its login', async () => {
+test('a stored password is returned for its login', async () => {
   const { token } = await engines.engine.call('sealStoreCredential', { binding, password: 'a Passw0rd' });
   assert.ok(!Buffer.from(token).includes('Passw0rd'));
   assert.deepEqual(await open(token), { password: 'a Passw0rd' });
 });
 
-test('each new password is another one, in the form of CloudHSM', async () => {
+test("generated passwords are unique and in CloudHSM's format", async () => {
   const made = await Promise.all([1, 2].map(() => engines.engine.call('createStoreCredential', { binding })));
   const passwords = await Promise.all(made.map(async ({ token }) => (await open(token)).password));
   for (const password of passwords) assert.match(password, /^[A-Za-z0-9]{32}$/);
   assert.equal(new Set(passwords).size, 2);
 });
 
-test('no other store, user, account or Region opens it', async () => {
+test('a credential does not decrypt for another store, user, account or Region', async () => {
   const { token } = await engines.engine.call('createStoreCredential', { binding });
   for (const other of [{ keyId: 'cks-1' }, { account: '999988887777' }, { region: 'us-east-1' }])
     await assert.rejects(open(token, { ...store, ...other }), code('wrong-token'));
@@ -44,7 +44,7 @@ test('no other store, user, account or Region opens it', async () => {
     await assert.rejects(open(token, { ...store, ...other }), code('refused'));
 });
 
-test('nothing but a credential of a store is opened for a login', async () => {
+test('only a store credential can be decrypted for a login', async () => {
   const { engine } = engines;
   const accessKey = await engine.call('createAccessKey', { binding: encodeBinding(accessKeyBinding) });
   await assert.rejects(open(accessKey.token, accessKeyBinding), code('refused'));
@@ -59,7 +59,7 @@ test('nothing but a credential of a store is opened for a login', async () => {
   await assert.rejects(open(material.token), code('wrong-token'));
 });
 
-test('a credential of a store is used for nothing else', async () => {
+test('a store credential cannot be used for anything else', async () => {
   const { engine } = engines;
   const { token } = await engine.call('createStoreCredential', { binding });
   const scope = { date: '20260115', region: 'eu-central-1', service: 'kms' };
@@ -71,12 +71,12 @@ test('a credential of a store is used for nothing else', async () => {
   );
 });
 
-test('passwords that no HSM takes are refused', async () => {
+test('passwords that an HSM would not accept are refused', async () => {
   for (const password of ['short6', 'x'.repeat(33), 'line\nbreak', 'ümlaute!'])
     await assert.rejects(engines.engine.call('sealStoreCredential', { binding, password }), code('refused'));
 });
 
-test('a rotation of the domain key takes it along', async () => {
+test('a credential survives a rotation of the domain key', async () => {
   const { token } = await engines.engine.call('sealStoreCredential', { binding, password: 'to be kept' });
   const { tokens } = await engines.engine.call('rewrapTokens', { tokens: [{ binding, token }] });
   const [fresh] = tokens;

@@ -56,7 +56,7 @@ function others(binding: Binding): readonly Binding[] {
 }
 
 for (const binding of [keyBinding, accessKeyBinding]) {
-  test(`a token of one ${binding.kind} opens as no other, fresh or cached`, () => {
+  test(`a token of one ${binding.kind} does not open under another binding, cached or not`, () => {
     const token = make(binding);
     const cached = new OpenedTokens();
     cached.open(state, token, encodeBinding(binding));
@@ -70,7 +70,7 @@ for (const binding of [keyBinding, accessKeyBinding]) {
   });
 }
 
-test('a token has no bit to spare, fresh or cached', () => {
+test('a token with any bit flipped is refused, cached or not', () => {
   const token = make(keyBinding);
   const binding = encodeBinding(keyBinding);
   const cached = new OpenedTokens();
@@ -93,7 +93,7 @@ test('a token has no bit to spare, fresh or cached', () => {
   }
 });
 
-test('opened tokens are bounded, keep what is in use, and forget on request', () => {
+test('the token cache is bounded, keeps tokens in use, and evicts on request', () => {
   const opened = new OpenedTokens(10);
   const binding = encodeBinding(keyBinding);
   const tokens = Array.from({ length: 50 }, () => make(keyBinding));
@@ -109,7 +109,7 @@ test('opened tokens are bounded, keep what is in use, and forget on request', ()
   assert.notEqual(opened.open(state, hot, binding), first);
 });
 
-test('opened tokens under a retired domain key are forgotten', () => {
+test('cached tokens under a retired domain key are evicted', () => {
   const opened = new OpenedTokens();
   const binding = encodeBinding(keyBinding);
   const token = make(keyBinding);
@@ -120,7 +120,7 @@ test('opened tokens under a retired domain key are forgotten', () => {
   assert.throws(() => opened.open(later, token, binding), code('unknown-domain-key'));
 });
 
-test('the binding decoder takes what was encoded, to the byte, and nothing else', () => {
+test('the binding decoder accepts only exact encodings', () => {
   const random = seeded('bindings');
   for (let round = 0; round < rounds(2000); round += 1) {
     const values = bindingFields.map((field) => [field, random.bytes(random.below(12)).toString('utf8')]);

@@ -40,7 +40,7 @@ for (const program of programs) {
       });
     }
 
-    test('wants the encryption context and the key that a file was encrypted with', async () => {
+    test('requires the encryption context and the key that encrypted the file', async () => {
       const job = { keyId: 'alias/second' };
       const encrypted = await workshop.encrypt(program, workshop.write(bytes(100)), job);
       await workshop.refuse(program, encrypted, { ...job, context: { purpose: 'other', year: '2026' } });
@@ -69,7 +69,7 @@ for (const [one, other] of [
   });
 }
 
-test('a file from before a rotation of the key is read, by its id too', async () => {
+test('a file encrypted before a key rotation still decrypts, including by key id', async () => {
   for (const program of [pythonProgram, encryptionSdkPython]) {
     const source = workshop.write(bytes(1000));
     const encrypted = await workshop.encrypt(program, source, { keyId: 'alias/second' });

@@ -25,7 +25,7 @@ print(peak if sys.platform == 'darwin' else peak * 1024)
 `;
 
 for (const program of programs) {
-  test(`${program.name} holds less in memory than the file is long`, async () => {
+  test(`${program.name} uses less memory than the size of the file`, async () => {
     const peak = async (job: Job): Promise<number> => {
       const { stdout } = await promisify(execFile)(python, ['-c', measure, ...argumentsOf(program, job)], {
         env: workshop.env,

@@ -65,7 +65,7 @@ const withSpies = (folder: string, path: string): string => {
   return log;
 };
 
-test('no key is an argument or in the environment of a process', async () => {
+test('no key appears in the arguments or environment of a process', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-spies-'));
   try {
     const path = workshop.env.PATH ?? '';

@@ -70,7 +70,7 @@ for (const program of programs) {
 }
 
 for (const program of [pythonProgram, typescriptProgram]) {
-  test(`${program.name} refuses a file with chunks exchanged, doubled or left out`, async () => {
+  test(`${program.name} refuses a file with swapped, duplicated or missing chunks`, async () => {
     const file = readFileSync(await workshop.encrypt(program, workshop.write(bytes('chunks'))));
     const at = file.length - length - 3 * TAG;
     const size = CHUNK + TAG;

@@ -20,7 +20,7 @@ const linesMatching = (paths: readonly string[], pattern: RegExp): readonly stri
         .map((line) => `${path}: ${line.trim().slice(0, 120)}`),
     );
 
-test('nothing is left to do in the code', () => {
+test('the code has no to-do comments', () => {
   assert.deepEqual(linesMatching(code, /\b(?:TODO|FIXME|XXX|HACK)\b/), []);
 });
 
@@ -44,7 +44,7 @@ test('the type checker and the linter stay strict', () => {
   assert.equal(rules.style.noNonNullAssertion, 'error');
 });
 
-test('no file names a path of the machine that it was written on', () => {
+test("no file contains a path from a developer's machine", () => {
   const models = (path: string) => path.startsWith('tools/models/');
   assert.deepEqual(
     linesMatching(

@@ -25,7 +25,7 @@ const accepted = [
   'MIT OR Apache-2.0',
 ];
 
-test('what is shipped has a licence that may be shipped', () => {
+test('shipped dependencies have permitted licences', () => {
   const problems = installed
     .filter(([, { dev }]) => dev !== true)
     .filter(([, { license }]) => license === undefined || !accepted.includes(license))

@@ -33,7 +33,7 @@ test('run-time code imports Node and shipped dependencies only, types too', () =
 });
 
 /** Modules that load each other cannot be loaded in both orders: which one is complete first depends on who asks. */
-test('modules do not import each other in a circle', () => {
+test('there are no import cycles', () => {
   const graph = new Map(
     sourceFiles().map((path) => {
       const loaded = importsOf(
@@ -56,7 +56,7 @@ test('modules do not import each other in a circle', () => {
   assert.deepEqual(circles, []);
 });
 
-test('the rule of direction catches what it is for', () => {
+test('the import order rule detects violations', () => {
   const refused = [
     ['core/ids.ts', '../store/contract.ts'],
     ['kms/keys.ts', '../engine/tokens.ts'],

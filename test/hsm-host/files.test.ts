@@ -50,7 +50,7 @@ test('the secret of a family is derived from the seal', () => {
   }
 });
 
-test('marks have the exact documented form', async () => {
+test('rollback marks have exactly the documented format', async () => {
   for (const { text, tag, ...numbers } of marks) {
     const mark = { ...numbers, tag: hex(tag) };
     await new RollbackMarks(folder).set(HSM, mark);
@@ -60,14 +60,14 @@ test('marks have the exact documented form', async () => {
   }
 });
 
-test('a damaged mark is refused, and does not count as missing', () => {
+test('a damaged rollback mark is refused, not treated as missing', () => {
   for (const text of notMarks) {
     placeMark(text);
     assert.throws(() => new RollbackMarks(folder).get(HSM), /is not a mark/);
   }
 });
 
-test('of concurrent marks the last one is stored', async () => {
+test('the last of several concurrent rollback marks is stored', async () => {
   const all = new RollbackMarks(folder);
   const tag = Buffer.alloc(16, 1);
   await Promise.all(Array.from({ length: 20 }, (_, i) => all.set(HSM, { records: i, tag, changes: i })));

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { HostProcess } from '../../src/hsm-host/host-process.ts';
 
-test('a second stop ends the first one, which waits for HSMs', { timeout: 30_000 }, async (t) => {
+test('a second stop interrupts a first one that is waiting for HSMs', { timeout: 30_000 }, async (t) => {
   const data = mkdtempSync(join(tmpdir(), 'lockholm-hsm-host-'));
   t.after(() => rmSync(data, { recursive: true, force: true }));
   const paired = Promise.withResolvers<Socket>();

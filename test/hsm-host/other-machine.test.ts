@@ -155,7 +155,7 @@ test('a second server is refused with a reason, and a server without the key doe
   );
 });
 
-test('the key gives access only to files of HSMs and backups, and another key to nothing', async () => {
+test('the key gives access only to HSM files and backups, and a wrong key gives none', async () => {
   const keyFile = join(folder.path, 'hsms-of-another', 'hsm-host-key');
   const another = await startHsmMachine(dirname(keyFile));
   const [host = '', port = ''] = another.address.split(':');

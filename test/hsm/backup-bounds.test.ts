@@ -73,7 +73,7 @@ test('the number of exports of a key is limited', async () => {
   local.drop();
 });
 
-test('a backup that is too long is dropped, so that another one can be written', () => {
+test('an oversized backup is discarded so that another can be written', () => {
   const backups = new BackupTransfer();
   const part = Buffer.alloc(MAX_BACKUP / 2 + 1);
   backups.write(part);
@@ -82,7 +82,7 @@ test('a backup that is too long is dropped, so that another one can be written',
   assert.throws(() => backups.write(part), { code: 'refused' });
 });
 
-test('a backup with other content than changes is refused', () => {
+test('a backup that contains anything but changes is refused', () => {
   const [key, nonce, aad] = [createSecretKey(randomBytes(32)), randomBytes(12), Buffer.from('aad')];
   const header = { version: 1, clusterId: '', clusterCertificate: '', wraps: [], mac: undefined };
   for (const content of [Buffer.from([0, 1, 134, 161]), Buffer.from([0, 0, 0, 1])]) {

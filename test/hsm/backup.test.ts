@@ -88,7 +88,7 @@ test('a backup restores keys, users and receipts into another HSM, with only the
   assert.equal((await restored.describe()).keys, 2);
 });
 
-test('an altered backup is refused, and other data too', async () => {
+test('altered backups and data that is not a backup are refused', async () => {
   const cluster = newCluster();
   const one = await cluster.active();
   const blob = await backUp(one);

@@ -107,7 +107,7 @@ test('after an interrupted replaceUnlockCode the old code is valid until the new
   hsm.drop();
 });
 
-test('after an interrupted confirmUnlockCode the old code does not open an HSM that has the change', async () => {
+test('after an interrupted confirmUnlockCode, the old code fails on an HSM that stored the change', async () => {
   const { hsm, code } = await active();
   const { unlockCode } = await hsm.cluster.replaceUnlockCode({}, ADMIN);
   const plans = await hsm.cuts(async () =>

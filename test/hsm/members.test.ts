@@ -261,7 +261,7 @@ test('kill -9 of one member under load loses nothing that was acknowledged', asy
   for (const { handle, blob } of sealed) await opens(again, handle, blob);
 });
 
-test('three members agree, even on concurrent changes of two', async () => {
+test('three members converge, even when two make concurrent changes', async () => {
   const { cluster, one, other } = await two();
   const third = await cluster.join(one, 'hsm-third234567');
   await cluster.pair(other, third);

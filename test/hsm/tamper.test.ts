@@ -146,7 +146,7 @@ test('a tampered HSM erases itself if a backup has its keys', async () => {
   assert.equal(statSync(hsm.path('log')).size, 0);
 });
 
-test('one damaged slot of the superblock is rewritten, and two halt the HSM', async () => {
+test('one damaged superblock slot is repaired, but two halt the HSM', async () => {
   const { hsm } = await withKeys(1);
   for (const slot of ['slot-a', 'slot-b'] as const) {
     await hsm.stop();
@@ -244,7 +244,7 @@ function recordsOf(log: Buffer): readonly { readonly at: number; readonly size: 
   throw new Error('the log has another form');
 }
 
-test('the overwritten record of a deleted key is accepted, and any other is tampering', async () => {
+test('an overwritten record counts as tampering unless its key was deleted', async () => {
   const { cluster, hsm, handles } = await withKeys(2);
   const alice = await cluster.login(hsm);
   await alice.call('deleteKey', { handle: handles[0] ?? '' });

@@ -179,7 +179,7 @@ test('a change that cannot be read is not stored', () => {
   assert.equal(reopen().count('user'), 0);
 });
 
-test('of two concurrent changes a removal wins, in any order and after a restart', () => {
+test('a removal wins over a concurrent change, in any order and after a restart', () => {
   const removal = changeOf({ removed: true, content: none });
   const change = changeOf({ origin: 'c' });
   for (const order of [
@@ -195,7 +195,7 @@ test('of two concurrent changes a removal wins, in any order and after a restart
   }
 });
 
-test('a change that lost does not remove the newer one', () => {
+test('a change that lost a conflict does not remove the newer one', () => {
   const { vault, reopen } = begin('a');
   vault.receive(changeOf({ origin: 'c', content: encodeValue('user', { ...user, version: 'c' }) }));
   vault.receive(changeOf({ origin: 'b' }));

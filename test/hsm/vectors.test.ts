@@ -43,7 +43,7 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test('unlock codes have the same form as ever, and typing errors are detected', () => {
+test('the format of unlock codes is unchanged, and typing errors are detected', () => {
   for (const { bytes: hex, text } of kept.unlockCodes) {
     assert.equal(formatCode(Buffer.from(hex, 'hex')), text);
     assert.equal(

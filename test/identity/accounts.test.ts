@@ -76,7 +76,7 @@ describe('accounts and their root access keys, with real engines', () => {
   });
 });
 
-test('new ids differ and have AWS form', () => {
+test("new ids are unique and in AWS's format", () => {
   const ids = Array.from({ length: 100 }, newAccessKeyId);
   assert.equal(new Set(ids).size, 100);
   for (const id of ids) assert.match(id, /^AKIA[A-Z2-7]{16}$/);

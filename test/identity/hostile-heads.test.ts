@@ -22,7 +22,7 @@ describe('the work before a request is authenticated', () => {
   });
   after(() => world.close());
 
-  test('a header that is named again and again is refused', async () => {
+  test('a header that is listed repeatedly is refused', async () => {
     const names = ['host', ...Array<string>(3880).fill('a')];
     const lines = { host: 'localhost', a: xs(8000), 'x-amz-date': amzDate(world.clock.ms) };
     const verifier = new SigV4Verifier(world, new Map([['s3', { path: 'encoded-once', presigned: true }]]));
@@ -52,7 +52,7 @@ describe('the work before a request is authenticated', () => {
     assert.ok(read.mock.callCount() > 0);
   });
 
-  test('grows with the size of the head, and no faster', () => {
+  test('grows at most linearly with the size of the headers', () => {
     /** How many header lines are read, and how much text is made, for a head of so many lines. */
     const cost = (count: number) => {
       const names = Array.from({ length: count }, (_, i) => `h${i}`);

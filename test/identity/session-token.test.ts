@@ -8,7 +8,7 @@ import vector from '../vectors/session-token.json' with { type: 'json' };
 
 const rowKey = Buffer.from(vector.rowKey, 'hex');
 
-test('a token and its secret are as docs/formats/session-token.md has them', () => {
+test('a token and its secret match docs/formats/session-token.md', () => {
   assert.equal(encodeSession(vector.claims as unknown as SessionClaims), vector.token);
   assert.deepEqual(decodeSession(vector.token), vector.claims);
   assert.equal(sessionSecret(createSecretKey(rowKey), claimsBytes(vector.token)).toString(), vector.secret);
@@ -22,7 +22,7 @@ test('a token and its secret are as docs/formats/session-token.md has them', () 
   assert.equal(mac.subarray(0, 30).toString('base64'), vector.secret);
 });
 
-test('other texts are no session tokens', () => {
+test('malformed session tokens are refused', () => {
   const long = `LKS1.${Buffer.from(JSON.stringify({ ...vector.claims, name: 'x'.repeat(MAX_TOKEN) })).toString('base64url')}`;
   for (const text of [
     '',

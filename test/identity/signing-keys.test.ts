@@ -7,7 +7,7 @@ import { SigV4Verifier } from '../../src/identity/sigv4/verifier.ts';
 import { amzDate, headOf, signedHeaders } from './signing.ts';
 import { accessKeyId, openWorld, secret, type World } from './world.ts';
 
-describe('signing keys are kept for their day', () => {
+describe('the daily cache of signing keys', () => {
   let world: World;
   let verifier: SigV4Verifier;
   beforeEach(async () => {
@@ -21,14 +21,14 @@ describe('signing keys are kept for their day', () => {
     return verifier.authenticate(headOf(headers), 'kms', hash('sha256', '{}', 'hex'));
   };
 
-  test('the engine is asked once for an access key, day, Region and service', async () => {
+  test('calls the engine once per access key, day, Region and service', async () => {
     for (const region of ['eu-central-1', 'eu-central-1', 'us-east-1', 'eu-central-1']) {
       await authenticate(secret, region);
     }
     assert.equal(world.engine.derived, 2);
   });
 
-  test('also of URLs that are signed in their query', async () => {
+  test('covers presigned URLs too', async () => {
     const policy = { path: 'encoded-once', presigned: true } as const;
     verifier = new SigV4Verifier(world, new Map([['s3', policy]]));
     const [region, host] = ['us-east-1', 'localhost'];
@@ -47,14 +47,14 @@ describe('signing keys are kept for their day', () => {
     await assert.rejects(get(signed(secret)), { code: 'UnrecognizedClientException' });
   });
 
-  test('and again on the next day, when yesterday is over', async () => {
+  test('calls the engine again on the next day', async () => {
     await authenticate();
     world.clock.ms += DAY_MS;
     await authenticate();
     assert.equal(world.engine.derived, 2);
   });
 
-  test('a request of before midnight is accepted after it', async () => {
+  test('accepts a request signed before midnight that arrives after it', async () => {
     world.clock.ms = Date.parse('2026-11-24T23:59:30Z');
     const headers = signedHeaders({ accessKeyId, secretAccessKey: secret }, { time: world.clock.ms });
     world.clock.ms += 60_000;
@@ -62,7 +62,7 @@ describe('signing keys are kept for their day', () => {
     await verifier.authenticate(headOf(headers), 'kms', hash('sha256', '{}', 'hex'));
   });
 
-  test('wrong signatures of one scope ask once, and change nothing for right ones', async () => {
+  test('calls the engine once for wrong signatures in one scope, without affecting correct ones', async () => {
     for (let i = 0; i < 10; i++)
       await assert.rejects(authenticate('wrong'), { code: 'InvalidSignatureException' });
     await authenticate();
@@ -70,7 +70,7 @@ describe('signing keys are kept for their day', () => {
     assert.equal(world.engine.derived, 1);
   });
 
-  test('first requests that come at one time ask once', async () => {
+  test('calls the engine once for concurrent first requests', async () => {
     await Promise.all(Array.from({ length: 60 }, () => authenticate()));
     assert.equal(world.engine.derived, 1);
   });
@@ -93,7 +93,7 @@ describe('signing keys are kept for their day', () => {
     return Object.fromEntries(counts);
   };
 
-  test('a stranger with Regions of his own making is told to slow down, and asks little of the engine', async () => {
+  test('throttles an attacker who invents Regions, and limits calls to the engine', async () => {
     await authenticate();
     assert.deepEqual(await codes(madeUp(1000)), { InvalidSignatureException: 99, ThrottlingException: 901 });
     assert.equal(world.engine.derived, 100);
@@ -107,7 +107,7 @@ describe('signing keys are kept for their day', () => {
     assert.equal(world.engine.derived, 120);
   });
 
-  test('and takes nothing from who has signed for a Region before, also on another day', async () => {
+  test('does not throttle a Region that the access key has used before, even on a later day', async () => {
     await authenticate();
     await codes(madeUp(1000));
     await authenticate();
@@ -121,7 +121,7 @@ describe('signing keys are kept for their day', () => {
     }
   });
 
-  test('nor from other access keys, and asks nothing for one that is not there or inactive', async () => {
+  test('does not throttle other access keys, and skips the engine for unknown or inactive ones', async () => {
     const other = 'AKIAI44QH8DHBEXAMPLE';
     await world.close();
     world = await openWorld({ [accessKeyId]: secret, [other]: 'other' });
@@ -138,7 +138,7 @@ describe('signing keys are kept for their day', () => {
     assert.equal(world.engine.derived, 101);
   });
 
-  test('an access key that is made inactive is refused at once, and again accepted when active', async () => {
+  test('refuses a deactivated access key immediately, and accepts it once reactivated', async () => {
     await authenticate();
     await world.putAccessKey(accessKeyId, 2, 'Inactive');
     await assert.rejects(authenticate(), { code: 'UnrecognizedClientException' });
@@ -147,7 +147,7 @@ describe('signing keys are kept for their day', () => {
     assert.equal(world.engine.derived, 2);
   });
 
-  test('an access key that is deleted is refused at once', async () => {
+  test('refuses a deleted access key immediately', async () => {
     await authenticate();
     await world.rows.commit({ delete: [{ table: 'access-key', id: accessKeyId, version: 1 }] });
     await assert.rejects(authenticate(), { code: 'UnrecognizedClientException' });

@@ -101,7 +101,7 @@ const signers: Readonly<Record<string, (request: Request, now: Date) => Promise<
 
 const lines = (headers: Record<string, string>): string[] => Object.entries(headers).flat();
 
-describe('signatures of others', () => {
+describe('signatures from independent implementations', () => {
   let world: World;
   before(async () => {
     world = await openWorld();
@@ -114,7 +114,7 @@ describe('signatures of others', () => {
   };
 
   for (const [name, sign] of Object.entries(signers)) {
-    test(`${name}: any request verifies, and none with one byte changed`, async () => {
+    test(`${name}: every request verifies, and fails with one byte changed`, async () => {
       await fc.assert(
         fc.asyncProperty(request, fc.nat(), fc.integer({ min: 1, max: 94 }), async (source, at, shift) => {
           const signed = await sign(source, new Date(world.clock.ms));

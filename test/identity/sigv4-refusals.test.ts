@@ -21,7 +21,7 @@ const MISMATCH =
 const UNKNOWN_TOKEN = 'The security token included in the request is invalid.';
 const REPEATED = { Authorization: 'AWS4-HMAC-SHA256 Credential=a' };
 
-describe('requests that are not signed as they must be', () => {
+describe('incorrectly signed requests', () => {
   let world: World;
   before(async () => {
     world = await openWorld();
@@ -45,7 +45,7 @@ describe('requests that are not signed as they must be', () => {
     return headOf({ ...headers, Authorization: edit(headers.Authorization ?? '') });
   };
 
-  test('what is signed well is accepted', async () => {
+  test('a correctly signed request is accepted', async () => {
     const { caller, region } = await authenticate(headOf(sign()));
     assert.deepEqual(
       { ...caller, region },
@@ -121,7 +121,7 @@ describe('requests that are not signed as they must be', () => {
         `got '${accessKeyId}/20261124/eu-central-1/kms'`,
     ));
 
-  test('wrong Region, service, terminator and date in the scope, told at once', () =>
+  test('wrong Region, service, terminator and date in the scope are reported together', () =>
     refused(
       withAuthorization((text) =>
         text.replace('20261124/eu-central-1/kms/aws4_request', '20261123/Nowhere/s3/aws5_request'),
@@ -134,7 +134,7 @@ describe('requests that are not signed as they must be', () => {
         "'20261123' != '20261124', from '20261124T120000Z'.",
     ));
 
-  test('a Region with a name longer than any has', () => {
+  test('a Region name that is too long', () => {
     const name = `eu-${'a'.repeat(40)}-1`;
     return refused(
       withAuthorization((text) => text.replace('eu-central-1', name)),
@@ -151,7 +151,7 @@ describe('requests that are not signed as they must be', () => {
     });
   });
 
-  test('a date that is none', () =>
+  test('an invalid date', () =>
     refused(
       headOf({ ...sign(), 'X-Amz-Date': '2026-11-24T12:00:00Z' }),
       'IncompleteSignatureException',
@@ -206,7 +206,7 @@ describe('requests that are not signed as they must be', () => {
     }
   });
 
-  test('fifteen minutes of skew pass, a second more does not', async () => {
+  test('a clock skew of 15 minutes is accepted, and one second more is refused', async () => {
     const at = (offset: number) => headOf(sign({ time: world.clock.ms + offset }));
     await authenticate(at(-900_000));
     await authenticate(at(900_000));
@@ -249,7 +249,7 @@ describe('requests that are not signed as they must be', () => {
     await assert.rejects(standard, { wireMessage: MISMATCH });
   });
 
-  test('a host that is not ours, and two of them', async () => {
+  test('an unknown host, and two Host headers', async () => {
     const verifier = new SigV4Verifier({ ...world, hosts: new Set(['localhost']) });
     await verifier.authenticate(headOf(sign({ host: 'localhost:4566' })), 'kms', bodyHash);
     assert.throws(() => verifier.authenticate(headOf(sign({ host: 'elsewhere' })), 'kms', bodyHash), {
@@ -259,7 +259,7 @@ describe('requests that are not signed as they must be', () => {
     await refused(twice, 'InvalidSignatureException', MISMATCH);
   });
 
-  test('another body, and payloads that are not signed', async () => {
+  test('an altered body, and unsigned payloads', async () => {
     const other = hash('sha256', '{ }', 'hex');
     await assert.rejects(authenticate(headOf(sign()), other), { wireMessage: MISMATCH });
     for (const declared of [other, 'UNSIGNED-PAYLOAD', 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD']) {
@@ -278,7 +278,7 @@ describe('requests that are not signed as they must be', () => {
     await refused(withToken, 'UnrecognizedClientException', UNKNOWN_TOKEN);
   });
 
-  test('a wrong secret, and signatures in another form', async () => {
+  test('a wrong secret, and malformed signatures', async () => {
     await refused(
       headOf(sign({}, { ...credentials, secretAccessKey: 'wrong' })),
       'InvalidSignatureException',

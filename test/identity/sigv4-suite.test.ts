@@ -61,5 +61,5 @@ describe('the AWS Signature Version 4 test suite', () => {
     });
   }
 
-  test('all of it', () => assert.equal(suite.cases.length, 30));
+  test('is complete', () => assert.equal(suite.cases.length, 30));
 });

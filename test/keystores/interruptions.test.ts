@@ -128,7 +128,7 @@ test('a disconnect that loses its receipt reports that, and keeps no password', 
   assert.deepEqual(await store.kms.rows.scan('store-credential', '', { limit: 1 }), []);
 });
 
-test('jobs of earlier calls do nothing', async () => {
+test('jobs left by earlier calls do nothing', async () => {
   await store.kms.call('ConnectCustomKeyStore', { CustomKeyStoreId: id });
   await store.kms.call('DisconnectCustomKeyStore', { CustomKeyStoreId: id });
   await store.settles(id, 'DISCONNECTED');

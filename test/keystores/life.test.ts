@@ -38,7 +38,7 @@ test('it connects, and gets a password that only KMS has', async () => {
   assert.equal(await refusal(login), 'wrong-credential');
 });
 
-test('a key is created in the HSMs, and says so', async () => {
+test('a key is created in the HSMs, and its metadata shows that', async () => {
   keyId = await store.createKey(id);
   const { KeyMetadata: shown } = await store.kms.call('DescribeKey', { KeyId: keyId });
   assert.equal(shown.Origin, 'AWS_CLOUDHSM');
@@ -166,7 +166,7 @@ test('operations that AWS does not support for such keys are refused', async () 
   assert.equal(none.code, 'CustomKeyStoreNotFoundException');
 });
 
-test('after a disconnect keys cannot be used, but managed', async () => {
+test('after a disconnect, keys can be managed but not used', async () => {
   const { kms } = store;
   const pending = await store.createKey(id);
   await kms.call('ScheduleKeyDeletion', { KeyId: pending, PendingWindowInDays: 7 });
@@ -204,7 +204,7 @@ test('after a disconnect keys cannot be used, but managed', async () => {
   assert.equal((await kms.error('CreateKey', request)).code, 'CustomKeyStoreInvalidStateException');
 });
 
-test('the HSM signed that it discarded the password, and no copy is left', async () => {
+test('the HSM signs a receipt for the discarded password, and no copy remains', async () => {
   const stored = await store.kms.rows.get<{ credential: { state: string; receipt: string } }>(
     'key-store',
     `111122223333/eu-central-1/${id}`,

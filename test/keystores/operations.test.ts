@@ -39,7 +39,7 @@ test('missing and invalid parameters are refused', async () => {
   assert.equal(await codeOf({ CustomKeyStoreType: 'EXTERNAL_KEY_STORE' }), 'UnsupportedOperationException');
 });
 
-test('the cluster must be there, active and of two zones, with the trust anchor that it was initialized with', async () => {
+test('the cluster must exist, be active, span two zones and match the trust anchor', async () => {
   assert.equal(
     await codeOf({ CloudHsmClusterId: 'cluster-abcdefghijz' }),
     'CloudHsmClusterNotFoundException',
@@ -220,7 +220,7 @@ test('there are at most ten stores, which are listed in pages', async () => {
   );
 });
 
-test('of two concurrent requests for the last place or the same name one succeeds', async () => {
+test('only one of two concurrent requests for the last slot or the same name succeeds', async () => {
   const { kms } = store;
   const change = { clusterCertificateFingerprint: 'b'.repeat(64) };
   const outcomes = await shown(change, () =>

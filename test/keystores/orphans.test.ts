@@ -48,7 +48,7 @@ test('a key whose CreateKey succeeded is not deleted', async () => {
   assert.deepEqual(await kms.rows.scan('job', 'drop-orphan-key/', { limit: 1 }), []);
 });
 
-test('the deletion waits for a connected store, and ends with a deleted one', async () => {
+test('the deletion waits until the store is connected, and is dropped if the store is deleted', async () => {
   const { kms } = store;
   const [found] = await kms.rows.scan<KeyStoreRecord>('key-store', '', { limit: 1 });
   assert.ok(found);

@@ -53,7 +53,7 @@ async function imported(KeySpec: string, KeyUsage: string, key: Uint8Array, how:
 
 const signing = ['RSA_2048', 'ECC_NIST_P256', 'ECC_NIST_P384', 'ECC_NIST_P521', 'ECC_SECG_P256K1'] as const;
 for (const spec of signing)
-  test(`${spec} signs what openssl verifies, and verifies what openssl signs`, async () => {
+  test(`${spec} signatures interoperate with openssl in both directions`, async () => {
     const { algorithms, curve }: KeySpecRow = keySpecs[spec];
     const KeyId = await create(spec, 'SIGN_VERIFY');
     const publicKey = await publicKeyOf(KeyId);
@@ -98,7 +98,7 @@ const shake = (size: number, ...parts: Uint8Array[]): Buffer =>
   createHash('shake256', { outputLength: size }).update(Buffer.concat(parts)).digest();
 
 for (const spec of ['ML_DSA_44', 'ML_DSA_65', 'ML_DSA_87'] as const)
-  test(`${spec} signs messages and what represents them`, async () => {
+  test(`${spec} signs raw messages and EXTERNAL_MU values`, async () => {
     const KeyId = await create(spec, 'SIGN_VERIFY');
     const publicKey = spki(await publicKeyOf(KeyId));
     const SigningAlgorithm = 'ML_DSA_SHAKE_256';
@@ -120,7 +120,7 @@ for (const spec of ['ML_DSA_44', 'ML_DSA_65', 'ML_DSA_87'] as const)
   });
 
 for (const spec of ['ML_KEM_512', 'ML_KEM_768', 'ML_KEM_1024'])
-  test(`${spec} shares secrets with whoever has its public key`, async () => {
+  test(`${spec} shares a secret with any holder of its public key`, async () => {
     const KeyId = await create(spec, 'ENCAPSULATE_DECAPSULATE');
     const EncapsulationAlgorithm = 'ML_KEM';
     const { sharedKey, ciphertext } = encapsulate(spki(await publicKeyOf(KeyId)));
@@ -238,7 +238,7 @@ test('data key pairs of every spec come with their private key encrypted', async
   assert.equal(refused.code, 'UnsupportedOperationException');
 });
 
-test('private keys come in by every wrapping that has room for them, if they are of the key spec', async () => {
+test('private keys that match the key spec are imported with every wrapping that fits them', async () => {
   const p256 = generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
   const k256 = generateKeyPairSync('ec', { namedCurve: 'secp256k1' }).privateKey;
   const ids = new Map<string, string>();
@@ -263,7 +263,7 @@ test('private keys come in by every wrapping that has room for them, if they are
     });
 });
 
-test('a key without a public key says so', async () => {
+test('requesting the public key of a symmetric key fails', async () => {
   const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
   assert.equal((await kms.error('GetPublicKey', { KeyId })).code, 'UnsupportedOperationException');
 });

@@ -40,20 +40,20 @@ const aliasesOf = async (KeyId: string): Promise<string[]> =>
     ({ AliasName }: { AliasName: string }) => AliasName,
   );
 
-test('the same tag', async () => {
+test('concurrent changes of the same tag', async () => {
   const KeyId = await newKey();
   const tag = (i: number) => ({ KeyId, Tags: [{ TagKey: 'a', TagValue: `${i}` }] });
   assert.deepEqual(await outcomes('TagResource', times(AT_ONCE, tag)), { ok: AT_ONCE });
 });
 
-test('different tags: all are kept, up to the limit of a key', async () => {
+test('concurrently added tags are all kept, up to the limit per key', async () => {
   const KeyId = await newKey();
   const tag = (i: number) => ({ KeyId, Tags: [{ TagKey: `k${i}`, TagValue: '' }] });
   assert.deepEqual(await outcomes('TagResource', times(AT_ONCE, tag)), { ok: 50, TagException: 10 });
   assert.equal((await kms.call('ListResourceTags', { KeyId })).Tags.length, 50);
 });
 
-test('rotations on demand, up to the limit of a key', async () => {
+test('concurrent on-demand rotations respect the limit per key', async () => {
   const KeyId = await newKey();
   assert.deepEqual(
     await outcomes(
@@ -68,7 +68,7 @@ test('rotations on demand, up to the limit of a key', async () => {
   assert.equal((await kms.call('ListKeyRotations', { KeyId })).Rotations.length, 25);
 });
 
-test('deletions: one is scheduled', async () => {
+test('only one of several concurrent deletions is scheduled', async () => {
   const KeyId = await newKey();
   assert.deepEqual(
     await outcomes(
@@ -82,7 +82,7 @@ test('deletions: one is scheduled', async () => {
   );
 });
 
-test('changes of many kinds, of keys that are changed by others too', async () => {
+test('concurrent changes of different kinds to the same keys', async () => {
   const keys = await Promise.all(times(3, newKey));
   const calls = times(AT_ONCE, (i) => {
     const KeyId = keys[i % keys.length];
@@ -100,7 +100,7 @@ test('changes of many kinds, of keys that are changed by others too', async () =
   assert.equal(listed.flat().length, AT_ONCE / 4);
 });
 
-test('an alias that many move: it ends at one of the keys, and is listed there alone', async () => {
+test('a concurrently updated alias points to one key, and is listed only for that key', async () => {
   const keys = await Promise.all(times(6, newKey));
   const AliasName = 'alias/moved';
   await kms.call('CreateAlias', { AliasName, TargetKeyId: keys[0] });
@@ -110,7 +110,7 @@ test('an alias that many move: it ends at one of the keys, and is listed there a
   for (const KeyId of keys) assert.deepEqual(await aliasesOf(KeyId), KeyId === target ? [AliasName] : []);
 });
 
-test('aliases, up to the limit of a key', async () => {
+test('concurrently created aliases respect the limit per key', async () => {
   const TargetKeyId = await newKey();
   const create = (i: number) => ({ TargetKeyId, AliasName: `alias/created-${i}` });
   assert.deepEqual(await outcomes('CreateAlias', times(AT_ONCE, create)), {
@@ -120,7 +120,7 @@ test('aliases, up to the limit of a key', async () => {
   assert.equal((await aliasesOf(TargetKeyId)).length, 50);
 });
 
-test('aliases that move to a key, up to its limit', async () => {
+test('aliases moved to a key concurrently respect its limit', async () => {
   const [first, second, TargetKeyId] = await Promise.all(times(3, newKey));
   const name = (i: number) => `alias/gathered-${i}`;
   await outcomes(
@@ -135,7 +135,7 @@ test('aliases that move to a key, up to its limit', async () => {
   assert.equal((await aliasesOf(TargetKeyId ?? '')).length, 50);
 });
 
-test('the same new alias: it is made once', async () => {
+test('concurrent requests for the same alias create it once', async () => {
   const TargetKeyId = await newKey();
   const create = () => ({ TargetKeyId, AliasName: 'alias/once' });
   assert.deepEqual(await outcomes('CreateAlias', times(AT_ONCE, create)), {

@@ -12,7 +12,7 @@ before(async () => {
 });
 after(() => kms.stop());
 
-test('what was encrypted decrypts, under the same context in any order of its pairs', async () => {
+test('a ciphertext decrypts under the same context, with the pairs in any order', async () => {
   const sealed = await kms.call('Encrypt', {
     KeyId: key.KeyId,
     Plaintext: plain,
@@ -36,7 +36,7 @@ test('equal plaintexts give different ciphertexts', async () => {
   assert.notDeepEqual(one.CiphertextBlob, two.CiphertextBlob);
 });
 
-test('a ciphertext altered in any byte, cut or lengthened is refused', async () => {
+test('an altered, truncated or extended ciphertext is refused', async () => {
   const { CiphertextBlob: blob } = await kms.call('Encrypt', { KeyId: key.KeyId, Plaintext: plain });
   const altered = [...blob.keys()].map((at: number) => {
     const copy = Buffer.from(blob);
@@ -59,7 +59,7 @@ test('a ciphertext altered in any byte, cut or lengthened is refused', async () 
   }
 });
 
-test('a wrong, missing or further context pair is refused', async () => {
+test('a wrong, missing or extra context pair is refused', async () => {
   const { CiphertextBlob } = await kms.call('Encrypt', {
     KeyId: key.KeyId,
     Plaintext: plain,
@@ -153,7 +153,7 @@ test('a ciphertext of another Region is refused', async () => {
   assert.equal(error.code, 'AccessDeniedException');
 });
 
-test('data keys have the length asked for, and come back from their ciphertext', async () => {
+test('data keys have the requested length, and their ciphertext decrypts to them', async () => {
   for (const [spec, size] of [
     [{ KeySpec: 'AES_128' }, 16],
     [{ KeySpec: 'AES_256' }, 32],

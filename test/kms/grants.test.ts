@@ -25,7 +25,7 @@ const encrypt = (KeyId: string, EncryptionContext?: object) => ({
   EncryptionContext,
 });
 
-test('a grant holds from its creation until it is revoked, and no longer', async () => {
+test('a grant is valid from its creation until it is revoked', async () => {
   const key = await newKey();
   assert.equal(await code('Encrypt', encrypt(key), guest), 'AccessDeniedException');
   const { GrantId } = await grant(key, {});
@@ -50,7 +50,7 @@ test('another account can encapsulate and decapsulate with a grant', async () =>
   assert.deepEqual(opened.SharedSecret, SharedSecret);
 });
 
-test('constraints on the encryption context limit what uses it', async () => {
+test('encryption context constraints limit the operations that take a context', async () => {
   const key = await newKey();
   const Constraints = { EncryptionContextSubset: { tenant: 'one' } };
   await grant(key, { Operations: ['Encrypt', 'DescribeKey'], Constraints });
@@ -67,7 +67,7 @@ test('constraints on the encryption context limit what uses it', async () => {
   );
 });
 
-test('whoever may create grants by a grant creates none that allows more', async () => {
+test('a grantee cannot create a grant broader than its own', async () => {
   const key = await newKey();
   const Constraints = { EncryptionContextSubset: { tenant: 'one' } };
   await grant(key, { Operations: ['Encrypt', 'CreateGrant'], Constraints });
@@ -84,7 +84,7 @@ test('whoever may create grants by a grant creates none that allows more', async
   await kms.call('CreateGrant', { ...child, Constraints: stricter }, guest);
 });
 
-test('a grant with a name is created once, and each call answers a token that retires it', async () => {
+test('a named grant is created once, and each call returns a token that can retire it', async () => {
   const key = await newKey();
   const one = await grant(key, { Name: 'backup', RetiringPrincipal: GranteePrincipal });
   const again = await grant(key, { Name: 'backup', RetiringPrincipal: GranteePrincipal });
@@ -111,7 +111,7 @@ test('a grant with a name is created once, and each call answers a token that re
   assert.equal(await code('Encrypt', encrypt(key), guest), 'AccessDeniedException');
 });
 
-test('a grant must suit its key', async () => {
+test('a grant must be compatible with its key', async () => {
   const key = await newKey();
   const mac = await newKey({ KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' });
   const create = (KeyId: string, more: object) => ({
@@ -138,7 +138,7 @@ test('a grant must suit its key', async () => {
   );
 });
 
-test('a grant for a service is kept and listed as one, and a service that acts for a user can be told', async () => {
+test('service grants are stored and listed, and policies can detect a service acting for a user', async () => {
   const key = await newKey();
   const service = {
     GranteePrincipal: undefined,
@@ -192,7 +192,7 @@ test('a service uses its grant for the resource that the grant names, and nothin
   assert.equal(await code('Encrypt', encrypt(key), guest), 'AccessDeniedException');
 });
 
-test('grants are listed in pages, and go with their key', async () => {
+test('grants are listed in pages, and deleted with their key', async () => {
   const key = await newKey();
   const made = await Promise.all(
     Array.from({ length: 5 }, () => grant(key, { RetiringPrincipal: rootArn(ACCOUNT) })),
@@ -213,7 +213,7 @@ test('grants are listed in pages, and go with their key', async () => {
   assert.deepEqual(retirable.Grants, []);
 });
 
-test('the owner of a key has an event of each call that others were allowed, without their names', async () => {
+test("the key owner gets an event for each allowed cross-account call, without the caller's name", async () => {
   const key = await newKey();
   await grant(key, { Operations: ['Encrypt', 'CreateGrant'] });
   const { length } = await kms.events();
@@ -244,7 +244,7 @@ test('the owner of a key has an event of each call that others were allowed, wit
   assert.deepEqual(copy?.body.decision, { statements: [{ kind: 'grant' }] });
 });
 
-test('a key policy and a trust policy with the same text keep their own meanings', () => {
+test('a key policy and a trust policy with identical text are evaluated separately', () => {
   const arn = `arn:aws:iam::${ACCOUNT}:root`;
   const caller = { type: 'Root', account: ACCOUNT, arn, principalId: ACCOUNT };
   const call = { caller, account: ACCOUNT, record: { allowedBy: [] } } as unknown as Call<never>;

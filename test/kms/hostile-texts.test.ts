@@ -98,7 +98,7 @@ async function tryAll(
   return tried;
 }
 
-test('KMS', async () => {
+test('KMS operations handle hostile strings', async () => {
   const { KeyId } = (await kms.call('CreateKey')).KeyMetadata;
   const known = {
     KeyId,
@@ -111,7 +111,7 @@ test('KMS', async () => {
   assert.ok(tried > 500, String(tried));
 });
 
-test('CloudHSM', async () => {
+test('CloudHSM operations handle hostile strings', async () => {
   const names = Object.keys(cloudHsmOperations);
   const tried = await tryAll(cloudHsmShapes, names, { HsmType: 'hsm1.medium' }, cloudHsm.call);
   assert.ok(tried > 100, String(tried));

@@ -27,7 +27,7 @@ const {
   rowsOf,
 } = importing(() => kms);
 
-test('an empty key waits for its material, and says so as AWS does', async () => {
+test('a key without material is pending import, with the same responses as on AWS', async () => {
   const key = await emptyKey();
   assert.equal(key.KeyState, 'PendingImport');
   assert.equal(key.Enabled, false);
@@ -55,7 +55,7 @@ test('an empty key waits for its material, and says so as AWS does', async () =>
 for (const WrappingAlgorithm of Object.keys(wraps)) {
   const sizes = WrappingAlgorithm.endsWith('SHA_1') ? ['RSA_2048'] : ['RSA_2048', 'RSA_3072', 'RSA_4096'];
   for (const WrappingKeySpec of sizes) {
-    test(`material comes in by ${WrappingAlgorithm} under ${WrappingKeySpec}`, async () => {
+    test(`material is imported with ${WrappingAlgorithm} under ${WrappingKeySpec}`, async () => {
       const { KeyId, Arn } = await emptyKey();
       const made = await parameters(KeyId, WrappingAlgorithm, WrappingKeySpec);
       assert.equal(made.KeyId, Arn);
@@ -78,7 +78,7 @@ for (const WrappingAlgorithm of Object.keys(wraps)) {
   }
 }
 
-test('wrappings that are not here are refused by name', async () => {
+test('unsupported wrappings are refused with an error that names them', async () => {
   const { KeyId } = await emptyKey();
   for (const [algorithm, spec] of [
     ['RSAES_PKCS1_V1_5', 'RSA_2048'],
@@ -90,7 +90,7 @@ test('wrappings that are not here are refused by name', async () => {
   }
 });
 
-test('only keys of origin EXTERNAL have import, and only the others rotate by themselves', async () => {
+test('only EXTERNAL keys accept imports, and only other keys rotate automatically', async () => {
   const made = (await kms.call('CreateKey')).KeyMetadata;
   const wrapping = { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
   for (const [operation, more] of [
@@ -111,7 +111,7 @@ test('only keys of origin EXTERNAL have import, and only the others rotate by th
   }
 });
 
-test('an expiration model and its date agree, within a year from now', async () => {
+test('the expiry date must match the expiration model and be within a year', async () => {
   const { KeyId } = await emptyKey();
   const base = await request(KeyId, randomBytes(32), {});
   const message = 'A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES';
@@ -126,7 +126,7 @@ test('an expiration model and its date agree, within a year from now', async () 
   assert.equal(key.ValidTo, ValidTo);
 });
 
-test('what does not unwrap, or to the wrong size, is refused; the token stays good', async () => {
+test('material that fails to unwrap or has the wrong size is refused, and the token stays valid', async () => {
   const { KeyId } = await emptyKey();
   const oaepKey = await parameters(KeyId);
   const wrapKey = await parameters(KeyId, 'RSA_AES_KEY_WRAP_SHA_256');
@@ -181,7 +181,7 @@ test('what does not unwrap, or to the wrong size, is refused; the token stays go
   });
 });
 
-test('a token is for one key, for a day, and for one import', async () => {
+test('an import token is valid for one key, one day and one import', async () => {
   const [a, b] = [await emptyKey(), await emptyKey()];
   const material = randomBytes(32);
   const first = await request(a.KeyId, material);
@@ -207,7 +207,7 @@ test('a token is for one key, for a day, and for one import', async () => {
   assert.deepEqual(await rowsOf('import-key', a.KeyId), []);
 });
 
-test('of two imports with one token at one time, one succeeds', async () => {
+test('only one of two concurrent imports with the same token succeeds', async () => {
   const { KeyId } = await emptyKey();
   const input = await request(KeyId, randomBytes(32));
   const outcomes = await Promise.allSettled([1, 2, 3].map(() => kms.call('ImportKeyMaterial', input)));
@@ -232,7 +232,7 @@ test('a multi-Region key takes imported material', async () => {
   await decrypts(await encrypt(KeyId));
 });
 
-test('lineage tells how material came, by hashes, and that others keep it', async () => {
+test('lineage records an import by its hashes, and that external copies exist', async () => {
   const { KeyId } = await emptyKey();
   const input = await request(KeyId, randomBytes(32));
   const { KeyMaterialId } = await kms.call('ImportKeyMaterial', input);
@@ -253,7 +253,7 @@ test('lineage tells how material came, by hashes, and that others keep it', asyn
   assert.deepEqual([deleted?.event, deleted?.holders, deleted?.fingerprint], ['deleted', [outside], '']);
 });
 
-test('an export receipt of the same bytes says where material was before', async () => {
+test('an export receipt for the same bytes identifies the origin of imported material', async () => {
   const { KeyId } = await emptyKey();
   const hsm = { place: 'hsm:cluster-1', under: 'hsm-key' } as const;
   const from = { clusterId: 'cluster-1', hsmId: 'hsm-1', lineage: 'abcd', time: 7 };
@@ -277,7 +277,7 @@ test('an export receipt of the same bytes says where material was before', async
   }
 });
 
-test('the journal tells of an import and holds neither wrapped material nor token', async () => {
+test('the journal records an import without the wrapped material or the token', async () => {
   const { KeyId, Arn } = await emptyKey();
   const input = await request(KeyId, randomBytes(32), { ValidTo: kms.clock.time + DAY_MS });
   const { KeyMaterialId } = await kms.call('ImportKeyMaterial', input);

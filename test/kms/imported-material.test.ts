@@ -27,7 +27,7 @@ const {
   rowsOf,
 } = importing(() => kms);
 
-test('deleted material is gone at once, and the same alone brings the key back', async () => {
+test('deleting material takes effect immediately, and only the same material restores the key', async () => {
   const { KeyId, Arn } = await emptyKey();
   const material = randomBytes(32);
   const { KeyMaterialId } = await importInto(KeyId, material);
@@ -61,7 +61,7 @@ test('deleted material is gone at once, and the same alone brings the key back',
   assert.notEqual((await rowsOf('material', KeyId))[0]?.value.token, token);
 });
 
-test('material expires by itself, and no use comes after, whatever the clock guard says', async () => {
+test('material expires automatically and becomes unusable, regardless of the clock guard', async () => {
   const { KeyId, Arn } = await emptyKey();
   const material = randomBytes(32);
   const ValidTo = kms.clock.time + 3 * DAY_MS;
@@ -99,7 +99,7 @@ test('material expires by itself, and no use comes after, whatever the clock gua
   );
 });
 
-test('a new date takes the place of the old one', async () => {
+test('a new expiry date replaces the old one', async () => {
   const { KeyId } = await emptyKey();
   const material = randomBytes(32);
   await importInto(KeyId, material, { ValidTo: kms.clock.time + DAY_MS });
@@ -174,7 +174,7 @@ test('new material waits for a rotation on demand, and the old one still decrypt
   assert.equal((await kms.error('DeleteImportedKeyMaterial', unknown)).code, 'NotFoundException');
 });
 
-test('material that waits for its rotation can be deleted and another take its place', async () => {
+test('material pending rotation can be deleted and replaced', async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));
   const waiting = (await importInto(KeyId, randomBytes(32), { ...FOREVER, ...NEW })).KeyMaterialId;
@@ -185,7 +185,7 @@ test('material that waits for its rotation can be deleted and another take its p
   assert.equal((await describe(KeyId)).CurrentKeyMaterialId, other);
 });
 
-test('a key that is to be deleted loses its material without a change of state, and its import keys with itself', async () => {
+test('a key stays pending deletion when its material is deleted, and its import keys are destroyed with it', async () => {
   const { KeyId, Arn } = await emptyKey();
   const early = await request(KeyId, randomBytes(32));
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
@@ -210,7 +210,7 @@ test('a key that is to be deleted loses its material without a change of state, 
   assert.equal((await kms.error('DescribeKey', { KeyId })).code, 'NotFoundException');
 });
 
-test('a disabled key stays disabled when its material comes again, and is enabled when it lacked it', async () => {
+test('a reimport leaves a disabled key disabled, but enables a key that is pending import', async () => {
   const { KeyId } = await emptyKey();
   const material = randomBytes(32);
   await importInto(KeyId, material);
@@ -223,7 +223,7 @@ test('a disabled key stays disabled when its material comes again, and is enable
   assert.equal((await describe(KeyId)).KeyState, 'Enabled');
 });
 
-test('what was deleted and what was spent is in no file any more', async () => {
+test('deleted material and used import keys are erased from all files', async () => {
   const { KeyId } = await emptyKey();
   const input = await request(KeyId, randomBytes(32));
   const tokens = async (table: 'material' | 'import-key') =>

@@ -17,21 +17,21 @@ const refused = async (region: string) => {
   assert.match(message, /3 KMS keys/);
 };
 
-test('an account has so many keys in a Region, and as many in each other one', async () => {
+test('the key quota applies per account and Region', async () => {
   for (let i = 0; i < 3; i++) await create('eu-west-1');
   await refused('eu-west-1');
   await create('eu-west-2');
   await kms.call('CreateKey', {}, { region: 'eu-west-1', account: OTHER_ACCOUNT });
 });
 
-test('calls at one time do not go over it', async () => {
+test('concurrent calls cannot exceed the quota', async () => {
   const region = 'eu-central-1';
   const outcomes = await Promise.allSettled(Array.from({ length: 10 }, () => create(region)));
   assert.equal(outcomes.filter(({ status }) => status === 'fulfilled').length, 3);
   assert.equal((await kms.call('ListKeys', {}, { region })).Keys.length, 3);
 });
 
-test('a call that fails takes no room', async () => {
+test('a failed call does not count against the quota', async () => {
   const region = 'eu-north-1';
   for (let i = 0; i < 5; i++)
     await kms.error(

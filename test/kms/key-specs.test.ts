@@ -67,7 +67,7 @@ const uses: Readonly<Record<string, Use>> = {
   },
 };
 
-test('each operation that uses a key is tried', () => {
+test('the tests cover every operation that uses a key', () => {
   const using = Object.entries(operationTable).filter(
     ([, row]) => row.kind === 'key' && row.usage !== undefined,
   );
@@ -136,7 +136,7 @@ async function tryRotation({ KeyId, KeySpec: spec }: Shown): Promise<void> {
 }
 
 for (const bits of [224, 256, 384, 512])
-  test(`HMAC_${bits} computes what others compute with the same key`, async () => {
+  test(`HMAC_${bits} matches an independent computation with the same key`, async () => {
     const kind = { KeySpec: `HMAC_${bits}`, KeyUsage: 'GENERATE_VERIFY_MAC' };
     const { KeyId, Arn } = await emptyKey(kind);
     const material = randomBytes(bits / 8);

@@ -49,7 +49,7 @@ test('a new key has exactly the fields that AWS gives one', async () => {
   });
 });
 
-test('a multi-Region key is the primary of itself', async () => {
+test('a new multi-Region key is its own primary', async () => {
   const key = await newKey({ MultiRegion: true });
   assert.match(key.KeyId, /^mrk-[0-9a-f]{32}$/);
   assert.deepEqual(key.MultiRegionConfiguration, {
@@ -61,7 +61,7 @@ test('a multi-Region key is the primary of itself', async () => {
   assert.deepEqual(Buffer.from((await kms.call('Decrypt', { CiphertextBlob })).Plaintext), plain);
 });
 
-test('kinds of key that are not built or do not exist are refused as AWS would', async () => {
+test("unsupported and invalid kinds of key are refused with AWS's errors", async () => {
   const cases: readonly [object, string][] = [
     [{ KeySpec: 'RSA_2048' }, 'ValidationException'],
     [{ KeySpec: 'SM2', KeyUsage: 'SIGN_VERIFY' }, 'UnsupportedOperationException'],
@@ -77,7 +77,7 @@ test('kinds of key that are not built or do not exist are refused as AWS would',
     assert.equal(await code('CreateKey', input), expected, JSON.stringify(input));
 });
 
-test('keys are found by id and ARN, and what is not found is named as AWS names it', async () => {
+test("keys are found by id and ARN, and missing keys give AWS's messages", async () => {
   const { KeyId, Arn } = await newKey();
   assert.equal((await describe(Arn)).KeyId, KeyId);
   const absent = '12345678-1234-1234-1234-123456789012';
@@ -124,7 +124,7 @@ test('a disabled key is refused for use, and works again when enabled', async ()
   assert.equal((await describe(KeyId)).Description, 'still mine');
 });
 
-test('a key pending deletion is refused for all that changes or uses it, and comes back disabled', async () => {
+test('a key pending deletion cannot be changed or used, and is disabled after cancellation', async () => {
   const { KeyId, Arn } = await newKey();
   const answer = await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
   assert.deepEqual(answer, {
@@ -157,7 +157,7 @@ test('a key pending deletion is refused for all that changes or uses it, and com
     assert.equal(await code('ScheduleKeyDeletion', { KeyId, PendingWindowInDays }), 'ValidationException');
 });
 
-test('after its date a key is destroyed: gone for every call, its token erased, its lineage kept', async () => {
+test('after its deletion date, a key is not found and its token is erased, but its lineage is kept', async () => {
   const { KeyId, Arn, CurrentKeyMaterialId } = await newKey();
   await kms.call('CreateAlias', { AliasName: 'alias/doomed', TargetKeyId: KeyId });
   const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: plain });
@@ -201,7 +201,7 @@ test('a cancelled deletion destroys nothing when its date comes', async () => {
   assert.equal((await describe(KeyId)).KeyState, 'PendingDeletion');
 });
 
-test('nothing is destroyed by a clock that jumped, until somebody says that it is right', async () => {
+test('after a clock jump, nothing is destroyed until an operator acknowledges the time', async () => {
   const { KeyId } = await newKey();
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
   kms.clock.time += 8 * DAY_MS;
@@ -239,7 +239,7 @@ test('keys are listed by account and Region, page by page', async () => {
     assert.equal(await code('ListKeys', { Marker: marker }, elsewhere), 'InvalidMarkerException');
 });
 
-test('an AWS managed key is made when first asked for, once, and belongs to its service', async () => {
+test('an AWS managed key is created once, on first use, and belongs to its service', async () => {
   const region = 'sa-east-1';
   const s3 = { region, invokedBy: 's3.amazonaws.com' };
   const before = await kms.call('ListAliases', {}, { region });

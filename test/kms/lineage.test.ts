@@ -15,7 +15,7 @@ after(() => kms.stop());
 const { emptyKey, request, importInto, lineage, pass, runJobs } = importing(() => kms);
 const accountRegion = { account: ACCOUNT, region: REGION };
 
-test('equal material of an account is found by its fingerprint, imported twice or once', async () => {
+test("an account's keys with the same material are found by fingerprint, without duplicates", async () => {
   const material = randomBytes(32);
   const [a, b] = [await emptyKey(), await emptyKey()];
   const one = await importInto(a.KeyId, material);

@@ -39,7 +39,7 @@ async function decrypts(region: string, CiphertextBlob: Uint8Array): Promise<str
   return opened.KeyId;
 }
 
-test('a ciphertext of one Region opens in each other, under the key of that Region', async () => {
+test("a ciphertext from one Region decrypts in every other, under that Region's key", async () => {
   const KeyId = await replicated([OTHER, THIRD]);
   const made = await encrypt(HOME, KeyId);
   assert.equal(await decrypts(OTHER, made), arnIn(OTHER, KeyId));
@@ -54,7 +54,7 @@ test('a ciphertext of one Region opens in each other, under the key of that Regi
   );
 });
 
-test('related keys know each other, and share nothing else than their key material', async () => {
+test('related keys list each other, and share only their key material', async () => {
   const KeyId = await replicated([], {
     Description: 'primary',
     Tags: [{ TagKey: 'of', TagValue: 'primary' }],
@@ -91,7 +91,7 @@ test('related keys know each other, and share nothing else than their key materi
   assert.equal((await at(OTHER).error('Encrypt', { KeyId, Plaintext: plain })).code, 'DisabledException');
 });
 
-test('an id that a test chooses has the form that multi-Region keys have, and is of one key in all Regions', async () => {
+test('a custom id must have the multi-Region format, and does not make separate keys related', async () => {
   const created = (MultiRegion: boolean, TagValue: string) => ({
     MultiRegion,
     Tags: [{ TagKey: '_custom_id_', TagValue }],
@@ -105,7 +105,7 @@ test('an id that a test chooses has the form that multi-Region keys have, and is
   assert.equal((await at(HOME).error('ReplicateKey', replica)).code, 'AlreadyExistsException');
 });
 
-test('keys with a public key and HMAC keys have replicas too', async () => {
+test('asymmetric and HMAC keys can be replicated too', async () => {
   const signing = await replicated([OTHER], { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
   const Message = Buffer.from('message');
   const signed = { KeyId: signing, Message, SigningAlgorithm: 'ECDSA_SHA_256' };
@@ -158,7 +158,7 @@ test('another Region becomes the primary one, and rotates the keys from then on'
   assert.equal((await call(HOME, 'ListKeyRotations', { KeyId })).Rotations.length, 1);
 });
 
-test('changes in several Regions at one time leave related keys the same', async () => {
+test('concurrent changes in several Regions leave related keys consistent', async () => {
   const KeyId = await replicated([OTHER]);
   const changes = Array.from({ length: 5 }, () => [
     call(HOME, 'RotateKeyOnDemand', { KeyId }),
@@ -255,7 +255,7 @@ test('imported key material is imported into each related key, and new material 
   await decrypts(HOME, old);
 });
 
-test('new material that is deleted before its rotation goes from replicas too', async () => {
+test('new material deleted before its rotation is removed from replicas too', async () => {
   const home = importing(() => at(HOME));
   const other = importing(() => at(OTHER));
   const [first, second] = [randomBytes(32), randomBytes(32)];

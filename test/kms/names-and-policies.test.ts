@@ -11,7 +11,7 @@ after(() => kms.stop());
 const newKey = async (input: object = {}) => (await kms.call('CreateKey', input)).KeyMetadata;
 const code = async (operation: string, input: object) => (await kms.error(operation, input)).code;
 
-test('an alias names a key, moves to another and goes', async () => {
+test('an alias is created, moved to another key and deleted', async () => {
   const [one, two] = [await newKey(), await newKey()];
   const AliasName = 'alias/team/main_1';
   assert.equal(await kms.call('CreateAlias', { AliasName, TargetKeyId: one.KeyId }), undefined);
@@ -56,7 +56,7 @@ test('alias names are checked as AWS checks them', async () => {
   );
 });
 
-test('only a new alias name can be invalid; aliases of AWS are not to be moved or deleted', async () => {
+test('alias names are validated only on creation, and AWS aliases cannot be moved or deleted', async () => {
   const { KeyId } = await newKey();
   await kms.call('DescribeKey', { KeyId: 'alias/aws/s3' });
   for (const [operation, more] of [
@@ -96,7 +96,7 @@ test('a key has at most 50 aliases', async () => {
   assert.equal(new Set(names).size, 50);
 });
 
-test('all aliases are listed in pages, those of AWS among them', async () => {
+test('all aliases are listed in pages, including AWS managed ones', async () => {
   const all = (await kms.call('ListAliases', { Limit: 100 })).Aliases.map(
     ({ AliasName }: { AliasName: string }) => AliasName,
   );
@@ -134,7 +134,7 @@ test('tags are merged, replaced, removed and listed', async () => {
   assert.deepEqual(page.Tags, [{ TagKey: 'b', TagValue: '2' }]);
 });
 
-test('a listing goes on where it was, though its last item has gone', async () => {
+test('a listing resumes correctly after its last item was deleted', async () => {
   const names = ['d', 'b', 'a', 'c'];
   const { KeyId } = await newKey({ Tags: names.map((TagKey) => ({ TagKey, TagValue: '' })) });
   const list = async (Marker?: string) => {
@@ -149,7 +149,7 @@ test('a listing goes on where it was, though its last item has gone', async () =
   assert.equal(second.Truncated, false);
 });
 
-test('tags that AWS refuses are refused with its words', async () => {
+test("invalid tags are refused with AWS's messages", async () => {
   const { KeyId } = await newKey();
   const tags = (names: readonly string[]) => names.map((TagKey) => ({ TagKey, TagValue: '' }));
   const many = tags(Array.from({ length: 51 }, (_, i) => `k${i}`));
@@ -189,7 +189,7 @@ test('a key has the default policy until it gets another', async () => {
   assert.deepEqual(JSON.parse((await kms.call('GetKeyPolicy', { KeyId })).Policy), { Statement });
 });
 
-test('the right to change a policy must be for the key itself', async () => {
+test('permission to change a policy must cover the key itself', async () => {
   const { KeyId, Arn } = await newKey();
   const other = (await newKey()).Arn;
   const put = (Policy: string) => kms.call('PutKeyPolicy', { KeyId, Policy });
@@ -220,7 +220,7 @@ test('the right to change a policy must be for the key itself', async () => {
   await refused(both({ NotResource: other }));
 });
 
-test('a policy also knows what a request leaves to its default, and where ReEncrypt leads', async () => {
+test('policy conditions see default parameter values and the destination of ReEncrypt', async () => {
   const denied: readonly (readonly [action: string, condition: object])[] = [
     ['kms:Encrypt', { StringEquals: { 'kms:EncryptionAlgorithm': 'SYMMETRIC_DEFAULT' } }],
     ['kms:ReEncryptTo', { StringEquals: { 'kms:EncryptionAlgorithm': 'SYMMETRIC_DEFAULT' } }],
@@ -251,7 +251,7 @@ test('a policy also knows what a request leaves to its default, and where ReEncr
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
 });
 
-test('a policy limits whom a grant is for, and how long a key must have been idle to be put away', async () => {
+test('a policy can restrict grantees, and require a key to be idle before it is disabled or deleted', async () => {
   const Principal = { AWS: `arn:aws:iam::${ACCOUNT}:root` };
   const vault = `arn:aws:backup:eu-central-1:${ACCOUNT}:backup-vault`;
   const idle = { NumericLessThanEquals: { 'kms:TrailingDaysWithoutKeyUsage': '90' } };
@@ -316,7 +316,7 @@ test('a policy limits whom a grant is for, and how long a key must have been idl
   }
 });
 
-test('the policy of a key that is still to be made cannot name it', async () => {
+test('the policy given to CreateKey cannot name the new key', async () => {
   const prefix = `arn:aws:kms:eu-central-1:${ACCOUNT}:key`;
   for (const [Resource, MultiRegion] of [
     ['*', false],

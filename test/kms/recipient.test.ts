@@ -28,7 +28,7 @@ const opened = (content: Uint8Array): Buffer => openEnvelope(content, enclave.pr
 const createKey = async (input: object = {}): Promise<string> =>
   (await kms.call('CreateKey', input)).KeyMetadata.KeyId;
 
-test('each operation answers for the recipient, which openssl opens, and never in clear', async () => {
+test('each operation returns an envelope for the recipient that openssl decrypts, and no plaintext', async () => {
   const KeyId = await createKey();
   const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext });
   const decrypted = await kms.call('Decrypt', { CiphertextBlob, Recipient });
@@ -64,7 +64,7 @@ test('each operation answers for the recipient, which openssl opens, and never i
       assert.equal(Object.hasOwn(answer, member), false, member);
 });
 
-test('the envelope is encoded as AWS encodes it, byte for byte beside its values', () => {
+test("the envelope matches AWS's encoding byte for byte, apart from its values", () => {
   const recorded =
     readVectors<Record<'envelope' | 'encryptedKey' | 'iv' | 'content', string>>('recipient-envelope');
   const spki = enclave.publicKey.export({ format: 'der', type: 'spki' });
@@ -82,7 +82,7 @@ test('the envelope is encoded as AWS encodes it, byte for byte beside its values
   assert.equal(hex(made).length, hex(recorded.envelope).length);
 });
 
-test('key policies decide by what the enclave or instance measured of itself', async () => {
+test('key policies can check the measurements of an enclave or instance', async () => {
   const only = (condition: object) =>
     JSON.stringify({
       Statement: [
@@ -127,7 +127,7 @@ test('the journal names the enclave and its measurements, as CloudTrail does', a
   });
 });
 
-test('a document that no trusted root vouches for is refused', async () => {
+test('a document that does not chain to a trusted root is refused', async () => {
   const refused = async (document: Uint8Array, why: RegExp, time = TIME) => {
     kms.clock.time = time;
     const request = { NumberOfBytes: 1, Recipient: { ...Recipient, AttestationDocument: document } };
@@ -150,7 +150,7 @@ test('a document that no trusted root vouches for is refused', async () => {
   assert.equal(nothing.code, 'ValidationException');
 });
 
-test("without a setting, documents must lead to AWS's root, as a real one does", async () => {
+test("by default documents must chain to AWS's root, and a real one does", async () => {
   assert.equal(fingerprintOf(AWS_ROOT), '641A0321A3E244EFE456463195D606317ED7CDCC3C1756E09893F3C68F79BB5B');
   const { document, time } = readVectors<{ document: string; time: number }>('attestation-document');
   const asked = { KeyEncryptionAlgorithm: 'RSAES_OAEP_SHA_256', AttestationDocument: hex(document) } as const;

@@ -54,7 +54,7 @@ before(async () => {
 });
 after(() => kms.stop());
 
-test('no recorded answer is left out that could be tried', () => {
+test('every applicable recorded response is tested', () => {
   assert.ok(possible.length >= 265, String(possible.length));
   for (const id of differences.keys())
     assert.ok(

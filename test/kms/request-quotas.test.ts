@@ -9,7 +9,7 @@ before(async () => {
 });
 after(() => kms.stop());
 
-test("with AWS's quotas, requests beyond those of a second are throttled, each kind by itself", async () => {
+test("with AWS's quotas, requests over the per-second limit are throttled separately for each kind", async () => {
   const { KeyMetadata } = await kms.call('CreateKey');
   const { KeyId } = KeyMetadata;
   const describe = () => kms.call('UpdateKeyDescription', { KeyId, Description: 'x' });

@@ -62,13 +62,13 @@ test('a key rotates on demand 25 times and no more', async () => {
   assert.ok(error.wireMessage?.endsWith(`for this key: ${Arn}`));
 });
 
-test('two rotations at once both count, one after the other', async () => {
+test('two concurrent rotations are both applied, in sequence', async () => {
   const { KeyId } = await newKey();
   await Promise.all([1, 2, 3].map(() => kms.call('RotateKeyOnDemand', { KeyId })));
   assert.equal((await kms.call('ListKeyRotations', { KeyId })).Rotations.length, 3);
 });
 
-test('automatic rotation happens when its period is over, and again', async () => {
+test('automatic rotation happens at the end of every period', async () => {
   const key = await newKey();
   const { KeyId } = key;
   assert.deepEqual(await kms.call('GetKeyRotationStatus', { KeyId }), {

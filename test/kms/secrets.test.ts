@@ -79,7 +79,7 @@ describe('secrets of every operation', () => {
       return '';
     };
 
-    test(`${name}: what does not fit its shape is refused without being shown`, () => {
+    test(`${name}: invalid values are refused without being echoed`, () => {
       for (const { path, shape } of secretsOf(input)) {
         const blob = shape.type === 'blob';
         const encode = (text: string) => (blob ? Buffer.from(text).toString('base64') : text);
@@ -110,7 +110,7 @@ describe('secrets of every operation, in calls', () => {
   });
   after(() => kms.stop());
 
-  test('leave nothing in errors, journal and log, whether they fit or not', async () => {
+  test('never appear in errors, the journal or the log, whether valid or not', async () => {
     let failed = 0;
     for (const { name, input } of inputs) {
       const required = Object.fromEntries(

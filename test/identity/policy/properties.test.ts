@@ -73,7 +73,7 @@ const policies = fc.record(
 const decided = (asked: unknown, written: unknown): DecisionResult['decision'] =>
   decideCase({ request: asked, policies: written }).decision;
 
-test('one more Deny never allows anything', () => {
+test('adding a Deny never allows anything', () => {
   fc.assert(
     fc.property(request, policies, statement(false), (asked, written, added) => {
       const before = decided(asked, written);
@@ -111,7 +111,7 @@ test('a boundary and a session policy never widen what is allowed', () => {
   );
 });
 
-test('no text makes the parser fail otherwise than with a PolicyError', () => {
+test('the parser throws only PolicyError, for any input', () => {
   const json = fc.json({ maxDepth: 4 });
   const almost = fc.tuple(policy(true), fc.nat(), fc.string({ maxLength: 2 })).map(([written, at, noise]) => {
     const text = JSON.stringify(written);
@@ -141,7 +141,7 @@ test('wildcards match as an equivalent regular expression does', () => {
   );
 });
 
-test('a pattern made to be slow is decided by the steadier search, and rightly', () => {
+test('a pathological pattern is matched correctly by the fallback search', () => {
   const text = 'a'.repeat(4000);
   const slow = (end: string) => compileWildcards(`*${'a'.repeat(1000)}?${end}`);
   assert.equal(matches(slow('b'), text), false);

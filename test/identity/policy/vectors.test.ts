@@ -124,7 +124,7 @@ test('policies of all kinds decide together as documented', () => {
   });
 });
 
-test('malformed policies are refused by name', () => {
+test('malformed policies are refused with a specific error', () => {
   type Row = readonly [text: string, message: string];
   const groups = vectors<(Group<Row> & { attachment: Attachment; condition?: boolean })[]>('malformed');
   for (const { source, rows, attachment, condition } of groups)
@@ -142,7 +142,7 @@ test('malformed policies are refused by name', () => {
   assert.equal(groups.flatMap(({ rows }) => rows).length, 53);
 });
 
-test('a managed policy is refused with the message of IAM', () => {
+test("a malformed managed policy is refused with IAM's message", () => {
   type Row = readonly [document: string, message: string | null];
   checkAll(vectors<Group<Row>[]>('put-on-identity'), 47, ([document, message]) => {
     try {
