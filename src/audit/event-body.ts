@@ -3,10 +3,11 @@
  * (docs/formats/journal.md, "Body"). This runs for every request, so the text is concatenated by hand in key order. A
  * property test compares it with canonicalJson. Field limits are CloudTrail's ("CloudTrail record contents").
  */
+
 import type { DecidingStatement } from '../core/call.ts';
 import { canonicalJson } from '../core/canonical-json.ts';
 import type { Json, JsonObject } from '../core/json.ts';
-import { BoundedCache } from './bounded-cache.ts';
+import { MIB, memoize } from '../core/lru-cache.ts';
 import { type EventFacts, isOwnerCopy, type PolicyDecision } from './contract.ts';
 import { foreignIdentityText, identityText } from './event-identity.ts';
 
@@ -26,7 +27,7 @@ export interface Overflow {
   readonly uses?: readonly JsonObject[];
 }
 
-const texts = new BoundedCache<string>(256, (text) => JSON.stringify(clip(text)));
+const commonText = memoize(MIB, (text) => JSON.stringify(clip(text)));
 const statementTexts = new WeakMap<DecidingStatement, string>();
 
 /** Returns the body's JSON. Oversized fields are truncated or omitted; an oversized list throws RangeError. */
@@ -44,7 +45,7 @@ export function bodyText(facts: EventFacts, overflow: Overflow | undefined): str
     text += `"requestParameters":${bounded(requestParameters, PARAMETERS_MAX)},`;
   if (overflow?.resources !== undefined) text += `"resources":${list(overflow.resources)},`;
   if (responseElements !== null) text += `"responseElements":${bounded(responseElements, PARAMETERS_MAX)},`;
-  text += `"sourceIPAddress":${texts.get(facts.sourceIp)},"userAgent":${texts.get(facts.userAgent)}`;
+  text += `"sourceIPAddress":${commonText(facts.sourceIp)},"userAgent":${commonText(facts.userAgent)}`;
   text += `,"userIdentity":${isOwnerCopy(facts) ? foreignIdentityText(facts.caller) : identityText(facts.caller)}`;
   if (overflow?.uses !== undefined) text += `,"uses":${list(overflow.uses)}`;
   return `${text}}`;

@@ -8,10 +8,11 @@
  * An event is encoded for every request, so both texts are built by hand from cached parts. The envelope has no
  * personal data: only words from fixed sets, and ARNs that end in an id that Lockholm generated.
  */
+
 import { hash, randomUUID } from 'node:crypto';
 import type { KeyUse } from '../core/call.ts';
 import type { JsonObject } from '../core/json.ts';
-import { BoundedCache } from './bounded-cache.ts';
+import { MIB, memoize } from '../core/lru-cache.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
 import { BODY_MAX, bodyText, type Overflow } from './event-body.ts';
 import { asciiBytes, saltedBytes } from './event-buffers.ts';
@@ -23,7 +24,7 @@ const WORD_MAX = 128;
 const OPAQUE_ARN =
   /^arn:aws:kms:[a-z0-9-]{1,32}:[0-9]{12}:key\/(?:mrk-[0-9a-f]{32}|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
 
-const isOpaque = new BoundedCache<boolean>(4096, (arn) => OPAQUE_ARN.test(arn));
+const isOpaque = memoize(4 * MIB, (arn) => OPAQUE_ARN.test(arn));
 
 /** A new event keeps its facts, so that subscribers of the journal need not parse it. */
 export interface FreshEvent extends EncodedEvent {
@@ -42,13 +43,13 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
     if (body.length > BODY_MAX) throw new RangeError(`an event body of ${body.length} bytes is too large`);
     const name = lists.overflow?.name === undefined ? facts.name : '?';
     const text =
-      `{"account":"${words.get(facts.account)}","body":"${hash('sha256', body, 'hex')}"` +
-      (facts.errorCode === undefined ? '' : `,"errorCode":"${words.get(facts.errorCode)}"`) +
+      `{"account":"${commonWord(facts.account)}","body":"${hash('sha256', body, 'hex')}"` +
+      (facts.errorCode === undefined ? '' : `,"errorCode":"${commonWord(facts.errorCode)}"`) +
       `,"id":"${word(facts.id)}"${lists.mark},"name":"${name}"${nodeText}${facts.readOnly}` +
-      `,"region":"${words.get(facts.region)}","requestId":"${word(facts.requestId)}"` +
+      `,"region":"${commonWord(facts.region)}","requestId":"${word(facts.requestId)}"` +
       `,"resources":[${lists.resources}]` +
       (facts.shared === undefined ? '' : `,"shared":"${word(facts.shared)}"`) +
-      `,"source":"${words.get(facts.source)}","time":"${isoTime(facts.time)}"` +
+      `,"source":"${commonWord(facts.source)}","time":"${isoTime(facts.time)}"` +
       `,"type":"${facts.type}","uses":[${lists.uses}],"v":2}`;
     return { id: facts.id, envelope: asciiBytes(text), body, facts };
   };
@@ -80,8 +81,8 @@ function word(text: string): string {
   if (!isPlain(text)) throw new TypeError('an event has an identifier that is not a plain word');
   return text;
 }
-const words = new BoundedCache<string>(1024, word);
-const isWord = new BoundedCache<boolean>(1024, isPlain);
+const commonWord = memoize(MIB, word);
+const isWord = memoize(MIB, isPlain);
 
 let lastTime = Number.NaN;
 let lastTimeText = '';
@@ -110,11 +111,11 @@ const FIXED_MAX = 1664;
 function chooseLists(facts: EventFacts): Lists {
   const uses = facts.uses.map(useText);
   const resources: string[] = [];
-  for (const arn of facts.resources) if (isOpaque.get(arn)) resources.push(`"${arn}"`);
+  for (const arn of facts.resources) if (isOpaque(arn)) resources.push(`"${arn}"`);
   const usesText = uses.join(',');
   const resourcesText = resources.join(',');
   const fits = FIXED_MAX + usesText.length + resourcesText.length <= ENVELOPE_MAX;
-  if (fits && resources.length === facts.resources.length && isWord.get(facts.name)) {
+  if (fits && resources.length === facts.resources.length && isWord(facts.name)) {
     return { resources: resourcesText, uses: usesText, mark: '', overflow: undefined };
   }
   return overflowLists(facts, resources, uses);
@@ -129,7 +130,7 @@ function overflowLists(facts: EventFacts, resources: readonly string[], uses: re
   const usesText = keptUses.join(',');
   const keptResources = prefix(resources, ENVELOPE_MAX - FIXED_MAX - usesText.length);
   const overflow: Overflow = {
-    ...(isWord.get(facts.name) ? {} : { name: facts.name }),
+    ...(isWord(facts.name) ? {} : { name: facts.name }),
     ...(keptResources.length === facts.resources.length ? {} : { resources: facts.resources }),
     ...(keptUses.length === uses.length ? {} : { uses: facts.uses.map(useObject) }),
   };
@@ -149,11 +150,11 @@ function prefix(items: readonly string[], capacity: number): readonly string[] {
 }
 
 function useText(use: KeyUse): string {
-  if (!isOpaque.get(use.keyArn)) throw new TypeError('an event counts a use of a resource that is not a key');
+  if (!isOpaque(use.keyArn)) throw new TypeError('an event counts a use of a resource that is not a key');
   if (!Number.isSafeInteger(use.counter)) throw new TypeError('a use counter is not an integer');
   return (
-    `{"key":"${use.keyArn}","material":"${words.get(use.materialId)}"` +
-    `,"n":${use.counter},"session":"${words.get(use.session)}"}`
+    `{"key":"${use.keyArn}","material":"${commonWord(use.materialId)}"` +
+    `,"n":${use.counter},"session":"${commonWord(use.session)}"}`
   );
 }
 

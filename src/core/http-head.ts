@@ -1,16 +1,8 @@
 /** Reads the head of an HTTP request from the raw header lines, because Node's header object joins or drops some. */
+import { MIB, memoize } from './lru-cache.ts';
 
 /** Caches the lower-case form of header names, since clients repeat the same few dozen. */
-const lowerCase = new Map<string, string>();
-const MAX_KNOWN = 256;
-
-function lower(name: string): string {
-  const known = lowerCase.get(name);
-  if (known !== undefined) return known;
-  const made = name.toLowerCase();
-  if (lowerCase.size < MAX_KNOWN) lowerCase.set(name, made);
-  return made;
-}
+const lower = memoize(MIB, (name) => name.toLowerCase());
 
 /** Above this many lines an index is built, so that looking up every name takes linear time. */
 const INDEX_THRESHOLD = 32;

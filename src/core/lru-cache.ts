@@ -4,30 +4,37 @@
  * costs one look-up.
  */
 export interface LruLimits<V> {
+  /** The most memory that keys and values may take. The newest entry is kept even if it is larger. */
+  readonly bytes: number;
+  /** Estimates the bytes that a value keeps alive, for hostile input too. MUST NOT change while it is cached. */
+  readonly sizeOf: (value: V) => number;
   /** The largest number of entries. */
-  readonly entries: number;
-  /** The largest sum of `sizeOf`. A single entry may be larger. */
-  readonly size?: number;
-  /** MUST return the same size for the same value. */
-  readonly sizeOf?: (value: V) => number;
+  readonly entries?: number;
 }
 
-const uncounted = (): number => 0;
+export const MIB = 1024 * 1024;
+/** A slot in a map, the header of its key, and an object of a few numbers. */
+const ENTRY_BYTES = 128;
 
-/** A string-keyed cache, bounded by the number of entries and optionally by their total size. */
+/** The `sizeOf` for flags, numbers and objects of a few numbers, which the size of every entry includes. */
+export const smallValue = (): number => 0;
+/** Returns the most memory that the characters of a string take. */
+export const textBytes = (text: string): number => 2 * text.length;
+
+/** A string-keyed cache, bounded by the memory that it takes. */
 export class LruCache<V> {
   readonly #entries: number;
   readonly #maxYoungSize: number;
-  readonly #sizeOf: (value: V) => number;
+  readonly #sizeOf: (key: string, value: V) => number;
   #young = new Map<string, V>();
   #old = new Map<string, V>();
   /** The size of the young generation. */
   #youngSize = 0;
 
-  constructor({ entries, size = Number.POSITIVE_INFINITY, sizeOf = uncounted }: LruLimits<V>) {
+  constructor({ bytes, sizeOf, entries = Number.POSITIVE_INFINITY }: LruLimits<V>) {
     this.#entries = Math.max(1, Math.floor(entries / 2));
-    this.#maxYoungSize = size / 2;
-    this.#sizeOf = sizeOf;
+    this.#maxYoungSize = bytes / 2;
+    this.#sizeOf = (key, value) => ENTRY_BYTES + textBytes(key) + sizeOf(value);
   }
 
   get size(): number {
@@ -42,6 +49,15 @@ export class LruCache<V> {
     return old;
   }
 
+  /** Returns the cached value, or creates and caches it. */
+  getOrCreate(key: string, create: (key: string) => V): V {
+    const known = this.get(key);
+    if (known !== undefined) return known;
+    const value = create(detached(key));
+    this.set(key, value);
+    return value;
+  }
+
   /** Does not count as a use of the entry. */
   has(key: string): boolean {
     return this.#young.has(key) || this.#old.has(key);
@@ -49,7 +65,7 @@ export class LruCache<V> {
 
   set(key: string, value: V): void {
     this.delete(key);
-    const size = this.#sizeOf(value);
+    const size = this.#sizeOf(key, value);
     if (
       this.#young.size >= this.#entries ||
       (this.#youngSize + size > this.#maxYoungSize && this.#young.size > 0)
@@ -58,13 +74,13 @@ export class LruCache<V> {
       this.#young = new Map();
       this.#youngSize = 0;
     }
-    this.#young.set(key, value);
+    this.#young.set(detached(key), value);
     this.#youngSize += size;
   }
 
   delete(key: string): void {
     const young = this.#young.get(key);
-    if (young !== undefined) this.#youngSize -= this.#sizeOf(young);
+    if (young !== undefined) this.#youngSize -= this.#sizeOf(key, young);
     this.#young.delete(key);
     this.#old.delete(key);
   }
@@ -80,4 +96,32 @@ export class LruCache<V> {
     this.#old = new Map();
     this.#youngSize = 0;
   }
+}
+
+/** Copies a string. In V8 a substring keeps its whole source alive, which may be a large request. */
+const detached = (text: string): string => JSON.parse(JSON.stringify(text));
+
+/** Caches the results of a pure function in at most `bytes` of memory. */
+export function memoize<V extends string | boolean>(
+  bytes: number,
+  compute: (key: string) => V,
+): (key: string) => V {
+  const cache = new LruCache<V>({ bytes, sizeOf: (value) => textBytes(String(value)) });
+  return (key) => cache.getOrCreate(key, compute);
+}
+
+const objectKeys = new WeakMap<object, string>();
+let lastObjectKey = 0;
+
+/**
+ * Returns a cache key that no other object has. Use it for values that can be much larger than the row that they are
+ * derived from, which a WeakMap would not bound.
+ */
+export function cacheKeyOf(source: object): string {
+  let key = objectKeys.get(source);
+  if (key === undefined) {
+    key = `#${++lastObjectKey}`;
+    objectKeys.set(source, key);
+  }
+  return key;
 }

@@ -3,7 +3,7 @@
  * requires the whole token and binding to match, so the cache accepts nothing that decryption would refuse.
  */
 import type { KeyObject } from 'node:crypto';
-import { LruCache } from '../core/lru-cache.ts';
+import { LruCache, MIB } from '../core/lru-cache.ts';
 import type { DomainState } from './domain-state.ts';
 import type { Binding } from './protocol/binding.ts';
 import { domainKeyOf } from './protocol/token-header.ts';
@@ -23,12 +23,16 @@ const CAPACITY = 50_000;
 const NONCE_START = 6;
 const NONCE_END = 18;
 
+/** The secret is held sealed, opened and perhaps parsed, and the binding both encoded and decoded. */
+const sizeOf = ({ token, encodedBinding }: OpenedToken): number =>
+  1024 + 4 * (token.length + encodedBinding.length);
+
 /** An LRU cache of at most `capacity` opened tokens. */
 export class OpenedTokens {
   readonly #cache: LruCache<OpenedToken>;
 
   constructor(capacity: number = CAPACITY) {
-    this.#cache = new LruCache({ entries: capacity });
+    this.#cache = new LruCache({ entries: capacity, bytes: 128 * MIB, sizeOf });
   }
 
   get size(): number {

@@ -2,8 +2,9 @@
  * Collects and compiles the policies that apply to a caller. Once the caller's rows are cached, a decision reads
  * nothing from the store. Compiled policies are keyed by row object, so an updated row is recompiled automatically.
  */
+
 import type { Caller, SessionClaims } from '../core/call.ts';
-import { LruCache } from '../core/lru-cache.ts';
+import { cacheKeyOf, LruCache, MIB } from '../core/lru-cache.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import {
   type EntityKind,
@@ -16,6 +17,7 @@ import {
 import { awsPolicies } from './iam/managed-policies.ts';
 import { defaultDocument } from './iam/policy-reference.ts';
 import { type CompiledPolicy, compilePolicy } from './policy/compile.ts';
+import { compiledSize } from './policy/compiled-size.ts';
 import type { Policies } from './policy/decide.ts';
 import { type Attachment, parsePolicy } from './policy/document.ts';
 
@@ -26,7 +28,8 @@ export interface Permissions extends Pick<Policies, 'identity' | 'boundary' | 's
 
 type Entity = User | Group | Role;
 const NO_TAGS: ReadonlyMap<string, string> = new Map();
-const MAX_SESSIONS = 2048;
+const sizeOf = (policies: readonly CompiledPolicy[]): number =>
+  policies.reduce((sum, policy) => sum + compiledSize(policy), 0);
 /** The root of an account needs no policy for its own resources. */
 const ROOT_PERMISSIONS: Permissions = { tags: NO_TAGS };
 
@@ -36,12 +39,13 @@ class NotCached extends Error {}
 /** Looks up a caller's permissions, synchronously if all its rows are cached. A deleted user or role has none. */
 export class CallerPermissions {
   readonly #rows: Rows;
-  readonly #inline = new WeakMap<Entity, readonly CompiledPolicy[]>();
-  readonly #managed = new WeakMap<ManagedPolicy, CompiledPolicy>();
+  readonly #compiled = new LruCache({ bytes: 128 * MIB, sizeOf });
+  /** Finds evicted policies until they are collected, so that a caller with too many does not compile each time. */
+  readonly #uncollected = new WeakMap<Entity | ManagedPolicy, WeakRef<readonly CompiledPolicy[]>>();
   readonly #tags = new WeakMap<Entity, ReadonlyMap<string, string>>();
   readonly #aws = new Map<string, CompiledPolicy>();
   /** Keyed by access key id, which no two sessions share. */
-  readonly #sessions = new LruCache<readonly CompiledPolicy[]>({ entries: MAX_SESSIONS });
+  readonly #sessions = new LruCache({ bytes: 32 * MIB, sizeOf });
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -124,15 +128,24 @@ export class CallerPermissions {
   }
 
   #inlineOf(entity: Entity): readonly CompiledPolicy[] {
-    let compiled = this.#inline.get(entity);
-    if (compiled === undefined) {
-      const holder = `${kindOf(entity)}/${entity.name}`;
-      compiled = Object.entries(entity.inline).map(([name, document]) =>
-        compile(document, `${name} of ${holder}`),
-      );
-      this.#inline.set(entity, compiled);
-    }
-    return compiled;
+    return this.#compileOnce(entity, () =>
+      Object.entries(entity.inline).map(([name, document]) =>
+        compile(document, `${name} of ${kindOf(entity)}/${entity.name}`),
+      ),
+    );
+  }
+
+  #compileOnce(
+    row: Entity | ManagedPolicy,
+    create: () => readonly CompiledPolicy[],
+  ): readonly CompiledPolicy[] {
+    const key = cacheKeyOf(row);
+    const known = this.#compiled.get(key) ?? this.#uncollected.get(row)?.deref();
+    if (known !== undefined) return known;
+    const policies = create();
+    this.#compiled.set(key, policies);
+    this.#uncollected.set(row, new WeakRef(policies));
+    return policies;
   }
 
   #policy(reference: string): CompiledPolicy | undefined {
@@ -144,9 +157,7 @@ export class CallerPermissions {
     }
     const row = this.#rows.peek<ManagedPolicy>('iam', reference)?.value;
     if (row === undefined) return undefined;
-    const known = this.#managed.get(row) ?? compile(defaultDocument(row), entityArn('policy', row));
-    this.#managed.set(row, known);
-    return known;
+    return this.#compileOnce(row, () => [compile(defaultDocument(row), entityArn('policy', row))])[0];
   }
 
   /** Returns the session policies, or undefined if the session is unrestricted. A deleted policy allows nothing. */

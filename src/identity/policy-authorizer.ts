@@ -2,13 +2,15 @@
  * Authorises calls by the policies of the caller and the resource. Operator commands follow a fixed rule, which no
  * tenant policy can change.
  */
+
 import type { Call, Caller, CallRecord, ConditionValues, GrantMatch, Target } from '../core/call.ts';
 import { accessDenied, deniedOrMissing } from '../core/errors.ts';
-import { LruCache } from '../core/lru-cache.ts';
+import { LruCache, MIB } from '../core/lru-cache.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import { type Authorizer, ownerAuthorizer } from './authorizer.ts';
 import { CallerPermissions, compile, type Permissions } from './permissions.ts';
 import type { AccessRequest, CompiledPolicy } from './policy/compile.ts';
+import { compiledSize } from './policy/compiled-size.ts';
 import { type Allowance, type Decision, decide, type Policies } from './policy/decide.ts';
 import { decidingStatements, policyKindNames, recordedAllowance, recordedRefusal } from './policy/explain.ts';
 import { lowerCase } from './policy/pattern.ts';
@@ -16,14 +18,13 @@ import type { Principal } from './policy/principal.ts';
 import { principalOf } from './principal-of.ts';
 import { requestContext, ValueIsPending } from './request-context.ts';
 
-const MAX_RESOURCE_POLICIES = 20_000;
 /** Limits the allowing statements that are journalled for one call. DeleteObjects has one decision per object. */
 const MAX_ALLOWANCES = 16;
 const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
 
 type ResourceAttachment = 'key' | 'trust' | 'resource';
 
-const policyCache = () => new LruCache<CompiledPolicy>({ entries: MAX_RESOURCE_POLICIES });
+const policyCache = () => new LruCache<CompiledPolicy>({ bytes: 64 * MIB, sizeOf: compiledSize });
 
 export interface PolicyAuthorizerParts {
   readonly rows: Rows;

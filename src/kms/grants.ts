@@ -3,7 +3,9 @@
  * `grant-by-grantee` holds the ids of one principal's grants on one key, so that authorisation reads the cache and
  * never scans. Rows of `grant-by-retirer` list the grants that a principal can retire.
  */
+
 import type { AccountId, AccountRegion, KeyId, Region } from '../core/ids.ts';
+import { cacheKeyOf, LruCache, MIB, smallValue } from '../core/lru-cache.ts';
 import type { GrantConstraints, GrantOperation } from '../core/shapes/kms.ts';
 import type { RowRef } from '../store/contract.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
@@ -45,8 +47,6 @@ const MAX_PER_KEY = 50_000;
 const MAX_PER_GRANTEE = 1000;
 /** Bounds on the rows per scan. There is a minimum because the filter may discard most rows. */
 const [MIN_PAGE, MAX_PAGE] = [100, 500];
-/** Each key remembers at most this many principals as having no grants. */
-const MAX_WITHOUT_GRANTS = 10_000;
 
 const keyPrefix = ({ account, region }: AccountRegion, key: KeyId): string =>
   `${accountRegionPrefix({ account, region })}${key}/`;
@@ -66,8 +66,8 @@ const retirerRow = ({ account, region, keyId, id }: GrantRecord, retirer: string
 /** Reads grants, and builds the changes that keep grants and their indexes consistent. */
 export class Grants {
   readonly #rows: Rows;
-  /** Keyed by the key's record. Every change of a grant replaces that record, which invalidates the entry. */
-  readonly #principalsWithoutGrants = new WeakMap<KeyRecord, Set<string>>();
+  /** Keyed by key record and principal. Every change of a grant replaces that record, which invalidates the entry. */
+  readonly #principalsWithoutGrants = new LruCache<true>({ bytes: 16 * MIB, sizeOf: smallValue });
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -80,7 +80,7 @@ export class Grants {
 
   /** Returns the grants of one principal on one key, synchronously if all rows are cached. */
   ofGrantee(key: KeyRecord, grantee: string): MaybePromise<readonly GrantRecord[]> {
-    if (this.#principalsWithoutGrants.get(key)?.has(grantee)) return [];
+    if (this.#principalsWithoutGrants.get(`${cacheKeyOf(key)} ${grantee}`)) return [];
     const row = granteeRow(key, grantee);
     const known = this.#rows.peek<GranteeRecord>(row.table, row.id);
     if (known === undefined) return this.#loadGrantee(key, grantee);
@@ -106,10 +106,7 @@ export class Grants {
   }
 
   #cacheNoGrants(key: KeyRecord, grantee: string): void {
-    const known = this.#principalsWithoutGrants.get(key);
-    if (known === undefined || known.size >= MAX_WITHOUT_GRANTS)
-      this.#principalsWithoutGrants.set(key, new Set([grantee]));
-    else known.add(grantee);
+    this.#principalsWithoutGrants.set(`${cacheKeyOf(key)} ${grantee}`, true);
   }
 
   #get(key: AccountRegion, keyId: KeyId, id: string): Promise<StoredGrant | undefined> {

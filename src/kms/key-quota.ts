@@ -7,7 +7,7 @@
  * other nodes created since the last reload, and by calls that were in flight during it.
  */
 import type { AccountRegion } from '../core/ids.ts';
-import { LruCache } from '../core/lru-cache.ts';
+import { LruCache, MIB, smallValue } from '../core/lru-cache.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { limitExceeded } from './errors.ts';
@@ -19,8 +19,6 @@ interface Count {
 }
 
 const COUNT_TTL_MS = 30_000;
-/** The number of cached counts, one per account and Region. */
-const MAX_CACHED_COUNTS = 10_000;
 /** The alias prefix of AWS managed keys, which do not count. */
 const MANAGED = 'alias/aws/';
 const MAX_MANAGED = 1000;
@@ -30,7 +28,7 @@ export class KeyQuota {
   readonly #rows: Rows;
   readonly #aliases: Aliases;
   readonly #limit: () => number;
-  readonly #counts = new LruCache<Count>({ entries: MAX_CACHED_COUNTS });
+  readonly #counts = new LruCache<Count>({ bytes: 2 * MIB, sizeOf: smallValue });
 
   constructor(rows: Rows, aliases: Aliases, limit: () => number) {
     this.#rows = rows;

@@ -2,8 +2,10 @@
  * Limits how many requests an account can send in a second (KMS developer guide, "Request quotas"). Each node counts in
  * its own memory, by account, Region and quota.
  */
+
 import { supportedSpec } from '../core/key-specs.ts';
-import { LruCache } from '../core/lru-cache.ts';
+import { LruCache, MIB, smallValue } from '../core/lru-cache.ts';
+import { TokenBucket } from '../core/token-bucket.ts';
 import { throttled } from './errors.ts';
 import type { KeyRecord } from './key.ts';
 import type { KmsCall } from './kms.ts';
@@ -12,19 +14,12 @@ interface Quota {
   readonly name: string;
   readonly perSecond: number;
 }
-/** A token bucket: the requests that were left at the time `asOf`. */
-interface Allowance {
-  left: number;
-  asOf: number;
-}
-
-/** The number of counts that are kept. An evicted one starts again with its full quota. */
-const REMEMBERED = 50_000;
 
 /** Enforces the request quotas with token buckets, while `isOn` returns true. */
 export class RequestQuotas {
   readonly #isOn: () => boolean;
-  readonly #allowances = new LruCache<Allowance>({ entries: REMEMBERED });
+  /** An evicted count starts again with its full quota. */
+  readonly #allowances = new LruCache<TokenBucket>({ bytes: 12 * MIB, sizeOf: smallValue });
   /** A call that is retried after a conflict counts only once. */
   readonly #counted = new WeakSet<KmsCall>();
 
@@ -39,16 +34,14 @@ export class RequestQuotas {
     const { account, region, time } = call;
     for (const { name, perSecond } of quotasOf(call, key, spec)) {
       const id = `${account}/${region}/${name}`;
-      const allowance = this.#allowances.get(id) ?? { left: perSecond, asOf: time };
-      const passed = Math.max(0, time - allowance.asOf) / 1000;
-      allowance.left = Math.min(perSecond, allowance.left + passed * perSecond);
-      allowance.asOf = time;
-      this.#allowances.set(id, allowance);
-      if (allowance.left < 1)
+      const allowance = this.#allowances.getOrCreate(
+        id,
+        () => new TokenBucket({ burst: perSecond, perSecond }),
+      );
+      if (!allowance.take(time))
         throw throttled(
           'You have exceeded the rate at which you may call KMS. Reduce the frequency of your calls.',
         );
-      allowance.left -= 1;
     }
   }
 }

@@ -32,7 +32,7 @@ export class RowTable {
   readonly #writing = new Map<string, Writing>();
 
   constructor({ rows, bytes }: CacheLimits) {
-    this.#cache = new LruCache({ entries: rows, size: bytes, sizeOf: ({ size }) => size });
+    this.#cache = new LruCache({ entries: rows, bytes, sizeOf: ({ size }) => size });
   }
 
   peek(id: string): Found {

@@ -1,6 +1,6 @@
 /** Lists the distinct tag keys or values of all resources, sorted, for GetTagKeys and GetTagValues. */
 import type { Call } from '../core/call.ts';
-import { LruCache } from '../core/lru-cache.ts';
+import { LruCache, MIB, textBytes } from '../core/lru-cache.ts';
 import { makePageToken, parsePageToken } from '../core/page-token.ts';
 import { invalidToken } from './errors.ts';
 import { walkTaggedResources } from './tagged-resources.ts';
@@ -10,10 +10,12 @@ const PAGE = 100;
 /** The number of items that are cached after a scan of all resources, so that later pages need no scan. */
 const MAX_KEPT = 5000;
 const MAX_AGE_MS = 300_000;
-const MAX_LISTINGS = 8;
+
+const sizeOf = ({ items }: DistinctTags): number =>
+  items.reduce((sum, item) => sum + 32 + textBytes(item), 0);
 
 /** Creates the cache that serves the later pages of recent listings. */
-export const distinctTagsCache = (): LruCache<DistinctTags> => new LruCache({ entries: MAX_LISTINGS });
+export const distinctTagsCache = (): LruCache<DistinctTags> => new LruCache({ bytes: 16 * MIB, sizeOf });
 
 /**
  * Returns one page of the distinct strings that `valuesOf` extracts from tags. The first page always scans the

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { LruCache } from '../../src/core/lru-cache.ts';
+import { LruCache, MIB, smallValue } from '../../src/core/lru-cache.ts';
 
 describe('an LRU cache', () => {
   it('keeps used entries, evicts unused ones, and stays within its capacity', () => {
-    const recent = new LruCache<number>({ entries: 20 });
+    const recent = new LruCache<number>({ entries: 20, bytes: MIB, sizeOf: smallValue });
     recent.set('used', 0);
     for (let i = 0; i < 100; i++) {
       recent.set(`once-${i}`, i);
@@ -21,7 +21,7 @@ describe('an LRU cache', () => {
   });
 
   it('stays within its size with overwritten, deleted and oversized entries', () => {
-    const recent = new LruCache<string>({ entries: 1000, size: 100, sizeOf: ({ length }) => length });
+    const recent = new LruCache<string>({ bytes: 100 * MIB, sizeOf: ({ length }) => length * MIB });
     let seed = 7;
     const held = () => Array.from({ length: 50 }, (_, i) => recent.get(`k${i}`)?.length ?? 0);
     for (let step = 0; step < 5000; step += 1) {
@@ -43,10 +43,16 @@ describe('an LRU cache', () => {
   });
 
   it('deletes all matching entries', () => {
-    const recent = new LruCache<number>({ entries: 8 });
+    const recent = new LruCache<number>({ entries: 8, bytes: MIB, sizeOf: smallValue });
     for (let i = 0; i < 8; i += 1) recent.set(`${i}`, i);
     recent.deleteWhere((value) => value % 2 === 0);
     for (let i = 0; i < 8; i += 1) assert.notEqual((recent.get(`${i}`) ?? 1) % 2, 0);
     assert.ok(recent.size > 0);
   });
+});
+
+it('an LRU cache counts keys as well as values', () => {
+  const recent = new LruCache<true>({ bytes: MIB, sizeOf: smallValue });
+  for (let i = 0; i < 500; i += 1) recent.set(`${i}`.padEnd(10_000), true);
+  assert.ok(recent.size <= 52);
 });

@@ -4,18 +4,18 @@
  * would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
  */
 import type { Refusal } from '../../core/call.ts';
-import { LruCache } from '../../core/lru-cache.ts';
+import { LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import { type EventFacts, isOwnerCopy, type Journal, type JournalEntry } from '../contract.ts';
 
-const MAX_ACCOUNTS = 2000;
 /** The limit is per account, so that one account cannot evict the refusals of others. */
 const MAX_REFUSALS = 100;
+const ACCOUNT_BYTES = 24 * 1024;
 
 /** A bounded in-memory index that follows the journal from the moment it is constructed. */
 export class Refusals {
   readonly #journal: Pick<Journal, 'read' | 'subscribe'>;
   /** Indexes of entries by request id, by account. */
-  readonly #accounts = new LruCache<LruCache<number>>({ entries: MAX_ACCOUNTS });
+  readonly #accounts = new LruCache<LruCache<number>>({ bytes: 48 * MIB, sizeOf: () => ACCOUNT_BYTES });
 
   constructor(journal: Pick<Journal, 'read' | 'subscribe'>) {
     this.#journal = journal;
@@ -36,7 +36,7 @@ export class Refusals {
     if (!mayKnow(facts.account, facts.decision)) return;
     let refusals = this.#accounts.get(facts.account);
     if (refusals === undefined) {
-      refusals = new LruCache({ entries: MAX_REFUSALS });
+      refusals = new LruCache<number>({ entries: MAX_REFUSALS, bytes: ACCOUNT_BYTES, sizeOf: smallValue });
       this.#accounts.set(facts.account, refusals);
     }
     refusals.set(facts.requestId, entry.index);

@@ -2,50 +2,23 @@
  * Limits how many wrong passwords an HSM checks. It counts them by source address, not by user: an attacker slows
  * down only the attacker's own address, and can neither lock a user out nor find out which users exist.
  */
-import { LruCache } from '../../core/lru-cache.ts';
+
+import { LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
+import { type Rate, TokenBucket } from '../../core/token-bucket.ts';
 import { HsmError } from '../protocol/errors.ts';
 
-interface Rate {
-  /** Wrong passwords in a row. */
-  readonly burst: number;
-  /** Time until one more is allowed. */
-  readonly everyMs: number;
-}
-
-const PER_SOURCE: Rate = { burst: 10, everyMs: 30_000 };
+const PER_SOURCE: Rate = { burst: 10, perSecond: 1 / 30 };
 /** One limit shared by all addresses without a login since the HSM was unlocked: an attacker may have many. */
-const PER_UNKNOWN_SOURCES: Rate = { burst: 100, everyMs: 6_000 };
-const SOURCES = 10_000;
-
-/** A rate limiter that uses the generic cell rate algorithm (ITU-T I.371, annex A). */
-class Allowance {
-  readonly #rate: Rate;
-  #spentUntil = 0;
-
-  constructor(rate: Rate) {
-    this.#rate = rate;
-  }
-
-  waitMs(now: number): number {
-    return this.#spentUntil - now - (this.#rate.burst - 1) * this.#rate.everyMs;
-  }
-
-  spend(now: number): void {
-    this.#spentUntil = Math.max(this.#spentUntil, now) + this.#rate.everyMs;
-  }
-
-  refund(): void {
-    this.#spentUntil -= this.#rate.everyMs;
-  }
-}
+const PER_UNKNOWN_SOURCES: Rate = { burst: 100, perSecond: 1 / 6 };
+const SOURCES = { bytes: 2 * MIB, sizeOf: smallValue };
 
 /** Charges each attempt before the password is checked, and refunds it unless the password was wrong. */
 export class LoginLimit {
   readonly #now: () => number;
-  readonly #unknownSources = new Allowance(PER_UNKNOWN_SOURCES);
-  readonly #sources = new LruCache<Allowance>({ entries: SOURCES });
-  readonly #known = new LruCache<true>({ entries: SOURCES });
+  readonly #unknownSources = new TokenBucket(PER_UNKNOWN_SOURCES);
+  readonly #sources = new LruCache<TokenBucket>(SOURCES);
+  readonly #known = new LruCache<true>(SOURCES);
   /** One attempt at a time for each address: otherwise correct passwords in parallel would use up the limit. */
   readonly #attempts = new TaskQueue();
 
@@ -60,19 +33,19 @@ export class LoginLimit {
 
   async #try(source: string, check: () => Promise<boolean>): Promise<boolean> {
     const now = this.#now();
-    const ofSource = this.#sources.get(source) ?? new Allowance(PER_SOURCE);
+    const ofSource = this.#sources.get(source) ?? new TokenBucket(PER_SOURCE);
     const allowances = this.#known.get(source) ? [ofSource] : [ofSource, this.#unknownSources];
     const waitMs = Math.max(...allowances.map((each) => each.waitMs(now)));
     if (waitMs > 0) throw tooMany(waitMs);
     this.#sources.set(source, ofSource);
-    for (const each of allowances) each.spend(now);
+    for (const each of allowances) each.spend(1, now);
     let isWrong = false;
     try {
       isWrong = !(await check());
       if (!isWrong) this.#known.set(source, true);
       return !isWrong;
     } finally {
-      if (!isWrong) for (const each of allowances) each.refund();
+      if (!isWrong) for (const each of allowances) each.refund(1);
     }
   }
 }

@@ -10,7 +10,8 @@ import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Caller } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
 import { ServiceError } from '../../core/errors.ts';
-import { LruCache } from '../../core/lru-cache.ts';
+import { LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
+import { TokenBucket } from '../../core/token-bucket.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
@@ -19,7 +20,6 @@ import type { Role, User } from '../iam/entity.ts';
 import { claimsBytes, decodeSession, sessionCaller } from '../session.ts';
 import type { Credential } from './authorization.ts';
 import { SKEW_MS } from './time.ts';
-import { TokenBucket } from './token-bucket.ts';
 
 export interface SigningKey {
   /** The version of the access key's row. */
@@ -30,10 +30,8 @@ export interface SigningKey {
   readonly caller: Caller;
 }
 
-const MAX_KEYS = 4096;
-const MAX_UNVERIFIED = 512;
-/** Each entry holds a token of up to 6 KiB. */
-const MAX_SESSIONS = 2048;
+/** A caller is also kept as a principal and as the text for events, and the claims of a session can be large. */
+const sizeOf = ({ caller }: SigningKey): number => 1024 + 8 * JSON.stringify(caller).length;
 /** The rate limit for new scopes, per access key. The burst covers every AWS Region for a few services. */
 const NEW_SCOPES = { burst: 100, perSecond: 2 } as const;
 
@@ -41,16 +39,16 @@ const NEW_SCOPES = { burst: 100, perSecond: 2 } as const;
 export class SigningKeys {
   readonly #rows: Rows;
   readonly #engine: Engine;
-  readonly #keys = new LruCache<SigningKey>({ entries: MAX_KEYS });
+  readonly #keys = new LruCache<SigningKey>({ bytes: 12 * MIB, sizeOf });
   /** Derived keys that have not verified a signature yet. */
-  readonly #unverified = new LruCache<SigningKey>({ entries: MAX_UNVERIFIED });
+  readonly #unverified = new LruCache<SigningKey>({ bytes: 2 * MIB, sizeOf });
   /** Keys of sessions that have verified a signature, by credential scope and session token. */
-  readonly #sessions = new LruCache<SigningKey>({ entries: MAX_SESSIONS });
+  readonly #sessions = new LruCache<SigningKey>({ bytes: 24 * MIB, sizeOf });
   readonly #deriving = new Map<string, Promise<SigningKey | undefined>>();
   /** The scopes (access key, Region and service) that have had a valid signature on any day. */
-  readonly #scopes = new LruCache<true>({ entries: MAX_KEYS });
+  readonly #scopes = new LruCache<true>({ bytes: MIB, sizeOf: smallValue });
   /** Rate limiters for new scopes, by access key id. */
-  readonly #limiters = new LruCache<TokenBucket>({ entries: MAX_KEYS });
+  readonly #limiters = new LruCache<TokenBucket>({ bytes: MIB, sizeOf: smallValue });
   /** The end of the day for which the keys are valid. All are dropped then. */
   #expiry = 0;
 
@@ -171,13 +169,7 @@ export class SigningKeys {
   /** Scopes with a valid signature are always served, even if attackers use up the rate limit for new scopes. */
   #mayDerive(credential: Credential, now: number): boolean {
     if (this.#scopes.get(scopeOf(credential)) !== undefined) return true;
-    const { accessKeyId } = credential;
-    let limiter = this.#limiters.get(accessKeyId);
-    if (limiter === undefined) {
-      limiter = new TokenBucket(NEW_SCOPES.burst, NEW_SCOPES.perSecond, now);
-      this.#limiters.set(accessKeyId, limiter);
-    }
-    return limiter.take(now);
+    return this.#limiters.getOrCreate(credential.accessKeyId, () => new TokenBucket(NEW_SCOPES)).take(now);
   }
 }
 

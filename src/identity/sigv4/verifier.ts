@@ -9,7 +9,7 @@ import { type Clock, DAY_MS } from '../../core/clock.ts';
 import { accessDenied, ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Region } from '../../core/ids.ts';
-import { LruCache } from '../../core/lru-cache.ts';
+import { LruCache, MIB } from '../../core/lru-cache.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows } from '../../store/rows-contract.ts';
 import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
@@ -55,7 +55,8 @@ export const standardPolicy: SigV4Policy = { path: 'normalised', signed: ['conte
 const MAX_FORM_AGE = 7 * DAY_MS;
 const TERMINATOR = 'aws4_request';
 const DATE_LENGTH = 8;
-const MAX_TERMS = 4096;
+/** Terms are substrings of a request head, and may keep all of it alive. */
+const TERMS_BYTES = 24 * 1024;
 /** Headers with more characters than this are not cached, so that one client cannot exhaust memory. */
 const MAX_PREFIX = 1024;
 
@@ -64,7 +65,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   readonly #parts: SigV4Parts;
   readonly #policies: ReadonlyMap<string, SigV4Policy>;
   readonly #keys: SigningKeys;
-  readonly #terms = new LruCache<SignatureTerms>({ entries: MAX_TERMS });
+  readonly #terms = new LruCache<SignatureTerms>({ bytes: 64 * MIB, sizeOf: () => TERMS_BYTES });
 
   /** `policies` overrides `standardPolicy`, by service name. */
   constructor(parts: SigV4Parts, policies: ReadonlyMap<string, SigV4Policy> = new Map()) {

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import type { Service } from '../../core/call.ts';
 import { assertDefined } from '../../core/ids.ts';
-import { LruCache } from '../../core/lru-cache.ts';
+import { LruCache, MIB } from '../../core/lru-cache.ts';
 import type { Authenticator, FormAuthenticator } from '../../identity/authenticator.ts';
 import type { Authorizer } from '../../identity/authorizer.ts';
 import { Directory } from '../../identity/iam/directory.ts';
@@ -50,8 +50,8 @@ export const s3Signatures: ReadonlyMap<string, SigV4Policy> = new Map([
   ['s3', { path: 'encoded-once', presigned: true, regionNames }],
 ]);
 
-/** The number of part locations to cache, which takes a few MiB. */
-const CACHED_PARTS = 40_000;
+/** The memory that the location of one part takes. */
+const PART_BYTES = 400;
 /** The maximum number of objects listed in one log line. */
 const OBJECTS_PER_LOG_LINE = 100;
 
@@ -187,7 +187,7 @@ export async function openS3(
     keys,
     files,
     packs,
-    partLists: new LruCache({ entries: 1000, size: CACHED_PARTS, sizeOf: ({ parts }) => parts.length }),
+    partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     bodyThreads: closing.adopt(new BodyThreads(), (threads) => threads.close()),
     reclaimer,
     bucketLocks: new BucketRwLocks(),

@@ -2,7 +2,7 @@
 import type { Call } from '../../core/call.ts';
 import type { EncryptionContext } from '../../core/encryption-context.ts';
 import type { AccountId } from '../../core/ids.ts';
-import { LruCache } from '../../core/lru-cache.ts';
+import { LruCache, MIB } from '../../core/lru-cache.ts';
 import { takeRandom } from '../../core/random-pool.ts';
 import type { ObjectBinding } from './binding.ts';
 import { BucketKey } from './bucket-key.ts';
@@ -57,7 +57,7 @@ export const openByCustomer = (
   customerKey: Uint8Array,
 ): ObjectKey | undefined => ObjectKey.unwrap(customerKey, Buffer.from(objectKey, 'base64'), binding);
 
-const MAX_BUCKET_KEYS = 1000;
+const BUCKET_KEY_BYTES = 1536;
 
 /** Wraps and unwraps object keys, and caches bucket keys. It never returns a plaintext data key. */
 export class ObjectKeys {
@@ -65,7 +65,7 @@ export class ObjectKeys {
   readonly #kms: KmsKeys;
   readonly #shared = new SharedDataKeys();
   /** Keyed by the wrapped key. */
-  readonly #bucketKeys = new LruCache<BucketKey>({ entries: MAX_BUCKET_KEYS });
+  readonly #bucketKeys = new LruCache<BucketKey>({ bytes: 2 * MIB, sizeOf: () => BUCKET_KEY_BYTES });
 
   constructor(roots: S3Roots, kms: KmsKeys) {
     this.#roots = roots;

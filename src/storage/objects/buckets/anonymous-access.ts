@@ -6,10 +6,10 @@
 import type { Clock } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
-import { LruCache } from '../../../core/lru-cache.ts';
+import { LruCache, MIB, smallValue } from '../../../core/lru-cache.ts';
+import { TokenBucket } from '../../../core/token-bucket.ts';
 import { anonymous } from '../../../identity/anonymous.ts';
 import type { Authenticated } from '../../../identity/authenticator.ts';
-import { TokenBucket } from '../../../identity/sigv4/token-bucket.ts';
 import type { Rows } from '../../../store/rows-contract.ts';
 import { RestXmlError } from '../../../wire/rest-xml/error.ts';
 import { accessDenied, invalidRequest, noSuchBucket } from '../errors.ts';
@@ -28,13 +28,12 @@ export interface AnonymousParts {
 
 /** Bursts are allowed because a web page may load many objects at once. */
 const BURST_SECONDS = 10;
-const MAX_ACCOUNTS = 4096;
 
 /** Takes the place of authentication for unsigned requests. */
 export class AnonymousAccess {
   readonly #parts: AnonymousParts;
   /** Keyed by account and limit. */
-  readonly #allowances = new LruCache<TokenBucket>({ entries: MAX_ACCOUNTS });
+  readonly #allowances = new LruCache<TokenBucket>({ bytes: MIB, sizeOf: smallValue });
 
   constructor(parts: AnonymousParts) {
     this.#parts = parts;
@@ -72,8 +71,7 @@ export class AnonymousAccess {
     const perSecond = this.#parts.requestsPerSecond();
     const now = this.#parts.clock.now();
     const key = `${account} ${perSecond}`;
-    const allowance = this.#allowances.get(key) ?? new TokenBucket(BURST_SECONDS * perSecond, perSecond, now);
-    this.#allowances.set(key, allowance);
-    return allowance.take(now);
+    const rate = { burst: BURST_SECONDS * perSecond, perSecond };
+    return this.#allowances.getOrCreate(key, () => new TokenBucket(rate)).take(now);
   }
 }

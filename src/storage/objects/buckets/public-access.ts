@@ -2,9 +2,12 @@
  * Block Public Access, and the test for public bucket policies. Source: S3 user guide, "Blocking public access to your
  * Amazon S3 storage", especially its section on the meaning of "public".
  */
+
 import type { AccountId } from '../../../core/ids.ts';
+import { LruCache, MIB } from '../../../core/lru-cache.ts';
 import { anonymous } from '../../../identity/anonymous.ts';
 import { compileActions } from '../../../identity/policy/compile.ts';
+import { compiledSize } from '../../../identity/policy/compiled-size.ts';
 import { type Condition, parsePolicy, type Statement } from '../../../identity/policy/document.ts';
 import type { Rows } from '../../../store/rows-contract.ts';
 import { parseXml, type XmlElement } from '../../../wire/rest-xml/xml.ts';
@@ -88,15 +91,19 @@ export interface PolicyReach {
   readonly isOpenFor: (action: string) => boolean;
 }
 
-const reaches = new WeakMap<BucketRow, PolicyReach>();
+const reaches = new LruCache<PolicyReach & { readonly text: string }>({
+  bytes: 32 * MIB,
+  sizeOf: compiledSize,
+});
 const NO_REACH: PolicyReach = { isPublic: false, isOpen: false, isOpenFor: () => false };
 
-/** Classifies the policy of a bucket. The result is cached per row. */
+/** Classifies the policy of a bucket. The result is cached. */
 export function policyReach(bucket: BucketRow): PolicyReach {
   if (bucket.policy === undefined) return NO_REACH;
-  const known = reaches.get(bucket) ?? reachOf(parsePolicy(bucket.policy, 'resource').statements);
-  reaches.set(bucket, known);
-  return known;
+  return reaches.getOrCreate(bucket.policy, (text) => ({
+    ...reachOf(parsePolicy(text, 'resource').statements),
+    text,
+  }));
 }
 
 /** Classifies a policy by its Allow statements. Deny statements are ignored. */
