@@ -94,7 +94,7 @@ test('tag keys are listed without duplicates, as are the values of a key', async
   assert.deepEqual((await tagging.send(new GetTagValuesCommand({ Key: 'team' }))).TagValues, ['a', 'b']);
 });
 
-test('the pages of a long list are read together', async () => {
+test('paging through a long list does not rescan it for every page', async () => {
   const tags = Array.from(
     { length: 5_300 },
     (_, i) => `value-${String((i * 7919) % 5_300).padStart(5, '0')}`,

@@ -42,7 +42,7 @@ async function isSecretOf({ AccessKeyId, SecretAccessKey }: Key): Promise<boolea
   return derived.equals(key);
 }
 
-test('a new account has a root access key whose secret is in the answer and nowhere in the journal', async () => {
+test("a new account's root secret is in the response but not in the journal", async () => {
   const made = await create({ Name: 'Größe & Söhne' });
   assert.match(made.AccountId, /^[0-9]{12}$/);
   assert.equal(made.Name, 'Größe & Söhne');
@@ -58,7 +58,7 @@ test('a new account has a root access key whose secret is in the answer and nowh
   assert.doesNotMatch(event, new RegExp(made.AccessKey.SecretAccessKey.replace(/[+/]/g, '\\$&')));
 });
 
-test('an account may have a chosen id, which nobody else has', async () => {
+test('an account can be given a specific id if it is unused', async () => {
   const made = await create({ AccountId: '111122223333' });
   assert.deepEqual([made.AccountId, made.Name], ['111122223333', '111122223333']);
   await refused('CreateAccount', { AccountId: '111122223333' }, /exists.*lockholm account create-access-key/);
@@ -74,7 +74,7 @@ test('names that would garble a list are refused', async () => {
   }
 });
 
-test('accounts are listed by id, with when they were made', async () => {
+test('accounts are listed by id, with their creation time', async () => {
   await create({ AccountId: '000000000007', Name: 'seven' });
   const { Accounts } = await operator.call<{ Accounts: readonly { AccountId: string }[] }>('ListAccounts');
   assert.deepEqual(Accounts[0], {
@@ -86,7 +86,7 @@ test('accounts are listed by id, with when they were made', async () => {
   assert.deepEqual(ids, ids.toSorted());
 });
 
-test('a lost access key is switched off, another one made, and back on', async () => {
+test('an access key can be disabled, replaced and enabled again', async () => {
   const { AccountId, AccessKey: lost, Administrator } = await create();
   const administrator = { [Administrator.AccessKey.AccessKeyId]: 'Active' };
   const { AccessKey: next } = await operator.call<Made>('CreateAccessKey', { AccountId });
@@ -113,7 +113,7 @@ test('a lost access key is switched off, another one made, and back on', async (
   });
 });
 
-test('what is not there is named, with what to do', async () => {
+test('a missing account or access key is reported with advice', async () => {
   await refused(
     'CreateAccessKey',
     { AccountId: '555555555555' },
@@ -126,7 +126,7 @@ test('what is not there is named, with what to do', async () => {
   await refused('NoSuchThing', {}, /no operation NoSuchThing/);
 });
 
-test('accounts that are made at the same time with one id: one is', async () => {
+test('only one of several concurrent requests for the same account id succeeds', async () => {
   const id = { AccountId: '777777777777' };
   const outcomes = await Promise.allSettled([create(id), create(id), create(id)]);
   const made = outcomes.filter((outcome) => outcome.status === 'fulfilled');

@@ -29,7 +29,7 @@ async function made(name: string): Promise<{ readonly id: string; readonly path:
   return { id: BackupId, path };
 }
 
-test('a backup is removed where it was written, once, and stays on record', async () => {
+test('a backup is deleted once from its original location, and its record is kept', async () => {
   const { id, path } = await made('one');
   assert.equal((await backup('delete', id)).code, 2);
   assert.equal((await backup('delete', id, '--yes')).code, 0);
@@ -41,7 +41,7 @@ test('a backup is removed where it was written, once, and stays on record', asyn
   assert.deepEqual([listed.Status, listed.DeletedHow], ['Deleted', 'removed']);
 });
 
-test('one that was moved is not taken for gone until somebody says so', async () => {
+test('a moved backup does not count as deleted until the operator confirms it', async () => {
   const { id, path } = await made('two');
   await rename(path, `${path}-moved`);
   const refused = await backup('delete', id, '--yes');
@@ -53,7 +53,7 @@ test('one that was moved is not taken for gone until somebody says so', async ()
   assert.match((await backup('delete', 'nosuch', '--yes')).stderr, /There is no backup nosuch/);
 });
 
-test('a link to where one was moved is not taken for it: removing the link would leave the backup', async () => {
+test('a symbolic link to a moved backup is not mistaken for the backup', async () => {
   const { id, path } = await made('three');
   await rename(path, `${path}-moved`);
   await symlink(`${path}-moved`, path);

@@ -13,7 +13,7 @@ import {
   startNode,
 } from './node.ts';
 
-test('a restore revokes again the grants and access keys that were revoked since the backup', async () => {
+test('a restore replays revocations of grants and access keys made since the backup', async () => {
   const here = await startLoneNode();
   try {
     const { KeyMetadata } = (await call(here.node, 'CreateKey', {})) as { KeyMetadata: { KeyId: string } };

@@ -121,7 +121,7 @@ const decrypts = async ({ KeyId, CiphertextBlob }: Sealed): Promise<void> => {
 
 const keys: Sealed[] = [];
 
-test('a status names keys that are in no backup, and the command that makes one', async () => {
+test('status lists keys that have no backup, and the command to create one', async () => {
   keys.push(await makeKey());
   const [before] = (await status()).HsmClusters;
   assert.deepEqual([before?.Changed, before?.FirstMissingKeys], [true, [keys[0]?.KeyId]]);
@@ -133,7 +133,7 @@ test('a status names keys that are in no backup, and the command that makes one'
   assert.equal(await health(), 'ok');
 });
 
-test('a new unlock code is followed by a backup that it opens', async () => {
+test('a new unlock code triggers a backup that opens with that code', async () => {
   await writeFile(path('admin.txt'), ADMIN.password);
   const login = [
     '--user',
@@ -151,7 +151,7 @@ test('a new unlock code is followed by a backup that it opens', async () => {
   user.unlockCode = data['unlock-code'] ?? '';
 });
 
-test('while its HSMs are locked a cluster is named wherever somebody looks', async () => {
+test('a cluster with locked HSMs shows in the status, the health check and errors', async () => {
   keys.push(await makeKey());
   const missing = new RegExp(`KMS keys whose material is in no backup .*${keys[1]?.KeyId}`);
   await server.kill();
@@ -191,7 +191,7 @@ test('while its HSMs are locked a cluster is named wherever somebody looks', asy
   assert.match(stderr, new RegExp(`${cluster} made NO backup: .*lockholm hsm unlock`));
 });
 
-test('a damaged backup of a cluster costs no other key', async () => {
+test('a damaged cluster backup does not affect other keys', async () => {
   const newest = (await status()).HsmClusters[0]?.HsmBackupId ?? '';
   await rename(path(`data/hsm-backups/${newest}`), path('newest'));
   const older = await lockholm(['backup', 'create', path('older'), '--data', server.data]);

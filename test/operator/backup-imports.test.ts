@@ -66,7 +66,7 @@ describe('backups and imported key material', () => {
     here.node = await startNode(here.path('restored'), here.engines);
   };
 
-  it('hold no import key and none that was spent, and work without them', async () => {
+  it('omit import keys, used or not, and restore without them', async () => {
     const id = await emptyKey();
     const material = randomBytes(32);
     const early = await parameters(id);
@@ -96,7 +96,7 @@ describe('backups and imported key material', () => {
     await importInto(id, material);
   });
 
-  it('repeat deletions, expiries and dates from the journal', async () => {
+  it('replay deletions, expiries and expiry dates from the journal', async () => {
     const material = randomBytes(32);
     const names = ['deleted', 'expired', 'dated', 'undated', 'back', 'later', 'both'] as const;
     const ids = new Map<string, string>();

@@ -5,14 +5,14 @@ import { createBackup } from '../../src/operator/operations/create-backup.ts';
 import type { RowsChange } from '../../src/store/rows-contract.ts';
 import { backUp, eventually, type LoneNode, startLoneNode } from './node.ts';
 
-describe('backups that are asked for', () => {
+describe('requested backups', () => {
   let here: LoneNode;
   beforeEach(async () => {
     here = await startLoneNode();
   });
   afterEach(() => here.stop());
 
-  it('are written one at a time: of two that are asked for at once, one is refused and leaves no record', async () => {
+  it('run one at a time: a concurrent request is refused and leaves no record', async () => {
     const { node, path } = here;
     const operation = createBackup(node);
     const commit = (change: RowsChange): Promise<unknown> => node.rows.commit(change);
@@ -35,7 +35,7 @@ describe('backups that are asked for', () => {
     assert.equal((await backUp(node, path('after'))).status, 'Complete');
   });
 
-  it('fail clearly where no folder can be made', {
+  it('fail with a clear error if the folder cannot be created', {
     skip: process.platform !== 'linux' && 'needs /proc',
     timeout: 30_000,
   }, async () => {

@@ -51,7 +51,7 @@ async function succeeds(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
-test('a server that was lost comes back from its backup, its journal and its seal', async () => {
+test('a lost server is restored from its backup, journal and seal', async () => {
   const kms = await client(server.credentialsFile);
   const { KeyMetadata } = await kms.send(new CreateKeyCommand({}));
   const KeyId = KeyMetadata?.KeyId;
@@ -138,7 +138,7 @@ const waitForRotation = () =>
     stdio: ['ignore', 'ignore', 'pipe'],
   });
 
-test('a rotation of the domain key is begun and shown', async () => {
+test('a command starts a rotation of the domain key and shows it', async () => {
   const waiting = waitForRotation();
   const ended = once(waiting, 'close');
   const said = waiting.stderr.setEncoding('utf8').toArray();

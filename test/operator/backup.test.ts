@@ -70,7 +70,7 @@ describe('backups', () => {
       ...(journal === undefined ? {} : { journal }),
     });
 
-  it('are whole, private, on record, and restored as they were', async () => {
+  it('are complete, private and recorded, and restore the same data', async () => {
     const key = await createKey(node);
     const ciphertext = await encrypt(node, key, 'kept');
     const record = await backUp(node, path('backup'));
@@ -97,7 +97,7 @@ describe('backups', () => {
     await start('restored');
   });
 
-  it('go into a folder that is there under a name of their own', async () => {
+  it('get a subfolder of their own if the target folder exists', async () => {
     await mkdir(path('many'));
     const [first, second] = [await backUp(node, path('many')), await backUp(node, path('many'))];
     assert.deepEqual([first.status, second.status], ['Complete', 'Complete']);
@@ -118,7 +118,7 @@ describe('backups', () => {
     }
   });
 
-  it('are consistent while the server is written to', async () => {
+  it('are consistent despite concurrent writes', async () => {
     let stopped = false;
     let made = 0;
     const writer = async () => {
@@ -156,7 +156,7 @@ describe('backups', () => {
     }
   });
 
-  it('repeat what the surviving journal tells of', async () => {
+  it('replay later changes from the surviving journal', async () => {
     const names = ['deleted', 'disabled', 'waiting', 'spared', 'policy', 'both', 'left'] as const;
     const keys = new Map(
       await Promise.all(names.map(async (name) => [name, await createKey(node)] as const)),
@@ -272,7 +272,7 @@ describe('backups', () => {
     await assert.rejects(start('restored'), { name: 'BackupError', code: 'damaged', message: /was changed/ });
   });
 
-  it('are refused by the first start when an older database was put in the place of theirs', async () => {
+  it('are refused by the first start if their database was replaced by an older one', async () => {
     await node.store.backup(path('older.db'));
     await node.domain.rotate();
     await backUp(node, path('backup'));
@@ -286,7 +286,7 @@ describe('backups', () => {
     });
   });
 
-  it('are refused when they are of a newer Lockholm, or name what would steer a terminal', async () => {
+  it('are refused if they come from a newer Lockholm, or have control characters in names', async () => {
     await backUp(node, path('backup'));
     const manifest = await readFile(path('backup/manifest.json'), 'utf8');
     await writeFile(path('backup/manifest.json'), manifest.replace('"format":2', '"format":3'));
@@ -307,7 +307,7 @@ describe('backups', () => {
     await assert.rejects(restore(), { code: 'target' });
   });
 
-  it('are not mixed with a journal of another server, or one that ends before them', async () => {
+  it('refuse a journal from another server, or one that ends before the backup', async () => {
     await backUp(node, path('backup'));
     await cp(path('data/journal'), path('journal'), { recursive: true });
     await createKey(node);
@@ -330,7 +330,7 @@ describe('backups', () => {
     await assert.rejects(restore(path('data/journal')), { code: 'mismatch', message: /not from the server/ });
   });
 
-  it('take a journal whose end is torn', async () => {
+  it('accept a journal that ends in a torn write', async () => {
     await backUp(node, path('backup'));
     await call(node, 'CreateKey', {});
     const size = node.journal.size;
@@ -342,14 +342,14 @@ describe('backups', () => {
     assert.ok((await start('restored')).journal.size > size);
   });
 
-  it('are not written over anything, into the data folder, or where nothing is', async () => {
+  it('are not written over existing files, into the data folder, or under a missing folder', async () => {
     await writeFile(path('file'), '');
     for (const place of ['file', 'nowhere/backup', 'data/backup', 'data'])
       await assert.rejects(node.backups.plan(path(place)), { name: 'BackupError', code: 'target' }, place);
     await assert.rejects(node.backups.plan('relative'), { code: 'target' });
   });
 
-  it('that fail are on record, and leave nothing behind', async () => {
+  it('that fail are recorded, and leave no files', async () => {
     const { record, change } = await node.backups.plan(path('backup'));
     await node.rows.commit(change);
     await writeFile(path(`backup.${record.id}.partial`), 'in the way');
@@ -361,7 +361,7 @@ describe('backups', () => {
     assert.equal((await readdir(folder.path)).includes('backup'), false);
   });
 
-  it('that a kill interrupted are looked after at the next start', async () => {
+  it('that a kill interrupted are completed or cleaned up at the next start', async () => {
     const gone = await node.backups.plan(path('gone'));
     await node.rows.commit(gone.change);
     await mkdir(path(`gone.${gone.record.id}.partial`));
@@ -383,7 +383,7 @@ describe('backups', () => {
     );
   });
 
-  it('are read without a trace beside them', async () => {
+  it('are read without creating any files', async () => {
     await backUp(node, path('backup'));
     const before = await readdir(path('backup'));
     inspectStore(path('backup/store.db'), true);

@@ -18,7 +18,7 @@ const backupOf = (id: string, more: Partial<BackupRecord> = {}): BackupRecord =>
     ...more,
   }) as BackupRecord;
 
-test('the newest whole backup replaces a damaged one', async () => {
+test('the newest intact backup replaces a damaged one', async () => {
   const folder = await temporaryFolder();
   try {
     const [data, target] = [join(folder.path, 'data'), join(folder.path, 'backup')];
@@ -38,7 +38,7 @@ test('the newest whole backup replaces a damaged one', async () => {
   }
 });
 
-test('files that are gone or changed are problems of their clusters', async () => {
+test('missing or changed files are reported as problems of their clusters', async () => {
   const folder = await temporaryFolder();
   try {
     const [data, target] = [join(folder.path, 'data'), join(folder.path, 'backup')];

@@ -16,7 +16,7 @@ const machine = (seal: string, host = '127.0.0.1') =>
   machineOf({ data: folder.path, seal, endpoint: () => 'http://127.0.0.1:4566' }, host);
 const sealHere = () => join(folder.path, 'seal');
 
-test('every access key of the credentials file in the data folder counts, not the first alone', async () => {
+test("every access key in the data folder's credentials file counts, not only the first", async () => {
   assert.deepEqual((await machine(sealHere())).accessKeysInFolder, []);
   const profile = (name: string, id: string) =>
     `[${name}]\naws_access_key_id = ${id}\naws_secret_access_key = s\n\n`;
@@ -27,7 +27,7 @@ test('every access key of the credentials file in the data folder counts, not th
   assert.deepEqual((await machine(sealHere())).accessKeysInFolder, ['AKIAONE', 'AKIATWO']);
 });
 
-test('a seal that is not where it was counts as on the disk of the data, not in its folder', async () => {
+test('a seal that cannot be found counts as on the data disk, but outside the data folder', async () => {
   const { seal } = await machine('/nowhere/seal');
   assert.deepEqual([seal.inDataFolder, seal.onDataDisk], [false, true]);
   assert.equal((await machine(sealHere())).seal.inDataFolder, true);

@@ -65,7 +65,7 @@ describe('the rotation of the domain key', () => {
     await node.rows.commit({ put: [made.row] });
   };
 
-  it('brings every token under the new key, interrupted and under load, and tokens open all the time', async () => {
+  it('re-encrypts every token despite interruptions and load, and tokens stay usable throughout', async () => {
     const keys = await createKeys(450);
     await createAccessKey();
     const ciphertexts = await Promise.all(keys.slice(0, 20).map((key) => encrypt(node, key, key.id)));
@@ -127,7 +127,7 @@ describe('the rotation of the domain key', () => {
     assert.deepEqual(node.logged, []);
   });
 
-  it('rotates once where it was killed right after the rotation', async () => {
+  it('is not repeated after a kill right after the rotation', async () => {
     await createKeys(3);
     await begin(node);
     await node.domain.rotate();
@@ -137,7 +137,7 @@ describe('the rotation of the domain key', () => {
     assert.deepEqual(await tokensByDomainKey(node), { 2: 3 });
   });
 
-  it('is finished at the next start when only the state tells of it, as after a restore', async () => {
+  it('resumes at the next start from the domain state alone, as after a restore', async () => {
     await createKeys(3);
     await node.domain.rotate();
     const parts = { ...node.parts, domain: node.domain, rows: node.rows, rotationDays: 0 };
@@ -149,7 +149,7 @@ describe('the rotation of the domain key', () => {
     assert.deepEqual(await tokensByDomainKey(node), { 2: 3 });
   });
 
-  it('begins by age', async () => {
+  it('starts automatically when the key is old enough', async () => {
     await createKeys(2);
     let now = Date.now();
     const parts = {

@@ -72,7 +72,7 @@ describe('the domain state of a server', () => {
     assert.equal(await decrypt(second, key, ciphertext), 'kept');
   });
 
-  it('comes back to engines that both died', async () => {
+  it('is reloaded after both engines die', async () => {
     const node = await start();
     const key = await createKey(node);
     const ciphertext = await encrypt(node, key, 'kept');
@@ -117,7 +117,7 @@ describe('the domain state of a server', () => {
     await assert.rejects(start(), { code: 'altered', message: /epoch 9.*epoch 1/ });
   });
 
-  it('goes on after the journal where the store was restored on purpose', async () => {
+  it("continues after the journal's last epoch following a deliberate restore", async () => {
     const first = await start();
     const key = await createKey(first);
     const ciphertext = await encrypt(first, key, 'kept');
@@ -140,7 +140,7 @@ describe('the domain state of a server', () => {
     assert.deepEqual((await stateEvents(third)).at(-1), { epoch: 4, reason: 'restored' });
   });
 
-  it('refuses an empty database beside a journal that knows a state', async () => {
+  it('refuses an empty database if the journal has recorded a state', async () => {
     await start();
     await nodes.pop()?.stop();
     await forgetDomain();
@@ -155,7 +155,7 @@ describe('the domain state of a server', () => {
     await assert.rejects(start(), { code: 'wrong-seal', message: /--seal/ });
   });
 
-  it('is entered again in a journal that was begun anew, with a warning', async () => {
+  it('is recorded again in a replacement journal, with a warning', async () => {
     const first = await start();
     await first.rows.commit({ put: [{ table: 'account', id: ACCOUNT, version: 1, value: {} }] });
     await nodes.pop()?.stop();
@@ -166,7 +166,7 @@ describe('the domain state of a server', () => {
     assert.match(moved.logged.join(), /journal-begun-anew.*but the database is not new/);
   });
 
-  it('is journalled as made by the start after one that ended before its entry', async () => {
+  it('is journalled at the next start if the first start ended before doing so', async () => {
     const store = await openSqliteStore(join(folder.path, 'lockholm.db'));
     const { blob, epoch } = await engines.engine.call('createDomain', { dev: false });
     await store.commit({ put: [encodeState({ blob: Buffer.from(blob), epoch }, 1)] });
@@ -176,7 +176,7 @@ describe('the domain state of a server', () => {
     assert.deepEqual([await stateEvents(node), node.logged], [[{ epoch: 1, reason: 'created' }], []]);
   });
 
-  it('is entered once more when its entry is in a segment that retention may remove', async () => {
+  it('is journalled again before retention can remove its entry', async () => {
     const journal = { segmentBytes: 4096, retentionDays: 1 };
     const node = await start({ journal });
     const fill = async () => {
@@ -194,7 +194,7 @@ describe('the domain state of a server', () => {
     assert.deepEqual((await stateEvents(again)).at(-1), { epoch: 1, reason: 'confirmed' });
   });
 
-  it('is compared with its entry also when everything of its time has left the journal', async () => {
+  it('is still checked against the journal after retention removed the original entries', async () => {
     const DAY_MS = 86_400_000;
     const clock = { time: Date.now(), now: () => clock.time };
     const options = { clock, journal: { segmentBytes: 4096, retentionDays: 1, clock } };
@@ -219,7 +219,7 @@ describe('the domain state of a server', () => {
     await assert.rejects(start(options), { code: 'stale' });
   });
 
-  it('is not journalled before the engines have found it to be one', async () => {
+  it('is not journalled until the engines have verified it', async () => {
     const node = await start();
     const old = await readState(node.store);
     assert.ok(old !== undefined);
@@ -233,7 +233,7 @@ describe('the domain state of a server', () => {
     assert.equal(node.domain.inForce.epoch, 2);
   });
 
-  it('has its changes in the outbox with a MAC, and refuses a row there that it did not write', async () => {
+  it('puts its changes in the outbox with a MAC, and refuses forged rows there', async () => {
     const node = await start();
     const forged = encodeServerEvent(node.parts, 'DomainStateChanged', {
       epoch: 7,
@@ -286,7 +286,7 @@ describe('the domain state of a server', () => {
     await createKey(node);
   });
 
-  it('takes over a state that another front stored, and journals it', async () => {
+  it('adopts and journals a state that another front stored', async () => {
     const node = await start();
     assert.equal(await node.domain.refresh(), false);
     const { blob, epoch } = await engines.engine.call('rotateDomainKey', { minimumEpoch: 0 });

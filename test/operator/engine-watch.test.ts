@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EngineWatch } from '../../src/operator/engine-watch.ts';
 
-test('engines that are down or do not answer are why a server is not ready', () => {
+test('a server is not ready while engines are down or unresponsive', () => {
   const watch = new EngineWatch();
   assert.equal(watch.unready, undefined);
   watch.silent('slow', true);
@@ -16,7 +16,7 @@ test('engines that are down or do not answer are why a server is not ready', () 
   assert.equal(watch.unready, undefined);
 });
 
-test('restarts are those that the supervisor counted, whatever this front saw', () => {
+test('restart counts come from the supervisor, not from the front', () => {
   const watch = new EngineWatch();
   watch.started('fast', 3);
   watch.opened('fast', { session: 'a' });

@@ -98,7 +98,7 @@ const add = (receipt: Uint8Array, AccountId?: string) =>
   });
 const found = () => findExportReceipt(operator.rows, owner, sha256(made.bytes), sha256(spki));
 
-test('what is not signed by an HSM of a cluster here is refused', async () => {
+test('a receipt not signed by an HSM of a known cluster is refused', async () => {
   const altered = Buffer.from(made.wrapped);
   altered[altered.indexOf('alice')] = 'A'.charCodeAt(0);
   await assert.rejects(add(altered), { message: /signature is wrong/ });
@@ -112,7 +112,7 @@ test('what is not signed by an HSM of a cluster here is refused', async () => {
   assert.equal(await found(), undefined);
 });
 
-test('a CA does not stand for HSMs: a cluster key of somebody’s own is found out', async () => {
+test('a receipt under a forged cluster key is refused, even if the CA certified that key', async () => {
   const { statement } = decodeReceipt(made.wrapped);
   const place = JSON.parse(statement) as { clusterId: string; hsmId: string };
   const [clusterKey, key] = [newKey(), newKey()];
@@ -127,7 +127,7 @@ test('a CA does not stand for HSMs: a cluster key of somebody’s own is found o
   await assert.rejects(add(receipt), { message: /another certificate than that of the cluster/ });
 });
 
-test('a receipt says nothing that the HSM does not know', async () => {
+test('a receipt that cannot prove the origin of an import is refused', async () => {
   await assert.rejects(add(made.broughtIn), { message: /was unwrapped: it was elsewhere before/ });
   await assert.rejects(add(made.byAes), { message: /nothing can be imported that way/ });
   await assert.rejects(add(made.deletion), { message: /another kind \(deletion\)/ });
@@ -141,7 +141,7 @@ test('a receipt says nothing that the HSM does not know', async () => {
   assert.equal(await found(), undefined);
 });
 
-test('handed in for an import of another account, it is on record as having left the cluster’s', async () => {
+test("a receipt submitted for another account is recorded as an export from the cluster's account", async () => {
   const other = assertDefined(parseAccountId('444455556666'), 'account');
   await operator.call('CreateAccount', { AccountId: other });
   const { Lineage } = await add(made.wrapped, other);
@@ -149,7 +149,7 @@ test('handed in for an import of another account, it is on record as having left
   assert.deepEqual([await left(owner), await left(other)], [1, 0]);
 });
 
-test('a receipt is put on record by command, once, also of a cluster that is deleted', async () => {
+test('the command records a receipt once, even for a deleted cluster', async () => {
   const file = join(folder, 'k.receipt');
   writeFileSync(file, made.wrapped);
   const run = (...args: readonly string[]) =>

@@ -51,7 +51,7 @@ const accessKeys = async () => {
 const text = (name: string) => readFileSync(join(data, name), 'utf8');
 const keyInFile = () => readCredentials(join(data, 'credentials')).accessKeyId;
 
-test('a new data folder gets an account and the files of its clients, which nobody else can read', async () => {
+test('a new data folder gets an account, and client files that only the owner can read', async () => {
   await prepare();
   assert.deepEqual(readdirSync(data).toSorted(), ['config', 'credentials']);
   for (const name of ['config', 'credentials']) {
@@ -73,7 +73,7 @@ test('a new data folder gets an account and the files of its clients, which nobo
   assert.ok(![...events, ...logged].some((line) => line.includes(secretAccessKey)));
 });
 
-test('at the next start they are the user’s: what was removed stays removed', async () => {
+test('client files that the user removed are not recreated at the next start', async () => {
   await prepare();
   const keys = await accessKeys();
   rmSync(join(data, 'credentials'));
@@ -86,7 +86,7 @@ test('at the next start they are the user’s: what was removed stays removed', 
 /** Where durable-file.ts writes before it renames; a folder there makes it fail. */
 const obstacle = (name: string) => join(data, `${name}.${process.pid}.new`);
 
-test('a server that died before the secret was in the file makes another key, and the lost one is off', async () => {
+test('after a crash before the secret was saved, a new access key is created and the lost one disabled', async () => {
   mkdirSync(obstacle('credentials'));
   await assert.rejects(prepare());
   const [lost = ''] = Object.keys(await accessKeys());
@@ -101,7 +101,7 @@ test('a server that died before the secret was in the file makes another key, an
   );
 });
 
-test('a server that died after the secret was in the file keeps it', async () => {
+test('after a crash with the secret already saved, the access key is kept', async () => {
   mkdirSync(obstacle('config'));
   await assert.rejects(prepare());
   const kept = text('credentials');
@@ -112,7 +112,7 @@ test('a server that died after the secret was in the file keeps it', async () =>
   assert.match(text('config'), /endpoint_url/);
 });
 
-test('credentials that were there before are kept under another name', async () => {
+test('an existing credentials file is kept under another name', async () => {
   writeFileSync(join(data, 'credentials'), '[default]\naws_access_key_id = AKIAMINE\n');
   await prepare();
   const kept = readdirSync(data).find((name) => name.endsWith('.old')) ?? '';
@@ -121,7 +121,7 @@ test('credentials that were there before are kept under another name', async () 
   assert.match(logged.join(''), /it is kept/);
 });
 
-test('the config follows the endpoint until somebody edits it', async () => {
+test('the config file tracks the endpoint until the user edits it', async () => {
   await prepare();
   await prepare('http://127.0.0.1:9999');
   assert.match(text('config'), /endpoint_url = http:\/\/127.0.0.1:9999\n/);
@@ -132,7 +132,7 @@ test('the config follows the endpoint until somebody edits it', async () => {
   assert.match(logged.join(''), /was edited and does not name this endpoint.*127.0.0.1:7777/);
 });
 
-test('a config that was there before is kept', async () => {
+test('an existing config file is kept', async () => {
   writeFileSync(join(data, 'config'), '[default]\nregion = eu-west-1\n');
   await prepare();
   assert.equal(text('config'), '[default]\nregion = eu-west-1\n');

@@ -96,7 +96,7 @@ account: 111122223333
 keys: [{aliases: [alias/other]}]
 `;
 
-test('each start brings the server to what the file says', async () => {
+test('each start applies the init file', async () => {
   const init = write('init.yaml', orders('tags: {team: one}'));
   const args = ['--dev', '--init', init];
   const data = join(folder, 'served');

@@ -34,7 +34,7 @@ function watched() {
 }
 const states = (name: string, journal = watched().journal) => new RecordedStates(node.rows, journal, name);
 
-test('the last state is found by reading the journal from its mark on', async () => {
+test('the last state is found by reading the journal from the saved mark', async () => {
   const { epoch } = await node.domain.rotate();
   const first = states('a');
   assert.equal((await first.read()).epoch, epoch);
@@ -46,7 +46,7 @@ test('the last state is found by reading the journal from its mark on', async ()
   assert.deepEqual(from, [mark]);
 });
 
-test('an event of that name that is not Lockholm’s own says nothing', async () => {
+test('an event with the same name from another source is ignored', async () => {
   const before = await recordedSince(node.journal);
   const forged = encodeServerEvent(node.parts, 'Other', { epoch: 99, reason: '"name":"DomainStateChanged"' });
   await node.journal.append(forged);
@@ -60,7 +60,7 @@ test('a mark of another journal is not used', async () => {
   assert.deepEqual(await states('b').read(), await recordedSince(node.journal));
 });
 
-test('a mark that somebody else made is refused', async () => {
+test('a forged mark is refused', async () => {
   const content = Buffer.from(JSON.stringify({ index: node.journal.size, epoch: 0, sha256: randomUUID() }));
   const row = {
     table: 'setting',

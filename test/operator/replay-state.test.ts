@@ -5,7 +5,7 @@ import { readReplayState } from '../../src/operator/backup/replay-state.ts';
 import { findUnreplayed } from '../../src/operator/backup/unreplayed.ts';
 import { event, keyArn } from '../audit/sample.ts';
 
-test('an event says nothing by a name that only JavaScript’s objects have', async () => {
+test('events named after properties of Object.prototype are ignored', async () => {
   const names = ['constructor', 'toString', 'hasOwnProperty', '__proto__', 'DisableKey'];
   async function* read(): AsyncGenerator<JournalEntry> {
     for (const [index, name] of names.entries()) yield { ...event({ name }), index };
@@ -14,7 +14,7 @@ test('an event says nothing by a name that only JavaScript’s objects have', as
   assert.deepEqual([...replayState.keys.keys()], [keyArn()]);
 });
 
-test('successful changes of access are listed unless they are replayed', async () => {
+test('successful access changes are listed unless they are replayed', async () => {
   const [user, bucket] = ['arn:aws:iam::111122223333:user/alice', 'arn:aws:s3:::reports'];
   const iam = { source: 'iam.amazonaws.com', readOnly: false, resources: [user] };
   const s3 = { source: 's3.amazonaws.com', readOnly: false, resources: [bucket] };

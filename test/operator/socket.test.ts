@@ -43,7 +43,7 @@ const folderNamed = (name: string): string => {
 };
 const answered = async (data: string) => (await callOperator<{ name: string }>(data, 'X', {})).name;
 
-test('the socket is for its owner alone, and gone with the server', async () => {
+test('the socket is accessible only to its owner, and is removed when the server stops', async () => {
   const data = folderNamed('plain');
   const remove = await placeOperatorSocket(data, listen('a'));
   assert.deepEqual(readdirSync(data), ['operator.sock']);
@@ -53,7 +53,7 @@ test('the socket is for its owner alone, and gone with the server', async () => 
   assert.deepEqual(readdirSync(data), []);
 });
 
-test('what a killed server left is replaced', async () => {
+test('a stale socket from a killed server is replaced', async () => {
   const data = folderNamed('killed');
   await placeOperatorSocket(data, listen('first'));
   const remove = await placeOperatorSocket(data, listen('second'));
@@ -98,7 +98,7 @@ test('a data folder with a long path has its socket in a private folder, the sam
   rmSync(dirname(JSON.parse(readFileSync(join(data, 'operator.json'), 'utf8')).socket), { recursive: true });
 });
 
-test('a server that says nothing is given up, one that says that it works is not', async () => {
+test('a call times out if the server is silent, but not if it sends heartbeats', async () => {
   const data = folderNamed('silent');
   const slow = (path: string) =>
     new Promise<void>((resolve, reject) => {

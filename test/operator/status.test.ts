@@ -21,7 +21,7 @@ after(() => operator.stop());
 
 const status = () => operator.call<Status>('GetStatus');
 
-test('a status tells what runs, where, how long, and on what', async () => {
+test('status reports the processes, locations, uptime and versions', async () => {
   operator.clock.time += 90_500;
   const { Domain, Engines, Journal, ...rest } = await status();
   const { data } = operator;
@@ -66,7 +66,7 @@ test('a status tells what runs, where, how long, and on what', async () => {
   assert.equal((await status()).Journal.LastEntry, '2026-01-15T12:01:30.500Z', 'the call before is an entry');
 });
 
-test('a status says that the journal was cut short before the start', async () => {
+test('status reports that the journal was truncated before the start', async () => {
   const other = await startOperator({ missingEntries: 12 });
   try {
     const { Journal } = await other.call<Status>('GetStatus');
@@ -77,7 +77,7 @@ test('a status says that the journal was cut short before the start', async () =
   assert.equal((await status()).Journal.MissingEntries, undefined);
 });
 
-test('an engine that was started again has a new session', async () => {
+test('a restarted engine has a new session', async () => {
   const before = (await status()).Engines.find(({ Lane }) => Lane === 'fast');
   await operator.engines.killLane('fast');
   await operator.parts.engine.call('random', { length: 1 });
@@ -86,7 +86,7 @@ test('an engine that was started again has a new session', async () => {
   assert.notEqual(now?.Session, before?.Session);
 });
 
-test('what destroys waits while the clock is in doubt, until an operator acknowledges it', async () => {
+test('destructive jobs wait while the clock is in doubt, until an operator acknowledges it', async () => {
   const { clock, rows, runner } = operator;
   const settle = async () => {
     await runner.poll();

@@ -4,7 +4,7 @@ import { Backoff } from '../../src/processes/backoff.ts';
 
 const options = { firstMs: 50, capMs: 300, stableMs: 1_000 };
 
-test('the first restart is immediate, and pauses after quick ends grow up to a limit', () => {
+test('the first restart is immediate, and delays after quick exits grow up to a limit', () => {
   const backoff = new Backoff(options);
   assert.deepEqual(
     [5, 5, 5, 5, 5, 5].map((lived) => backoff.next(lived)),

@@ -24,7 +24,7 @@ function watched(t: TestContext, used: () => number | undefined) {
   return { liveness, turn, told };
 }
 
-test('a child that answers is checked again and again', (t) => {
+test('a responsive child is checked repeatedly', (t) => {
   const { liveness, turn } = watched(t, () => 0);
   for (let i = 0; i < 10; i += 1) {
     assert.deepEqual(turn(), ['ask']);
@@ -45,7 +45,7 @@ test('a child that answers late is healthy again', (t) => {
   assert.deepEqual(turn(), ['ask']);
 });
 
-test('a child that uses the CPU has more time, but not unlimited', (t) => {
+test('a child that is using the CPU gets a longer, but finite, timeout', (t) => {
   let ticks = 0;
   const { turn } = watched(t, () => {
     ticks += 100;

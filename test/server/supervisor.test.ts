@@ -130,7 +130,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
   });
 }
 
-test('a signal to the whole process group still stops everything in order', async () => {
+test('a signal to the whole process group still causes a clean shutdown', async () => {
   const running = start();
   await served();
   const children = await pids();

@@ -110,7 +110,7 @@ test('a configured certificate is used, and reloaded when it changes', async () 
   );
 });
 
-test('with --tls auto clients get an authority to trust', async () => {
+test('with --tls auto, clients get a CA certificate to trust', async () => {
   const server = await startServer({ args: ['--tls', 'auto'] });
   try {
     const bundle = /^ca_bundle = (.*)$/m.exec(readFileSync(server.configFile, 'utf8'))?.[1] ?? '';
@@ -135,7 +135,7 @@ test('with --tls auto clients get an authority to trust', async () => {
   }
 });
 
-test('settings of TLS that contradict each other are refused', () => {
+test('contradictory TLS settings are refused', () => {
   const load = (flags: Record<string, string>) => loadSettings({ flags, env: {}, cwd: folder });
   assert.throws(() => load({ tlsCert: 'a.pem' }), /belong together/);
   assert.throws(() => load({ tls: 'auto', tlsCert: 'a.pem', tlsKey: 'a.key' }), /do not combine it/);

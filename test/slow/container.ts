@@ -49,6 +49,6 @@ test('the image is built from its Containerfile, and serves from its volume', { 
   await serves({});
 });
 
-test('it serves as a user that has no name', { skip }, () =>
+test('the container runs under a user id that has no name', { skip }, () =>
   serves({ LOCKHOLM_DATA: ':memory:' }, '12345:12345'),
 );

@@ -13,7 +13,7 @@ import {
 import { newUploadId, partRow, uploadRow } from '../../src/storage/objects/multipart/uploads.ts';
 import { startKms } from '../support/kms.ts';
 
-test('uploads that are older than the setting says are removed with the files of their parts', async () => {
+test('uploads older than the configured age are removed with their part files', async () => {
   const { rows, folder, clock, stop } = await startKms();
   const files = await ObjectFiles.open(join(folder, 'objects'), assert.ifError);
   await rows.commit({ put: [{ table: 'bucket', id: 'bucket', version: 1, value: {} }] });

@@ -32,7 +32,7 @@ const document = (body: string): S3Options => ({
   headers: { 'Content-MD5': hash('md5', body, 'base64') },
 });
 
-test('a bucket is its account’s alone', async () => {
+test('a bucket is private to its account', async () => {
   const requests: readonly [string, string][] = [
     ['GET', '/first-bucket'],
     ['GET', '/first-bucket/secret-name'],
@@ -54,7 +54,7 @@ test('a bucket is its account’s alone', async () => {
   assert.equal((await s3('GET', '/first-bucket/secret-name')).text, 'x');
 });
 
-test('a bucket that another account had a moment before holds what its new owner puts', async () => {
+test('a bucket name just released by another account works for its new owner', async () => {
   assert.equal((await s3('PUT', '/passed-on')).status, 200);
   await expectPut(s3, '/passed-on/a', 'of the first');
   assert.equal((await s3('DELETE', '/passed-on/a')).status, 204);
@@ -64,7 +64,7 @@ test('a bucket that another account had a moment before holds what its new owner
   assert.equal((await s3('GET', '/passed-on/a', other)).text, 'of the second');
 });
 
-test('each call is in the journal, and names of objects only where they can be erased', async () => {
+test('each call is journalled, with object names only in the erasable body', async () => {
   const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
   await s3('PUT', '/first-bucket/secret-name', { body: 'y', headers: kms });
   await s3('GET', '/first-bucket/secret-name');
@@ -92,7 +92,7 @@ test('each call is in the journal, and names of objects only where they can be e
   assert.ok(events.some(({ eventName }) => eventName === 'CreateS3Root'));
 });
 
-test('whoever may list a bucket learns that an object is not there', async () => {
+test('a caller who may list a bucket learns that an object does not exist', async () => {
   assert.equal((await s3('PUT', '/catalogue')).status, 200);
   await expectPut(s3, '/catalogue/public/a', 'x');
   const policy = {
@@ -164,7 +164,7 @@ describe('access control lists', () => {
     });
   });
 
-  test('can be enabled, and then accept those that give nobody else access', async () => {
+  test('can be enabled, and are then accepted only if they grant no access to others', async () => {
     const rule = (ownership: string): S3Options =>
       document(
         `<OwnershipControls><Rule><ObjectOwnership>${ownership}</ObjectOwnership></Rule></OwnershipControls>`,

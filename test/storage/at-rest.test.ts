@@ -30,7 +30,7 @@ describe('a stored object', () => {
     return made().then(() => [...all()].find((name) => !before.has(name)) ?? assert.fail('no new file'));
   };
 
-  test('that was altered on the disk is not given, and the server goes on', async () => {
+  test('that was altered on disk is not served, and the server keeps running', async () => {
     const path = join(server.data, 'objects', await fileOf(() => put('/bucket/altered', 'A'.repeat(70_000))));
     const file = readFileSync(path);
     file[100] = (file[100] ?? 0) ^ 1;
@@ -44,7 +44,7 @@ describe('a stored object', () => {
     assert.equal((await s3('GET', '/bucket/altered')).text, 'whole again');
   });
 
-  test('that was altered in a file that it shares is not given, and the others are', async () => {
+  test('that was altered in a pack is not served, but the others in the pack are', async () => {
     const names = ['x', 'y', 'z'].map((name) => `/bucket/small-${name}`);
     await Promise.all(names.map((name) => put(name, name.repeat(1000))));
     const packs = join(server.data, 'objects', 'packs');
@@ -60,7 +60,7 @@ describe('a stored object', () => {
     assert.deepEqual(outcomes.sort(), [422, 'whole', 'whole']);
   });
 
-  test('of some size that was altered breaks off, so that no client takes it for whole', async () => {
+  test('that is large and was altered aborts the download, so it cannot appear complete', async () => {
     const body = pattern(5_000_000);
     const path = join(server.data, 'objects', await fileOf(() => put('/bucket/large-altered', body)));
     const file = readFileSync(path);
@@ -71,7 +71,7 @@ describe('a stored object', () => {
     assert.ok(start.bytes.equals(body.subarray(0, 100)));
   });
 
-  test('leaves no plaintext in the data folder, of its body or of what is said with it', async () => {
+  test('leaves no plaintext of its body or metadata in the data folder', async () => {
     const marker = 'plaintext-marker-7c1f';
     const text = marker.repeat(10_000);
     const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
@@ -94,7 +94,7 @@ describe('a stored object', () => {
   });
 });
 
-test('what the database keeps of a deleted object is gone once the domain key was rotated', async () => {
+test('remnants of a deleted object leave the database when the domain key is rotated', async () => {
   const generations = () => {
     const files = ['lockholm.db', 'lockholm.db-wal'].map((name) =>
       readFileSync(join(server.data, name), 'latin1'),

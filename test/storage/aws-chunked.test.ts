@@ -57,7 +57,7 @@ describe('signed chunks', () => {
     assert.equal(data.length, 66_560);
   });
 
-  test('that were altered, moved or signed otherwise are refused', () => {
+  test('that were altered, reordered or wrongly signed are refused', () => {
     const form = () => ({ signatures: new ChunkSignatures(seed(exampleKey())) });
     const refused = { code: 'SignatureDoesNotMatch' };
     assert.throws(() => decode([body('b')], form()), refused);
@@ -107,7 +107,7 @@ describe('unsigned chunks', () => {
   const form = { trailer: TRAILER };
   const good = `6\r\nhello\n\r\n0\r\n${TRAILER}:NjowIA==\r\n\r\n`;
 
-  test('as the SDK for JavaScript sends them, however they are cut', () => {
+  test('as the SDK for JavaScript sends them, however they are split', () => {
     for (let size = 1; size <= good.length; size++) {
       const pieces = Array.from({ length: Math.ceil(good.length / size) }, (_, i) =>
         bytes(good.slice(i * size, (i + 1) * size)),
@@ -145,7 +145,7 @@ describe('unsigned chunks', () => {
     }
   });
 
-  test('of noise give data or an error, never more data than came', () => {
+  test('of random bytes yield an error or data, never more than was received', () => {
     const random = seeded('aws-chunked');
     for (let round = 0; round < rounds(4000); round++) {
       const text = bytes(good);
@@ -176,7 +176,7 @@ describe('a payload', () => {
     return { text: Buffer.concat(data).toString(), payload };
   };
 
-  test('is whole when it is as long as it said', async () => {
+  test('is complete when it has the declared length', async () => {
     const headers = { 'x-amz-content-sha256': chunked, 'x-amz-decoded-content-length': '5' };
     const { text, payload } = await read(headers, '5\r\nhel', 'lo\r\n0\r\n\r\n');
     assert.deepEqual([text, payload.verified], ['hello', true]);
@@ -186,7 +186,7 @@ describe('a payload', () => {
     }
   });
 
-  test('is declared in one way', () => {
+  test('is refused if its length or hash is missing, malformed or ambiguous', () => {
     const refused = (headers: Record<string, string>, code: string) =>
       assert.throws(() => openPayload(head(headers), source(), 1000, () => undefined), { code });
     refused({ 'content-length': '1', authorization: 'x' }, 'InvalidRequest');
@@ -206,7 +206,7 @@ describe('a payload', () => {
     refused(endless, 'NotImplemented');
   });
 
-  test('need not be declared without a signature', () => {
+  test('needs no declared hash in an unsigned request', () => {
     assert.equal(declaredHash(head({})), 'UNSIGNED-PAYLOAD');
     assert.equal(declaredHash(head({ 'x-amz-trailer': TRAILER })), chunked);
   });

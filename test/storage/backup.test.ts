@@ -28,7 +28,7 @@ const succeeds = async (...args: readonly string[]): Promise<string> => {
   return stdout;
 };
 
-test('objects come back with the copy of their folder, and those without content are named', async () => {
+test('objects are restored from a copy of their folder, and those with missing content are listed', async () => {
   const s3 = s3Caller(server);
   await s3('PUT', '/kept');
   const bodies = { small: pattern(100), large: pattern(200_000) };

@@ -9,7 +9,7 @@ import { bindingOf, pattern, read, temporaryFolder } from './object-file.ts';
 
 const PIECES = [1, 65_536, 300_000, 262_144, 1_000_000, 77];
 
-test('bodies that threads write at the same time are whole, with their digests', async () => {
+test('bodies written concurrently by threads are intact and have correct digests', async () => {
   await using folder = await temporaryFolder();
   const threads = new BodyThreads();
   try {
@@ -35,7 +35,7 @@ test('bodies that threads write at the same time are whole, with their digests',
   }
 });
 
-test('a body that cannot be written fails with the error of the system, and others go on', async () => {
+test('a body that cannot be written fails with the system error, without affecting others', async () => {
   await using folder = await temporaryFolder();
   const threads = new BodyThreads();
   const start = (path: string) =>
@@ -64,7 +64,7 @@ test('a body that cannot be written fails with the error of the system, and othe
   }
 });
 
-test('a body whose thread ends is refused', async () => {
+test('a body is refused if its thread exits', async () => {
   await using folder = await temporaryFolder();
   const threads = new BodyThreads();
   const options = { path: folder.path('body'), ownFile: true, md5: false, checksums: [] };

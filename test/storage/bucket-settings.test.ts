@@ -30,7 +30,7 @@ async function preflight(path: string, headers: Readonly<Record<string, string>>
 }
 const allowed = ({ headers }: S3Reply): unknown => headers['access-control-allow-origin'];
 
-describe('pages of other origins', () => {
+describe('cross-origin requests', () => {
   const page = { Origin: 'https://app.example.com' };
   const upload = { ...page, 'Access-Control-Request-Method': 'PUT' };
 
@@ -75,7 +75,7 @@ describe('pages of other origins', () => {
     assert.match((await preflight('/bucket', page)).text, /Invalid Access-Control-Request-Method: null/);
   });
 
-  test('can read answers, errors included', async () => {
+  test('can read responses, including errors', async () => {
     const headers = { headers: page };
     assert.equal(allowed(await s3('PUT', '/bucket/key', { ...headers, body: 'x' })), page.Origin);
     assert.equal(allowed(await s3('GET', '/bucket/key', headers)), '*');
@@ -122,7 +122,7 @@ test('buckets have tags', async () => {
   assert.match((await s3('GET', '/tagged?tagging')).text, /<Key>from</);
 });
 
-test('settings that do not exist are refused by name, and can be switched off', async () => {
+test('unsupported settings are refused with an error that names them, but can be switched off', async () => {
   const logging = '<LoggingEnabled><TargetBucket>b</TargetBucket></LoggingEnabled>';
   const puts: readonly (readonly [setting: string, document: string, status: number])[] = [
     ['logging', '<BucketLoggingStatus/>', 200],
@@ -152,13 +152,13 @@ test('settings that do not exist are refused by name, and can be switched off', 
   assert.equal((await s3('HEAD', '/bucket')).status, 200);
 });
 
-describe('tags of objects', () => {
+describe('object tags', () => {
   const tagging = (xml: string) => given(`<Tagging><TagSet>${xml}</TagSet></Tagging>`);
   const tag = (key: string, value: string): string => `<Tag><Key>${key}</Key><Value>${value}</Value></Tag>`;
   const tagsOf = async (path: string) =>
     (await s3('GET', `${path}?tagging`)).text.replace(/^.*<TagSet/s, '<TagSet');
 
-  test('come with the object, are replaced without it, and are counted', async () => {
+  test('are set on upload, can be replaced separately, and are counted', async () => {
     const headers = { 'x-amz-tagging': 'foo=bar&empty&a%20b=c%2Fd' };
     assert.equal((await s3('PUT', '/bucket/tagged', { body: 'x', headers })).status, 200);
     assert.match(await tagsOf('/bucket/tagged'), /<Key>a b<\/Key><Value>c\/d<.*<Key>empty<\/Key><Value\/>/);
@@ -173,7 +173,7 @@ describe('tags of objects', () => {
     await refused([404, 'NoSuchKey'], 'GET', '/bucket/no-such-key?tagging');
   });
 
-  test('go with a copy unless it has its own', async () => {
+  test('are copied with the object unless the request has its own', async () => {
     const headers = { 'x-amz-tagging': 'team=red' };
     assert.equal((await s3('PUT', '/bucket/source', { body: 'x', headers })).status, 200);
     const copy = (more: Readonly<Record<string, string>>) => ({
@@ -201,7 +201,7 @@ describe('tags of objects', () => {
       });
   });
 
-  test('decide in policies', async () => {
+  test('can be checked by policies', async () => {
     const statement = (Sid: string, Action: string, Condition: object) => ({
       Sid,
       Effect: 'Deny',
@@ -242,7 +242,7 @@ describe('lifecycle rules', () => {
     );
   const days = (count: number): string => `<Expiration><Days>${count}</Days></Expiration>`;
 
-  test('are kept as they came, and say when an object expires', async () => {
+  test('are stored unchanged, and determine the reported expiry of an object', async () => {
     await refused([404, 'NoSuchLifecycleConfiguration'], 'GET', '/bucket?lifecycle');
     const tagged = '<And><Prefix>logs/</Prefix><Tag><Key>keep</Key><Value>no</Value></Tag></And>';
     const put = await s3(
@@ -272,7 +272,7 @@ describe('lifecycle rules', () => {
     assert.equal((await s3('PUT', '/bucket/other', { body: 'x' })).headers['x-amz-expiration'], undefined);
   });
 
-  test('are refused as by S3', async () => {
+  test('are validated as on S3', async () => {
     const all = '<Filter/>';
     const wrong: readonly (readonly [number, string, readonly string[]])[] = [
       [400, 'MalformedXML', [days(1)]],

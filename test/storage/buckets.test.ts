@@ -17,7 +17,7 @@ const refused: Refused = (...request) => expectRefusal(s3, ...request);
 const put: Put = (...request) => expectPut(s3, ...request);
 
 describe('buckets', () => {
-  test('have proper names', async () => {
+  test('must have valid names', async () => {
     for (const name of [
       'ab',
       'Upper',
@@ -62,14 +62,14 @@ describe('buckets', () => {
     });
   });
 
-  test('have an owner to expect', async () => {
+  test('check the expected owner', async () => {
     const expected = { headers: { 'x-amz-expected-bucket-owner': '000000000000' } };
     assert.equal((await s3('GET', '/bucket', expected)).status, 200);
     const other = { headers: { 'x-amz-expected-bucket-owner': '111122223333' } };
     await refused([403, 'AccessDenied'], 'GET', '/bucket', other);
   });
 
-  test('say of each setting what a new bucket of AWS says', async () => {
+  test('have the same default settings as on AWS', async () => {
     const settings: Readonly<Record<string, string | RegExp>> = {
       versioning: /<VersioningConfiguration xmlns="[^"]+"\/>$/,
       policy: 'NoSuchBucketPolicy',
@@ -103,7 +103,7 @@ describe('buckets', () => {
     await refused([501, 'NotImplemented'], 'PUT', '/bucket?metadataTable', { body: '<x/>' });
   });
 
-  test('have an encryption of their own', async () => {
+  test('have their own default encryption', async () => {
     const rule = (inner: string): string =>
       `<ServerSideEncryptionConfiguration><Rule>${inner}</Rule></ServerSideEncryptionConfiguration>`;
     const byDefault = (inner: string, after = '') =>

@@ -14,7 +14,7 @@ const checks: Readonly<Record<Algorithm, string>> = {
 };
 
 for (const [algorithm, value] of Object.entries(checks) as [Algorithm, string][]) {
-  test(`${algorithm}, in pieces and again`, () => {
+  test(`${algorithm}, computed incrementally and repeatedly`, () => {
     for (let round = 0; round < 3; round++) {
       const digest = newDigest(algorithm);
       for (const piece of ['1234', '', '56789']) digest.update(Buffer.from(piece));
@@ -25,7 +25,7 @@ for (const [algorithm, value] of Object.entries(checks) as [Algorithm, string][]
   });
 }
 
-test('two at a time do not meet', () => {
+test('two interleaved checksums do not interfere', () => {
   for (const algorithm of ['crc32c', 'crc64nvme'] as const) {
     const [a, b] = [newDigest(algorithm), newDigest(algorithm)];
     a.update(Buffer.from('12345'));
@@ -36,7 +36,7 @@ test('two at a time do not meet', () => {
   }
 });
 
-test('of any length are those of the two halves, combined', () => {
+test('the checksums of two halves combine into that of the whole, at any length', () => {
   const of = (algorithm: Algorithm, bytes: Buffer) => {
     const digest = newDigest(algorithm);
     digest.update(bytes);

@@ -138,7 +138,7 @@ describe('requests of', () => {
     });
 });
 
-describe('URLs that are signed in their query', () => {
+describe('presigned URLs', () => {
   const signedPath = (method: string, path: string) => {
     const { host } = new URL(server.endpoint);
     const request = { service: 's3', region: 'us-east-1', method, host, path, signQuery: true };
@@ -149,7 +149,7 @@ describe('URLs that are signed in their query', () => {
     return send({ hostname, port, method, path: signedPath(method, path), headers: { host } }, body);
   };
 
-  test('of the AWS SDK for JavaScript carry a checksum of nothing', async () => {
+  test('of the AWS SDK for JavaScript carry the checksum of an empty body', async () => {
     const query = 'x-amz-checksum-crc32=AAAAAA%3D%3D&x-amz-sdk-checksum-algorithm=CRC32&x-id=PutObject';
     assert.equal((await presigned('PUT', `/bucket/url?${query}`, 'by URL')).status, 200);
     const read = await presigned('GET', '/bucket/url?x-amz-checksum-mode=ENABLED&x-id=GetObject');
@@ -185,7 +185,7 @@ describe('URLs that are signed in their query', () => {
     );
   });
 
-  test('carry headers, which count', async () => {
+  test('carry headers, which take effect', async () => {
     const written = await presigned('PUT', '/bucket/url?x-amz-meta-colour=bl%C3%BCe&x-amz-acl=private', 'x');
     assert.equal(written.status, 200, written.text);
     const { headers } = await s3('HEAD', '/bucket/url');
@@ -198,7 +198,7 @@ describe('URLs that are signed in their query', () => {
       assert.equal((await presigned('PUT', `/bucket/url?${wrong}`, 'x')).code, 'InvalidArgument', wrong);
   });
 
-  test('take headers that are not ASCII, which come back byte by byte', async () => {
+  test('accept non-ASCII headers, which are returned byte for byte', async () => {
     for (const bytes of [Buffer.from('attachment; filename="日本.txt"'), Buffer.from([0xfc])]) {
       const sent = bytes.toString('latin1');
       const headers = { 'Content-Disposition': sent };
@@ -241,7 +241,7 @@ test('a bucket in the host name', async () => {
 });
 
 describe('a Region', () => {
-  test('that does not exist is refused with the one to sign for, as s3cmd needs it', async () => {
+  test('that does not exist is refused with the correct Region, as s3cmd requires', async () => {
     const text = await refused([400, 'AuthorizationHeaderMalformed'], 'GET', '/bucket', { region: 'US' });
     assert.match(text, /<Region>us-east-1<\/Region>/);
   });
@@ -262,13 +262,13 @@ describe('a Region', () => {
   });
 });
 
-describe('what changes the outcome is honoured or refused', () => {
-  test('a checksum of another algorithm than the one that is named', async () => {
+describe('options that change the outcome are honoured or refused', () => {
+  test('a checksum that does not use the declared algorithm', async () => {
     const named = { 'x-amz-sdk-checksum-algorithm': 'CRC32C' };
     await refused([400, 'InvalidRequest'], 'PUT', '/bucket/key', trailing(named));
   });
 
-  test('encryption in a request that encrypts nothing', async () => {
+  test('encryption headers in a request that encrypts nothing', async () => {
     for (const method of ['GET', 'DELETE'])
       await refused([400, 'InvalidArgument'], method, '/bucket/key', {
         headers: { 'x-amz-server-side-encryption': 'aws:kms' },
@@ -277,7 +277,7 @@ describe('what changes the outcome is honoured or refused', () => {
     await refused([400, 'InvalidArgument'], 'GET', '/bucket/key', { headers: customer });
   });
 
-  test('conditions of writes that have none', async () => {
+  test('conditions that a write does not support', async () => {
     const conditions = { 'If-Unmodified-Since': 'Mon, 01 Jan 2024 00:00:00 GMT' };
     await refused([501, 'NotImplemented'], 'PUT', '/bucket/key', { body: 'x', headers: conditions });
     await refused([501, 'NotImplemented'], 'DELETE', '/bucket', { headers: { 'If-Match': '"x"' } });
@@ -292,7 +292,7 @@ describe('what changes the outcome is honoured or refused', () => {
     assert.equal(await range('Mon, 01 Jan 2024 00:00:00 GMT'), 'hello');
   });
 
-  test('an encoding, which comes back as it was', async () => {
+  test('a content encoding, which is returned unchanged', async () => {
     const kept: readonly (readonly [string, string | undefined])[] = [
       ['deflate, gzip', 'deflate, gzip'],
       ['gzip,  br', 'gzip,  br'],
@@ -308,7 +308,7 @@ describe('what changes the outcome is honoured or refused', () => {
 });
 
 /** The checksums are those that AWS answers for the same texts. */
-describe('objects that come without a checksum', () => {
+describe('objects uploaded without a checksum', () => {
   test('are given one, and are listed with its algorithm', async () => {
     assert.equal((await s3('PUT', '/summed')).status, 200);
     const computed = ['qUVrWYOrIAM=', 'FULL_OBJECT'];
@@ -351,7 +351,7 @@ describe('objects that come without a checksum', () => {
     }
   });
 
-  test('are given one also if they come in parts', async () => {
+  test('are given one in multipart uploads too', async () => {
     const path = '/bucket/in-parts';
     const begun = await s3('POST', `${path}?uploads`);
     assert.equal(begun.headers['x-amz-checksum-algorithm'], undefined);

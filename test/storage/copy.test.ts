@@ -54,7 +54,7 @@ for (const size of [0, 11, 300_000, 2_000_000])
     );
   });
 
-test('REPLACE takes the headers of the request, also in place', async () => {
+test('REPLACE uses the headers of the request, even for a copy in place', async () => {
   await put('/from/replace', 'hello', kept);
   await refused([400, 'InvalidRequest'], 'PUT', '/from/replace', {
     headers: { 'x-amz-copy-source': 'from/replace' },
@@ -74,7 +74,7 @@ test('REPLACE takes the headers of the request, also in place', async () => {
   );
 });
 
-test('an object is copied onto itself without changes where the encryption of its bucket was put', async () => {
+test('an object can be copied onto itself unchanged only if its bucket has explicit encryption', async () => {
   await put('/into/itself', 'hello');
   const body =
     '<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault><SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>';
@@ -87,7 +87,7 @@ test('an object is copied onto itself without changes where the encryption of it
   });
 });
 
-test('a copy has the encryption that is asked for, or that of its bucket, and never that of its source', async () => {
+test("a copy uses the requested or the bucket's encryption, never the source's", async () => {
   const body = pattern(200_000);
   await put('/from/managed', body, KMS);
   const plain = await copy('from/managed', '/into/s3');
@@ -112,7 +112,7 @@ test('a copy has a checksum of the algorithm that the request asks for, or that 
   assert.ok(text.includes(`<ChecksumSHA256>${hash('sha256', 'hello', 'base64')}</ChecksumSHA256>`), text);
 });
 
-test('conditions are those of the source', async () => {
+test('copy conditions apply to the source', async () => {
   const { headers } = await put('/from/conditions', 'hello');
   const etag = String(headers.etag);
   const condition = (name: string, value: string) => ({
@@ -147,7 +147,7 @@ test('conditions are those of the source', async () => {
   await refused([412, 'PreconditionFailed'], 'PUT', '/into/conditions', taken);
 });
 
-test('a plus is a space in paths and copy sources, which clients may leave unescaped as far as URLs allow', async () => {
+test('a plus means a space in paths and copy sources, and URL-safe characters need no escaping', async () => {
   const [sent, escaped] = ['day=1/a+b:(@,1)', 'day%3D1/a%20b%3A%28%40%2C1%29'];
   await put(`/from/${sent}`, 'spaced');
   assert.equal((await s3('GET', `/from/${escaped}`)).text, 'spaced');
@@ -155,7 +155,7 @@ test('a plus is a space in paths and copy sources, which clients may leave unesc
   await refused([404, 'NoSuchKey'], 'GET', `/from/${escaped.replace('%20', '%2B')}`);
 });
 
-test('what cannot be copied is refused', async () => {
+test('invalid copy requests are refused', async () => {
   const from = (source: string) => ({ headers: { 'x-amz-copy-source': source } });
   await refused([404, 'NoSuchKey'], 'PUT', '/into/x', from('from/nothing'));
   await refused([404, 'NoSuchBucket'], 'PUT', '/into/x', from('nowhere/x'));

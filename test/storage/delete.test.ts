@@ -32,7 +32,7 @@ const removeKeys = (...keys: readonly string[]): Promise<S3Reply> =>
 const isThere = async (key: string): Promise<boolean> =>
   (await s3('HEAD', pathTo('bucket', key))).status === 200;
 
-test('a key is every character that the document has', async () => {
+test('keys in a delete request keep every character', async () => {
   const keys: readonly (readonly [xml: string, key: string])[] = [
     [' report.txt', ' report.txt'],
     ['report.txt ', 'report.txt '],
@@ -52,7 +52,7 @@ test('a key is every character that the document has', async () => {
   assert.equal(await isThere('report.txt'), true);
 });
 
-test('what XML cannot carry is malformed, and is escaped where it is answered', async () => {
+test('characters invalid in XML are refused in requests and escaped in responses', async () => {
   await put('/bucket/c%01d', 'x');
   for (const wrong of ['c\u0001d', 'c&#1;d', 'c&d', 'c</Key>'])
     assert.equal((await removeKeys(wrong)).code, 'MalformedXML', wrong);
@@ -85,7 +85,7 @@ test('a deletion whose conditions do not hold leaves the object', async () => {
   assert.equal(await isThere('held'), false);
 });
 
-test('each object of a list has conditions of its own', async () => {
+test('each object in a batch delete has its own conditions', async () => {
   const { headers } = await put('/bucket/one', '1');
   await put('/bucket/two', '2');
   const object = (key: string, more: string) => `<Object><Key>${key}</Key>${more}</Object>`;
@@ -101,7 +101,7 @@ test('each object of a list has conditions of its own', async () => {
   assert.match(quiet.text, /<DeleteResult xmlns="[^"]+"\/>$/);
 });
 
-test('conditions tell nothing of an object to those who may not read it', async () => {
+test('conditions reveal nothing about an object to callers who may not read it', async () => {
   const etag = String((await put('/bucket/secret', 'four')).headers.etag);
   const statement = {
     Effect: 'Deny',
@@ -132,7 +132,7 @@ test('conditions tell nothing of an object to those who may not read it', async 
   assert.equal((await s3('DELETE', '/bucket?policy')).status, 204);
 });
 
-test('a document is as long as its keys can make it, and no longer one is read', async () => {
+test('the size limit of a delete request fits the longest keys, and larger bodies are refused', async () => {
   const remove = (count: number) =>
     removeKeys(...Array.from({ length: count }, (_, i) => String(i).padStart(1024, 'k')));
   assert.equal((await remove(1000)).status, 200);

@@ -30,11 +30,11 @@ test('metadata that are not plain ASCII are encoded as S3 does it, and decoded a
   );
 });
 
-test('no line break of metadata becomes one of an answer', () => {
+test('a line break in metadata cannot split a response header', () => {
   assert.equal(encodeWords(decodeWords('=?utf-8?q?a=0D=0Ab:_c?=')), '=?UTF-8?Q?a=0D=0Ab:_c?=');
 });
 
-test('every text can be written into a header of an answer', () => {
+test('any string can be encoded in a response header', () => {
   const property = fc.property(fc.string({ unit: 'binary' }), (text) => {
     const reply = { status: 200, body: '', headers: ['x-amz-abort-rule-id', text] };
     const value = answerHeaders(reply, 'id', 0, false)[3] ?? '';

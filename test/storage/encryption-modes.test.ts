@@ -43,8 +43,8 @@ after(() => server.stop());
 const refused: Refused = (...request) => expectRefusal(s3, ...request);
 const put: Put = (...request) => expectPut(s3, ...request);
 
-describe('a key of the client', () => {
-  test('is taken once the bucket allows it', async () => {
+describe('a customer-provided key (SSE-C)', () => {
+  test('is accepted once the bucket allows it', async () => {
     assert.match(
       await refused([403, 'AccessDenied'], 'PUT', '/bucket/key', { body: 'x', headers: own }),
       /not authorized to perform: s3:PutObject on resource: &quot;arn:aws:s3:::bucket\/key&quot; because this bucket has blocked/,
@@ -55,7 +55,7 @@ describe('a key of the client', () => {
     assert.match((await s3('GET', '/bucket?encryption')).text, />AES256<.*<EncryptionType>NONE</);
   });
 
-  test('is needed for each answer about the object', async () => {
+  test('is required for every read of the object', async () => {
     const made = await put('/bucket/key', 'secret text', own);
     assert.notEqual(made.headers.etag, `"${hash('md5', 'secret text')}"`);
     const told = [`${SSE}-customer-algorithm`, `${SSE}-customer-key-md5`, SSE];
@@ -90,7 +90,7 @@ describe('a key of the client', () => {
     await refused([400, 'InvalidRequest'], 'GET', '/bucket/plain', { headers: own });
   });
 
-  test('must be whole', async () => {
+  test('must have complete and valid headers', async () => {
     const wrong: readonly (readonly [string, Headers])[] = [
       ['InvalidArgument', without('algorithm')],
       ['InvalidArgument', without('key')],
@@ -104,7 +104,7 @@ describe('a key of the client', () => {
       await refused([400, code], 'PUT', '/bucket/key', { body: 'x', headers });
   });
 
-  test('goes with each end of a copy', async () => {
+  test('is given separately for the source and destination of a copy', async () => {
     const copied = (headers: Headers) => ({ headers: { 'x-amz-copy-source': '/bucket/key', ...headers } });
     await refused([400, 'InvalidRequest'], 'PUT', '/bucket/copy', copied({}));
     const wrong = keyHeaders(second, 'x-amz-copy-source-server-side-encryption');
@@ -133,7 +133,7 @@ describe('a key of the client', () => {
     await s3('DELETE', '/bucket?policy');
   });
 
-  test('goes with each part, and with the end of an upload that has checksums', async () => {
+  test('is required for each part, and to complete an upload that has checksums', async () => {
     const uploaded = async (checksum: Headers, sent: Headers = {}) => {
       const begun = await s3('POST', '/bucket/parts?uploads', { headers: { ...own, ...checksum } });
       const id = /<UploadId>(.*?)</.exec(begun.text)?.[1];
@@ -177,11 +177,11 @@ describe('a key of the client', () => {
   });
 });
 
-describe('two layers', () => {
+describe('two layers of encryption (DSSE-KMS)', () => {
   const dsse = { [SSE]: 'aws:kms:dsse' };
   const large = randomBytes(3_000_000);
 
-  test('hold small and large objects, and ranges of them', async () => {
+  test('work for small and large objects, and for ranges', async () => {
     const made = await put('/bucket/small', 'text', dsse);
     assert.deepEqual([made.headers[SSE], made.headers.etag?.length], ['aws:kms:dsse', 34]);
     const read = await s3('GET', '/bucket/small');
@@ -205,7 +205,7 @@ describe('two layers', () => {
     assert.equal(told.headers['x-amz-checksum-sha256'], hash('sha256', large, 'base64'));
   });
 
-  test('hold uploads in parts, and are the default of a bucket that says so', async () => {
+  test('work for multipart uploads, and as the default of a bucket', async () => {
     const begun = await s3('POST', '/bucket/joined?uploads', { headers: dsse });
     const path = `/bucket/joined?uploadId=${/<UploadId>(.*?)</.exec(begun.text)?.[1]}`;
     const part = await put(`${path}&partNumber=1`, large);
@@ -222,7 +222,7 @@ describe('two layers', () => {
   });
 });
 
-test('the key of an object can change while its content and ETag stay', async () => {
+test("an object's encryption key can change without changing its content or ETag", async () => {
   const managed = await put('/bucket/managed', 'x', { [SSE]: 'aws:kms' });
   const arn = managed.headers[`${SSE}-aws-kms-key-id`] as string;
   const asked = (inner: string) =>
@@ -264,7 +264,7 @@ test('the key of an object can change while its content and ETag stay', async ()
   }
 });
 
-test('keys over plain HTTP are refused unless a setting allows them', async () => {
+test('SSE-C keys over plain HTTP are refused unless a setting allows them', async () => {
   const strict = await startServer();
   const call = s3Caller(strict);
   const reply = await call('GET', '/bucket/key', { headers: own });

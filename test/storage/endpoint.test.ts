@@ -52,7 +52,7 @@ describe('errors', () => {
     );
   });
 
-  test('of expired sessions', () => {
+  test('for expired sessions', () => {
     const { status, body } = errorReply(expired(), 'x-amz-request-id');
     assert.equal(status, 400);
     assert.ok(typeof body === 'function');
@@ -60,7 +60,7 @@ describe('errors', () => {
     assert.match(String(body(request)), /<Code>ExpiredToken</);
   });
 
-  test('of signatures', async () => {
+  test('for invalid signatures', async () => {
     const wrongSecret = { ...readCredentials(server.credentialsFile), secretAccessKey: 'wrong' };
     await refused([403, 'SignatureDoesNotMatch'], 'GET', '/bucket', { credentials: wrongSecret });
     const unknown = { accessKeyId: 'AKIAIOSFODNN7EXAMPLE', secretAccessKey: 'x' };
@@ -104,7 +104,7 @@ describe('errors', () => {
     });
   });
 
-  test('of a Region that is not the bucket’s', async () => {
+  test("for a Region other than the bucket's", async () => {
     const text = await refused([400, 'AuthorizationHeaderMalformed'], 'GET', '/bucket', {
       region: 'eu-west-1',
     });
@@ -113,7 +113,7 @@ describe('errors', () => {
     assert.match(where.text, /<LocationConstraint xmlns="[^"]+"\/>/);
   });
 
-  test('of what is not built', async () => {
+  test('for unsupported features', async () => {
     const unbuilt: readonly [string, string, Record<string, string>?][] = [
       ['PUT', '/bucket?metadataTable'],
       ['POST', '/bucket/key?restore'],
@@ -134,7 +134,7 @@ describe('errors', () => {
 });
 
 describe('objects', () => {
-  test('come back as they were, with their headers', async () => {
+  test('are returned unchanged, with their headers', async () => {
     const headers = {
       'Content-Type': 'text/plain; charset=utf-8',
       'Content-Encoding': 'gzip',
@@ -168,7 +168,7 @@ describe('objects', () => {
     await refused([400, 'MetadataTooLarge'], 'PUT', '/bucket/large', { body: 'x', headers: large });
   });
 
-  test('are overwritten and deleted, and their files go', async () => {
+  test('are overwritten and deleted, and their files are removed', async () => {
     const files = () =>
       readdirSync(join(server.data, 'objects'), { recursive: true }).filter((name) => String(name).length > 2)
         .length;
@@ -183,7 +183,7 @@ describe('objects', () => {
     while (files() > before) await new Promise((resolve) => setTimeout(resolve, 10));
   });
 
-  test('that many write and delete at once are always one of those written', async () => {
+  test('always match one of the uploads during concurrent writes and deletes', async () => {
     const texts = Array.from({ length: 12 }, (_, i) => `text ${i}`.padEnd(2000, '.'));
     const work = texts.flatMap((text, i) => [
       put('/bucket/hot', text),
@@ -197,7 +197,7 @@ describe('objects', () => {
     assert.equal((await s3('GET', '/bucket/hot')).text, 'last');
   });
 
-  test('are told with their checksum while they are overwritten', async () => {
+  test('report the correct checksum while they are being overwritten', async () => {
     const checksum = { 'x-amz-checksum-crc32': crc('text') };
     const headers = { 'x-amz-checksum-mode': 'ENABLED' };
     const work = Array.from({ length: 150 }, async () => {
@@ -210,7 +210,7 @@ describe('objects', () => {
     await Promise.all(work);
   });
 
-  test('are given in ranges', async () => {
+  test('support range reads', async () => {
     const body = pattern(200_000);
     await put('/bucket/ranges', body);
     const ranges: readonly [string, number, number][] = [
@@ -239,7 +239,7 @@ describe('objects', () => {
     }
   });
 
-  test('are given, and written, under conditions', async () => {
+  test('support conditional reads and writes', async () => {
     const etag = String((await put('/bucket/conditions', 'x')).headers.etag);
     const get = async (headers: Record<string, string>) =>
       (await s3('GET', '/bucket/conditions', { headers })).status;
@@ -262,7 +262,7 @@ describe('objects', () => {
     assert.equal((await write({ 'If-None-Match': '*' }, '/bucket/new')).status, 200);
   });
 
-  test('are not written under a condition if they were deleted meanwhile', async () => {
+  test('fail a conditional write if they were deleted in the meantime', async () => {
     const path = '/bucket/deleted-meanwhile';
     await put(path, 'x');
     const isNew = { body: 'y', headers: { 'If-None-Match': '*' } };
@@ -271,7 +271,7 @@ describe('objects', () => {
     assert.equal((await s3('PUT', path, isNew)).status, 200);
   });
 
-  test('keep the checksum that they came with', async () => {
+  test('keep the checksum that they were uploaded with', async () => {
     const body = '123456789';
     const given: Readonly<Record<string, string>> = {
       crc32: crc(body),
@@ -319,7 +319,7 @@ describe('objects', () => {
     assert.equal((await s3('GET', '/bucket/checksum')).text, body);
   });
 
-  test('whose body is not declared, or of no known form, are refused', async () => {
+  test('with an undeclared or unknown payload format are refused', async () => {
     const form = (value: string) => ({ body: 'x', headers: { 'X-Amz-Content-Sha256': value } });
     await refused([400, 'InvalidArgument'], 'PUT', '/bucket/form', form('nonsense'));
     await refused(
@@ -337,7 +337,7 @@ describe('objects', () => {
     assert.equal((await s3('PUT', '/bucket/form', form('UNSIGNED-PAYLOAD'))).status, 200);
   });
 
-  test('may have any key, and no key leads out of the folder', async () => {
+  test('may have any key, and no key escapes the folder', async () => {
     const keys = [
       '..',
       '../../../../etc/passwd',
@@ -367,7 +367,7 @@ describe('objects', () => {
     await refused([400, 'InvalidURI'], 'PUT', '/bucket/nul%00', { body: 'x' });
   });
 
-  test('are deleted by the thousand', async () => {
+  test('can be deleted in batches of a thousand', async () => {
     for (const key of ['d/1', 'd/2']) await put(`/bucket/${key}`, 'x');
     const body =
       '<Delete><Object><Key>d/1</Key></Object><Object><Key>d/2</Key></Object><Object><Key>d/none</Key></Object></Delete>';

@@ -6,7 +6,7 @@ import { ObjectKey } from '../../src/storage/envelope/object-key.ts';
 import { ObjectFiles } from '../../src/storage/objects/content/files.ts';
 import { bindingOf, openWriter, temporaryFolder } from './object-file.ts';
 
-test('a folder that could not be opened once is synced when it can be', async () => {
+test('a folder that failed to open is synced on a later attempt', async () => {
   await using folder = await temporaryFolder();
   const files = await ObjectFiles.open(folder.path('objects'), (error) => assert.fail(String(error)));
   const name = files.newName();
@@ -22,7 +22,7 @@ test('a folder that could not be opened once is synced when it can be', async ()
   await files.close();
 });
 
-test('a folder that was replaced is not taken for the one that is there', async () => {
+test('a replaced folder is not mistaken for the current one', async () => {
   await using folder = await temporaryFolder();
   const files = await ObjectFiles.open(folder.path('objects'), (error) => assert.fail(String(error)));
   const name = files.newName();

@@ -22,7 +22,7 @@ async function read(text: string, size: number) {
   return { ...found, content };
 }
 
-test('a form is read alike however it is cut', async () => {
+test('a form parses the same however it is split', async () => {
   const expected = {
     fields: [
       ['key', 'k\r\n'],
@@ -35,7 +35,7 @@ test('a form is read alike however it is cut', async () => {
     assert.deepEqual(await read(form, size), expected, `${size}`);
 });
 
-test('a form that ends too early is refused, wherever that is', async () => {
+test('a form truncated at any point is refused', async () => {
   const end = form.indexOf(file) + file.length + `\r\n--${BOUNDARY}`.length;
   for (let length = 0; length < end; length++)
     await assert.rejects(read(form.slice(0, length), 7), /form-data|number of bytes/, `${length}`);

@@ -118,7 +118,7 @@ async function checkVersions(s3: S3Call, history: History): Promise<number> {
 /** Files of versions, which stay. */
 let kept = 0;
 
-test('each version that was acknowledged is there once, and one of each object is the latest', async () => {
+test('each acknowledged version exists once, and each object has one latest version', async () => {
   const history: History = new Map();
   const s3 = s3Caller(server);
   // Its objects can be locked, so that it keeps versions.
@@ -131,7 +131,7 @@ test('each version that was acknowledged is there once, and one of each object i
   kept = await checkVersions(s3Caller(server), history);
 });
 
-test('nothing acknowledged is lost, and no file is left that belongs to no object', {
+test('nothing acknowledged is lost, and no orphaned file is left', {
   timeout: 60_000,
 }, async () => {
   const written = new Map<string, Buffer>();

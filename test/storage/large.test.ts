@@ -53,7 +53,9 @@ const open = (method: string, path: string, headers: Record<string, string>) => 
   return httpRequest({ hostname, port, method, path, headers: signed.headers as Record<string, string> });
 };
 
-test('is taken in and given back in bounded memory', { skip: process.platform !== 'linux' }, async () => {
+test('a large object is uploaded and downloaded in bounded memory', {
+  skip: process.platform !== 'linux',
+}, async () => {
   const s3 = s3Caller(server);
   await s3('PUT', '/large');
   await s3('PUT', '/large/warm', { body: Buffer.alloc(MIB) });

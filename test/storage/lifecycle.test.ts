@@ -100,7 +100,7 @@ async function runAt(days: number, isTimeKnown = true, afterCommit = async () =>
   await runLifecycles(parts);
 }
 
-test('objects end at the midnight after their days, and only those that a rule is for', async () => {
+test('only objects that match a rule expire, at the midnight after their last day', async () => {
   const bucket = await makeBucket([
     { filter: { prefix: 'logs/', over: 5 }, expires: { days: 1 } },
     { filter: { prefix: 'off/' }, expires: { days: 1 }, isEnabled: false },
@@ -122,7 +122,7 @@ test('objects end at the midnight after their days, and only those that a rule i
   assert.deepEqual(await bucket.current(), ['logs/small', 'off/a', 'other']);
 });
 
-test('rules that their owner corrects end nothing more', async () => {
+test('a run stops expiring objects when the owner removes the rules', async () => {
   const bucket = await makeBucket([{ expires: { days: 1 } }]);
   for (let i = 0; i < 120; i++) await bucket.put(`key-${i}`);
   await runAt(3, true, async () => {
@@ -158,7 +158,7 @@ test('an object that changes after it was scanned, such as by new tags, is left 
   assert.deepEqual(await bucket.current(), []);
 });
 
-test('a bucket that keeps versions hides what expires, and ends older versions and idle markers later', async () => {
+test('in a versioned bucket, expiry adds a delete marker; old versions and lone markers are removed later', async () => {
   const rules = [{ expires: { days: 5 } }, { noncurrent: { days: 2, newer: 1 } }];
   const bucket = await makeBucket(rules, { versioning: 'Enabled' });
   for (let i = 0; i < 4; i++) await bucket.put('key');
@@ -172,7 +172,7 @@ test('a bucket that keeps versions hides what expires, and ends older versions a
   assert.deepEqual(await bucket.older(), ['marker', 'key:3'], 'one older version stays');
 });
 
-test('markers that hide nothing end, and others stay', async () => {
+test('delete markers with no versions behind them are removed, and others stay', async () => {
   const bucket = await makeBucket([{ expires: { markers: true } }], { versioning: 'Enabled' });
   await bucket.put('hidden');
   await bucket.hide('hidden');
@@ -181,7 +181,7 @@ test('markers that hide nothing end, and others stay', async () => {
   assert.deepEqual(await bucket.older(), ['marker', 'hidden:0']);
 });
 
-test('a lock keeps an older version until it ends', async () => {
+test('a locked noncurrent version is kept until its lock expires', async () => {
   const bucket = await makeBucket([{ noncurrent: { days: 1 } }], { versioning: 'Enabled', lock: {} });
   await bucket.put('key', { lock: { retention: { mode: 'COMPLIANCE', until: START + 9 * DAY_MS } } });
   await bucket.put('key', { lock: { hold: true } });
@@ -192,7 +192,7 @@ test('a lock keeps an older version until it ends', async () => {
   assert.deepEqual(await bucket.older(), ['key:1']);
 });
 
-test('uploads that nobody completes end', async () => {
+test('incomplete multipart uploads are aborted', async () => {
   const bucket = await makeBucket([{ filter: { prefix: 'a' }, abandoned: 1 }]);
   for (const key of ['a', 'b']) {
     const upload = uploadRow(bucket.id, key, newUploadId(START));

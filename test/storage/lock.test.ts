@@ -33,7 +33,7 @@ const putLocked = async (key: string, headers: Readonly<Record<string, string>> 
 };
 const DENIED = [403, 'AccessDenied'] as const;
 
-test('a retention holds against every deletion, and governance ends for who may bypass it', async () => {
+test('retention blocks every deletion, except an authorised bypass of governance mode', async () => {
   const until = later(HOUR);
   const lock = (mode: string) => ({
     'x-amz-object-lock-mode': mode,
@@ -121,7 +121,7 @@ test('policies can limit how long objects are locked', async () => {
   assert.equal((await s3('DELETE', '/locked?policy')).status, 204);
 });
 
-test('what is locked comes with a digest', async () => {
+test('an upload with lock headers requires Content-MD5 or a checksum', async () => {
   const headers = { 'x-amz-object-lock-legal-hold': 'OFF' };
   const text = await refused([400, 'InvalidRequest'], 'PUT', '/locked/unchecked', { body: 'x', headers });
   assert.match(text, /Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests/);
@@ -130,7 +130,7 @@ test('what is locked comes with a digest', async () => {
   await expectPut(s3, '/locked/checked', 'x', { ...headers, ...checksum });
 });
 
-test('a legal hold has no end but its own', async () => {
+test('a legal hold lasts until it is removed', async () => {
   const path = await putLocked('held', { 'x-amz-object-lock-legal-hold': 'ON' });
   const hold = (status: string) => given(`<LegalHold><Status>${status}</Status></LegalHold>`);
   await refused(DENIED, 'DELETE', path, { headers: BYPASS });
@@ -140,7 +140,7 @@ test('a legal hold has no end but its own', async () => {
   assert.equal((await s3('DELETE', path)).status, 204);
 });
 
-test('a bucket may give its new objects a retention', async () => {
+test('a bucket can set a default retention for new objects', async () => {
   const rule = (inner: string) =>
     given(
       `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>${inner}</DefaultRetention></Rule></ObjectLockConfiguration>`,
@@ -173,7 +173,7 @@ test('a bucket may give its new objects a retention', async () => {
   await refused([409, 'InvalidBucketState'], 'PUT', '/locked?versioning', suspend);
 });
 
-test('objects of other buckets cannot be locked', async () => {
+test('objects in buckets without Object Lock cannot be locked', async () => {
   await expectPut(s3, '/open/a', 'a');
   const missing = [400, 'InvalidRequest'] as const;
   await refused(missing, 'PUT', '/open/a', { body: 'a', headers: { 'x-amz-object-lock-legal-hold': 'ON' } });

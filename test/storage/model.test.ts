@@ -76,7 +76,7 @@ const synonyms: Readonly<Record<string, string>> = {
   WriteGetObjectResponse: 'PostObject',
 };
 
-test('every operation of the model reaches its own row or is refused', () => {
+test('every operation of the model is routed to its own handler or refused', () => {
   assert.ok(operations.length > 100);
   const names = new Set(operationTable.map(({ name }) => name));
   assert.deepEqual(
@@ -85,7 +85,7 @@ test('every operation of the model reaches its own row or is refused', () => {
   );
 });
 
-test('no parameter of a read is ignored as if a browser had added it', () => {
+test('no modelled parameter of a read is ignored as unknown', () => {
   const reads = operations.filter(({ http }) => http.method === 'GET' || http.method === 'HEAD');
   const names = reads.flatMap((operation) => membersIn('querystring', operation).map(({ name }) => name));
   assert.deepEqual(new Set(names).difference(readParameters), new Set());

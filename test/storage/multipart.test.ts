@@ -75,7 +75,7 @@ for (const [name, headers] of [
   ['SSE-S3', {}],
   ['SSE-KMS', { [SSE]: 'aws:kms' }],
 ] as const)
-  test(`parts come in any order, again, and become one object: ${name}`, async () => {
+  test(`parts uploaded in any order, or repeatedly, form one object: ${name}`, async () => {
     const before = files();
     const path = `/parts/${name}`;
     const id = await begin(path, { ...headers, 'Content-Type': 'text/x', 'x-amz-meta-a': 'b' });
@@ -167,7 +167,7 @@ describe('checksums', () => {
   });
 
   for (const algorithm of ['sha256', 'sha1'])
-    test(`of the parts make one of the object: ${algorithm}`, async () => {
+    test(`of the parts form a composite checksum: ${algorithm}`, async () => {
       const name = algorithm.toUpperCase();
       const path = `/parts/${algorithm}`;
       const id = await begin(path, { 'x-amz-checksum-algorithm': name });
@@ -202,7 +202,7 @@ describe('checksums', () => {
       assert.equal(await given('HEAD', '?partNumber=1'), values[0]);
     });
 
-  test('that are none, or of another algorithm, are refused', async () => {
+  test('that are malformed or use another algorithm are refused', async () => {
     const asked = { 'x-amz-checksum-algorithm': 'SHA256', 'x-amz-checksum-type': 'FULL_OBJECT' };
     await refused([400, 'InvalidRequest'], 'POST', '/parts/no?uploads', { headers: asked });
     const id = await begin('/parts/no', { 'x-amz-checksum-algorithm': 'SHA256' });
@@ -218,7 +218,7 @@ describe('checksums', () => {
   });
 });
 
-test('an upload under a condition does not replace what was put since it began', async () => {
+test('a conditional upload does not replace an object written since it began', async () => {
   const path = '/parts/condition';
   const put = async () => String((await ok('PUT', path, { body: 'x' })).headers.etag);
   const match = { 'If-Match': await put() };
@@ -246,7 +246,7 @@ test('an upload of a new object must begin after an old one was deleted', async 
   await complete(path, again, [await putPart(path, again, 1, last)], isNew);
 });
 
-test('wrong parts and lists are refused, and the upload goes on', async () => {
+test('invalid parts and part lists are refused, and the upload stays open', async () => {
   const path = '/parts/wrong';
   const before = files();
   const id = await begin(path);
@@ -281,7 +281,7 @@ test('wrong parts and lists are refused, and the upload goes on', async () => {
   await untilNewFiles(1, before);
 });
 
-test('a part names its upload and its number, and takes no headers of the object', async () => {
+test('a part requires an upload id and a part number, and accepts no object headers', async () => {
   const invalid = [400, 'InvalidArgument'] as const;
   const source = { 'x-amz-copy-source': '/parts/source' };
   for (const headers of [{}, source])
@@ -304,7 +304,7 @@ test('a part names its upload and its number, and takes no headers of the object
   await ok('PUT', path, { body: 'x', headers: directive });
 });
 
-test('parts are copied from objects, also a range of them', async () => {
+test('parts are copied from whole objects or from ranges', async () => {
   await ok('PUT', '/parts/source', { body: all });
   const id = await begin('/parts/copied');
   const copyPart = async (number: number, headers = {}) => {
@@ -328,7 +328,7 @@ test('parts are copied from objects, also a range of them', async () => {
   assert.ok((await ok('GET', '/parts/copied')).bytes.equals(Buffer.concat([all, all.subarray(3, PART + 3)])));
 });
 
-test('a part that comes again while its upload is completed does not take the content away', async () => {
+test('uploading a part again during completion does not lose the content', async () => {
   for (let round = 0; round < 40; round++) {
     const path = `/parts/again-${round}`;
     const id = await begin(path);
@@ -345,7 +345,7 @@ test('a part that comes again while its upload is completed does not take the co
   }
 });
 
-test('uploads of one key are listed from the oldest on', async () => {
+test('uploads of one key are listed oldest first', async () => {
   const begun: string[] = [];
   for (let i = 0; i < 4; i++) {
     begun.push(await begin('/parts/aged'));
@@ -359,7 +359,7 @@ test('uploads of one key are listed from the oldest on', async () => {
   for (const id of begun) await ok('DELETE', `/parts/aged?uploadId=${id}`);
 });
 
-test('uploads are listed by key, and end with their bucket', async () => {
+test('uploads are listed by key, and deleted with their bucket', async () => {
   await ok('PUT', '/listed');
   const before = files();
   const keys = ['a', 'a', 'a!', 'b/1', 'b/2', 'c'];

@@ -25,7 +25,7 @@ test('a path names a bucket and a key', () => {
   assert.deepEqual(named('/b//../k?acl&x=1&x=2'), ['b', '/../k', ['acl', ''], ['x', '1']]);
 });
 
-test('a host names a bucket where there is a domain for it', () => {
+test('the host name selects a bucket if a domain is configured', () => {
   const named = (host: string, target: string) => {
     const { bucket, encodedKey } = parseRequestTarget(
       new HttpHead('GET', target, ['Host', host], ''),
@@ -39,7 +39,7 @@ test('a host names a bucket where there is a domain for it', () => {
   assert.deepEqual(named('others3.local', '/b/k'), ['b', 'k']);
 });
 
-test('names of buckets', () => {
+test('bucket names are validated', () => {
   for (const name of ['abc', 'a.b-c', '1.2.3', 'x'.repeat(63)]) assert.ok(isBucketName(name), name);
   for (const name of [
     '',
@@ -56,7 +56,7 @@ test('names of buckets', () => {
     assert.ok(!isBucketName(name), name);
 });
 
-test('no range leaves its object', () => {
+test('a range never extends beyond its object', () => {
   const random = seeded('ranges');
   const number = () => random.pick(['', String(random.below(20)), '99999999999999999999']);
   for (let round = 0; round < rounds(2000); round++) {

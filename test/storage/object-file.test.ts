@@ -17,7 +17,7 @@ import { bindingOf, openWriter, pattern, read, temporaryFolder, write } from './
 const refused = { code: 'altered' };
 const LARGE = 40 * CHUNK_SIZE + 5;
 
-test('what is written in pieces of any size is read back, whole and in ranges', async () => {
+test('data written in pieces of any size is read back, in full and in ranges', async () => {
   await using folder = await temporaryFolder();
   const random = seeded('object-ranges');
   for (const size of [
@@ -42,7 +42,7 @@ test('what is written in pieces of any size is read back, whole and in ranges', 
   }
 });
 
-test('single bytes make the same file size as one piece', async () => {
+test('writing byte by byte gives the same file size as a single write', async () => {
   await using folder = await temporaryFolder();
   const plaintext = pattern(3000);
   const key = await write(folder.path('bytes'), plaintext, { piece: 1 });
@@ -94,7 +94,7 @@ const changes = (size: number): Readonly<Record<string, Change>> => ({
 
 for (const size of [2 * CHUNK_SIZE + 9, LARGE]) {
   for (const [name, change] of Object.entries(changes(size))) {
-    test(`an object of ${size} bytes with ${name} is refused, and nothing altered is given out`, async () => {
+    test(`an object of ${size} bytes with ${name} is refused, and no altered data is returned`, async () => {
       await using folder = await temporaryFolder();
       const plaintext = pattern(size);
       const path = folder.path('object');
@@ -105,7 +105,7 @@ for (const size of [2 * CHUNK_SIZE + 9, LARGE]) {
   }
 }
 
-test('a large object is given up to where it was altered', async () => {
+test('a large object is returned only up to the altered part', async () => {
   await using folder = await temporaryFolder();
   const path = folder.path('object');
   const key = await write(path, pattern(LARGE));
@@ -114,7 +114,7 @@ test('a large object is given up to where it was altered', async () => {
   await assert.rejects(read(path, key, LARGE, { range: { start: 30 * CHUNK_SIZE, end: LARGE } }), refused);
 });
 
-test('readers that use the same memory in turns, also when they are left in the middle, mix nothing up', async () => {
+test('readers that reuse buffers do not mix up data, even if some are abandoned', async () => {
   await using folder = await temporaryFolder();
   const random = seeded('read-buffers');
   const objects = await Promise.all(
@@ -143,7 +143,7 @@ test('readers that use the same memory in turns, also when they are left in the 
   await Promise.all(Array.from({ length: 20 }, reader));
 });
 
-test('a file that is cut while it is read does not end as if it were whole', async () => {
+test('a file truncated during a read does not appear complete', async () => {
   await using folder = await temporaryFolder();
   // At the end of what is read at once: every chunk that is left is authentic.
   for (const chunks of [32, 16]) {
@@ -161,7 +161,7 @@ test('a file that is cut while it is read does not end as if it were whole', asy
   }
 });
 
-test('an object in the place of another, of another name or generation, is refused', async () => {
+test('an object swapped for one with another name or generation is refused', async () => {
   await using folder = await temporaryFolder();
   const size = 100;
   const key = await write(folder.path('new'), pattern(size));
@@ -181,7 +181,7 @@ test('an object in the place of another, of another name or generation, is refus
   await assert.rejects(read(folder.path('old'), old, size - 1, { binding }), refused);
 });
 
-test('a pipe in the place of an object is refused, and nothing waits for it', async () => {
+test('a named pipe in place of an object is refused without blocking', async () => {
   await using folder = await temporaryFolder();
   for (const size of [100, LARGE]) {
     const path = folder.path(`object-${size}`);
@@ -201,7 +201,7 @@ test('an object key is wrapped for one object and one data key', () => {
   assert.equal(ObjectKey.unwrap(dataKey, wrapped.subarray(1), binding), undefined);
 });
 
-test('a writer that is given up leaves no file', async () => {
+test('an aborted writer leaves no file', async () => {
   await using folder = await temporaryFolder();
   const writer = openWriter(folder.path('object'), bindingOf(), ObjectKey.generate());
   await writer.write(pattern(3_000_000));
@@ -209,7 +209,7 @@ test('a writer that is given up leaves no file', async () => {
   await assert.rejects(truncate(folder.path('object'), 1), { code: 'ENOENT' });
 });
 
-test('no single bit of a small file can change', async () => {
+test('any flipped bit in a small file is detected', async () => {
   await using folder = await temporaryFolder();
   const path = folder.path('object');
   const key = await write(path, pattern(3));
@@ -226,7 +226,7 @@ test('no single bit of a small file can change', async () => {
   assert.equal(SEALED_CHUNK_SIZE, CHUNK_SIZE + 16);
 });
 
-test('the manifest parser takes what was encoded, to the byte, and nothing else', () => {
+test('the manifest parser accepts only exact encodings', () => {
   const random = seeded('manifests');
   const full = { size: 5, md5: 'a'.repeat(32), checksum: { algorithm: 'crc32', value: 'AAAAAA==' } };
   const texts = [{ size: 0 }, { size: 7, md5: '0'.repeat(32) }, full].map(encodeManifest);

@@ -30,7 +30,7 @@ async function openPacks() {
   return { path, packs, read, keep, [Symbol.asyncDispose]: dispose };
 }
 
-test('objects that come together, or one by one, are each where they were said to be', async () => {
+test('objects added concurrently or in sequence are stored at their reported locations', async () => {
   await using all = await openPacks();
   const bodies = Array.from({ length: 300 }, (_, i) => randomBytes(1 + i * 10));
   const together = await Promise.all(bodies.map(all.keep));
@@ -40,7 +40,7 @@ test('objects that come together, or one by one, are each where they were said t
   assert.equal((await readdir(all.path)).length, 1);
 });
 
-test('a full pack is followed by another, and is closed once no call may name a place in it', async () => {
+test('a full pack is followed by a new one, and closed once its pending writes settle', async () => {
   await using all = await openPacks();
   const waiting = all.packs.add(randomBytes(MIB));
   await waiting.durable;
@@ -51,7 +51,7 @@ test('a full pack is followed by another, and is closed once no call may name a 
   assert.deepEqual(await all.packs.closed(), [waiting.place.pack]);
 });
 
-test('what is gone leaves holes, and what is in use stays where it is', async () => {
+test('deleted objects leave holes, and live objects keep their offsets', async () => {
   await using all = await openPacks();
   const kept: [Packed, Buffer][] = [];
   for (let i = 0; i < 33; i++) {
@@ -71,7 +71,7 @@ test('what is gone leaves holes, and what is in use stays where it is', async ()
   assert.deepEqual(await all.packs.closed(), []);
 });
 
-test('a pack that is in use for the most part is left as it is', async () => {
+test('a mostly live pack is not rewritten', async () => {
   await using all = await openPacks();
   const packed = await Promise.all(Array.from({ length: 33 }, () => all.keep(randomBytes(MIB))));
   const [pack = ''] = await all.packs.closed();
@@ -81,7 +81,7 @@ test('a pack that is in use for the most part is left as it is', async () => {
   assert.ok((await readFile(all.packs.path({ pack }))).equals(before));
 });
 
-test('a pack that ends before what is in use stays as it is: somebody may be putting it back', async () => {
+test('a truncated pack is left alone, because an operator may be restoring it', async () => {
   await using all = await openPacks();
   const packed: Packed[] = [];
   for (let i = 0; i < 33; i++) packed.push(await all.keep(randomBytes(MIB)));
@@ -95,7 +95,7 @@ test('a pack that ends before what is in use stays as it is: somebody may be put
   assert.equal((await readdir(all.path)).length, 2);
 });
 
-test('a pack that cannot be written anew does not keep the room of the others, and is tried again', async () => {
+test('a pack that cannot be rewritten is retried, and does not block reclaiming others', async () => {
   await using all = await openPacks();
   const [cut, whole] = ['aa'.repeat(16), 'bb'.repeat(16)];
   const size = 65_536;
@@ -129,7 +129,7 @@ test('a pack that cannot be written anew does not keep the room of the others, a
   await files.close();
 });
 
-test('a write that fails is told to all who wait for it, and the next goes elsewhere', async () => {
+test('a failed write is reported to all its waiters, and the next write uses another pack', async () => {
   await using all = await openPacks();
   await rmdir(all.path);
   const refused = await Promise.allSettled([all.keep(randomBytes(10)), all.keep(randomBytes(10))]);
@@ -147,7 +147,7 @@ for (const [name, replace] of [
   ['moved away', (path: string) => rename(path, `${path}.away`)],
   ['replaced by an older copy', (path: string, copy: Buffer) => rm(path).then(() => writeFile(path, copy))],
 ] as const) {
-  test(`after its pack was ${name}, nothing is acknowledged that is not there`, async () => {
+  test(`after its pack was ${name}, no missing data is acknowledged`, async () => {
     await using all = await openPacks();
     const first = await all.keep(randomBytes(1000));
     const path = all.packs.path(first.place);
@@ -161,7 +161,7 @@ for (const [name, replace] of [
   });
 }
 
-test('what a kill left of a pack that was written anew is removed', async () => {
+test('files left by a kill during the rewrite of a pack are removed', async () => {
   await using folder = await temporaryFolder();
   const path = folder.path('packs');
   await (await Packs.open(path)).close();

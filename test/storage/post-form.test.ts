@@ -74,7 +74,7 @@ const outcome = async (reply: Promise<S3Reply>): Promise<string> => {
 };
 
 describe('a form', () => {
-  test('stores its file with the fields that say how', async () => {
+  test('stores its file with the options in its fields', async () => {
     const fields = {
       key: `user/eric/\${filename}`,
       acl: 'private',
@@ -103,7 +103,7 @@ describe('a form', () => {
     assert.match((await s3('GET', '/uploads/user/eric/photo.txt?tagging')).text, /<Value>a form</);
   });
 
-  test('says where the browser goes next', async () => {
+  test('can redirect the browser', async () => {
     const answer = (more: Fields): Promise<S3Reply> =>
       upload(
         signed({ key: 'next', ...more }, [
@@ -123,7 +123,7 @@ describe('a form', () => {
     );
   });
 
-  test('is refused unless it is as its policy says', async () => {
+  test('is refused unless it satisfies its policy', async () => {
     const key = { key: 'k' };
     const cases: readonly (readonly [string, Fields])[] = [
       ['403 AccessDenied', signed({ key: 'other' }, [{ key: 'k' }])],
@@ -154,7 +154,7 @@ describe('a form', () => {
     assert.equal((await s3('GET', '/uploads/k')).code, 'NoSuchKey');
   });
 
-  test('is refused if it is none, and bounded until it is known who sends it', async () => {
+  test('is refused if malformed, and limited in size until it is authenticated', async () => {
     const fields = signed({ key: 'k' }, [{ key: 'k' }]);
     const form = formOf(fields, 'content');
     assert.equal(await outcome(post(form, { 'Content-Type': 'text/plain' })), '412 PreconditionFailed');
@@ -210,7 +210,7 @@ describe('a form', () => {
     assert.equal(await uploadLocked('COMPLIANCE'), '403 AccessDenied');
   });
 
-  test('can bring a large file, and one that is encrypted in two layers', async () => {
+  test('can upload a large file, and a file with two layers of encryption', async () => {
     const large = 'large '.repeat(500_000);
     const dsse = { 'x-amz-server-side-encryption': 'aws:kms:dsse' };
     for (const encryption of [{}, dsse]) {

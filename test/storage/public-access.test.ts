@@ -78,7 +78,7 @@ const putPolicy = async (bucket: string, policy: string): Promise<void> => {
 };
 
 describe('a bucket policy', () => {
-  test('opens a bucket to another account, whose own policies decide too', async () => {
+  test('grants access to another account, whose own policies also apply', async () => {
     await putPolicy('shared', statement('shared', { Principal: { AWS: otherAccount } }));
     assert.equal((await s3('GET', '/shared/a', other)).text, 'for the other account');
     assert.equal((await s3('GET', '/shared', other)).code, 'AccessDenied');
@@ -98,7 +98,7 @@ describe('a bucket policy', () => {
     assert.equal((await s3('DELETE', '/settings?policy')).status, 204);
   });
 
-  test('shows in its account who read an object, and in the custody report who could', async () => {
+  test("shows actual readers in the owner's journal, and possible readers in the custody report", async () => {
     const run = async (...args: string[]) => (await lockholm([...args, '--data', server.data])).stdout;
     const read = await run('audit', 'tail', '--account', '000000000000', '--event', 'GetObject');
     assert.match(read, new RegExp(`^\\S+  000000000000 .* ${otherAccount}:${otherAccount} 127`, 'm'));
@@ -111,7 +111,7 @@ describe('a bucket policy', () => {
     assert.deepEqual(await readers('s3://open/a'), []);
   });
 
-  test('is refused when no caller could be what it names', async () => {
+  test('is refused if it names an invalid principal', async () => {
     const policies: readonly (readonly [string, RegExp])[] = [
       ['', /first byte must be/],
       ['{}', /Missing required field Statement/],
@@ -160,7 +160,7 @@ describe('a bucket policy', () => {
   });
 });
 
-test('a bucket policy can ask how and when a request was signed', async () => {
+test('a bucket policy can check how and when a request was signed', async () => {
   await s3('PUT', '/signed');
   await expectPut(s3, '/signed/a', 'x');
   const presigned = (ageMs: number): Promise<S3Reply> => {
@@ -189,7 +189,7 @@ test('a bucket policy can ask how and when a request was signed', async () => {
   }
 });
 
-test('a bucket policy can ask for HTTPS and a TLS version, which only a trusted proxy can state', async () => {
+test('a bucket policy can require HTTPS and a TLS version, which only a trusted proxy can forward', async () => {
   await s3('PUT', '/tls');
   await expectPut(s3, '/tls/a', 'x');
   const proxy = s3Caller(server, PROXY);
@@ -223,7 +223,7 @@ test('a bucket policy can ask for HTTPS and a TLS version, which only a trusted 
   }
 });
 
-test('a bucket policy can ask for the address of a client, also behind a trusted proxy', async () => {
+test('a bucket policy can check the client address, even behind a trusted proxy', async () => {
   await s3('PUT', '/address');
   await expectPut(s3, '/address/a', 'x');
   const proxy = s3Caller(server, PROXY);
@@ -253,7 +253,7 @@ test('a bucket policy can ask for the address of a client, also behind a trusted
   }
 });
 
-test('a bucket policy can ask whether a request creates an object, and what it copies', async () => {
+test('a bucket policy can check whether a request creates an object, and its copy source', async () => {
   await s3('PUT', '/written');
   await expectPut(s3, '/written/a', 'x');
   const deny = (Condition: object): Promise<void> =>
@@ -272,7 +272,7 @@ test('a bucket policy can ask whether a request creates an object, and what it c
   );
 });
 
-test('access points are refused by name', async () => {
+test('access points are refused with an error that names them', async () => {
   for (const path of ['/arn:aws:s3:us-east-1:000000000000:accesspoint/a/key', '/a-s3alias/key'])
     assert.match(await refused([501, 'NotImplemented'], 'GET', path), /access points/);
 });
@@ -291,7 +291,7 @@ describe('Block Public Access', () => {
     await refused([404, 'NoSuchPublicAccessBlockConfiguration'], 'GET', '/open?publicAccessBlock');
   });
 
-  test('takes from other accounts what a public policy gives them', async () => {
+  test('denies other accounts the access that a public policy grants', async () => {
     await putPolicy('open', statement('open', {}));
     assert.equal((await s3('GET', '/open/a', other)).text, 'for everybody');
     await s3('PUT', '/open?publicAccessBlock', block({ RestrictPublicBuckets: true }));
@@ -316,7 +316,7 @@ describe('Block Public Access', () => {
   });
 });
 
-describe('a client without a signature', () => {
+describe('an anonymous client', () => {
   const { hostname, port } = { hostname: '127.0.0.1', port: () => new URL(server.endpoint).port };
   const ask = (method: string, path: string, headers: object = {}, body = ''): Promise<S3Reply> =>
     send(
@@ -328,7 +328,7 @@ describe('a client without a signature', () => {
     return `${status} ${code}`;
   };
 
-  test('does what the policy allows everybody, and nothing else', async () => {
+  test('can do only what the policy allows everyone', async () => {
     const found = await ask('GET', '/open/a?utm_source=mail');
     assert.deepEqual([found.status, found.text], [200, 'for everybody'], found.text);
     assert.equal((await ask('HEAD', '/open/a')).status, 200);
@@ -362,7 +362,7 @@ describe('a client without a signature', () => {
     assert.equal(await refusal('GET', '/open/under-kms'), '400 InvalidArgument');
   });
 
-  test('is journalled for the owner of the bucket, but not where no policy is open', async () => {
+  test('is journalled for the bucket owner, but only if the bucket has a public policy', async () => {
     await ask('GET', '/open/a', { 'user-agent': 'somebody' });
     await ask('GET', '/shared/a', { 'user-agent': 'somebody' });
     const { stdout } = await lockholm(['audit', 'tail', '--data', server.data, '--json', '-n', '50']);
@@ -377,7 +377,7 @@ describe('a client without a signature', () => {
     );
   });
 
-  test('can do so only so often, or not at all, as the operator says', async () => {
+  test('is rate-limited or refused, as the operator configures', async () => {
     const limit = async (perSecond: number): Promise<void> => {
       await writeFile(join(folder, 'lockholm.yaml'), `anonymous-requests: ${perSecond}`);
       const { code, stderr } = await lockholm(['reload', '--data', server.data]);

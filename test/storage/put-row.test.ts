@@ -13,7 +13,7 @@ import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;
 
-test('what was written of small objects while the engine was away is given back', async () => {
+test('space written for small objects while the engine was unavailable is reclaimed', async () => {
   await using folder = await temporaryFolder();
   const packs = await Packs.open(folder.path('packs'));
   const rows = {

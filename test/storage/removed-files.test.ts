@@ -14,7 +14,7 @@ import { temporaryFolder } from './object-file.ts';
 const MIB = 1024 * 1024;
 const NOW = Date.UTC(2026, 0, 1);
 
-test('files are kept for some days, and for less when disk space is short', async () => {
+test('removed files are kept for some days, or less if disk space is low', async () => {
   await using folder = await temporaryFolder();
   let [now, free] = [NOW, 1000 * MIB];
   const open = () =>
@@ -49,7 +49,7 @@ test('files are kept for some days, and for less when disk space is short', asyn
   await second.close();
 });
 
-test('files are not deleted for an upload that would not fit without them either', async () => {
+test('removed files are not purged for an upload that still would not fit', async () => {
   await using folder = await temporaryFolder();
   const failed = assert.ifError;
   const aside = await RemovedFiles.open({
@@ -72,7 +72,7 @@ test('files are not deleted for an upload that would not fit without them either
   await aside.close();
 });
 
-test('a pack is brought back for an index that names what it had', async () => {
+test('a removed pack is restored if the index refers to its content', async () => {
   await using folder = await temporaryFolder();
   const aside = await RemovedFiles.open({
     folder: folder.path('removed'),

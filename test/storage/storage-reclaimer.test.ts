@@ -26,7 +26,7 @@ const packs = () => readdirSync(folder()).map((name) => join(folder(), name));
 const room = () =>
   packs().reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512, 0);
 
-test('small objects that are overwritten again and again take no more room than some', async () => {
+test('repeatedly overwritten small objects use bounded disk space', async () => {
   const bodyOf = (i: number): Buffer => Buffer.concat([Buffer.from(`${i} `), pattern(60_000)]);
   await expectPut(s3, '/room/first', 'written once');
   const rounds = 75;
@@ -43,7 +43,7 @@ test('small objects that are overwritten again and again take no more room than 
   assert.equal((await s3('GET', '/room/first')).text, 'written once');
 });
 
-test('an object whose content is not in the data folder is refused for ever, and can be put again', async () => {
+test('an object with missing content gives a non-retryable error, and can be uploaded again', async () => {
   await expectPut(s3, '/room/large', pattern(200_000));
   const objects = join(server.data, 'objects');
   renameSync(objects, `${objects}.away`);

@@ -7,7 +7,7 @@ import { sweep } from '../../src/storage/objects/content/sweep.ts';
 import type { Rows } from '../../src/store/rows-contract.ts';
 import { temporaryFolder } from './object-file.ts';
 
-test('an object that was deleted and put again while the index was read is not called missing', async () => {
+test('an object deleted and recreated during the index scan is not reported as missing', async () => {
   await using folder = await temporaryFolder();
   const files = await ObjectFiles.open(folder.path('objects'), (error) => assert.fail(String(error)));
   const packs = await Packs.open(folder.path('packs'));

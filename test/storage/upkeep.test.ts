@@ -34,7 +34,7 @@ async function check() {
   return { code, found: JSON.parse(stdout) as StorageCheckDescription };
 }
 
-test('an account stores as much as its limit allows, and usage says how much that is', async () => {
+test('an account can store up to its limit, and its usage is reported', async () => {
   const put = (path: string, kib: number) => s3('PUT', path, { body: Buffer.alloc(kib * KIB) });
   await s3('PUT', '/limited');
   await s3('PUT', '/limited-too');
@@ -100,7 +100,7 @@ async function filesIn(folder: string): Promise<Set<string>> {
   return new Set(found.flat());
 }
 
-test('the check reads everything, puts back what was set aside, and names what is damaged', async () => {
+test('the check reads all objects, restores files that were set aside, and reports damage', async () => {
   await s3('PUT', '/checked');
   const folder = join(server.data, 'objects');
   const putFile = async (key: string, headers: Readonly<Record<string, string>> = {}): Promise<string> => {

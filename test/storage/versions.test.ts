@@ -108,7 +108,7 @@ test('each write adds a version, and a deletion hides the object', async () => {
   assert.equal((await s3('DELETE', '/kept')).status, 204);
 });
 
-test('while versions are suspended, writes and deletions replace the version null alone', async () => {
+test('while versioning is suspended, writes and deletions replace only the null version', async () => {
   await makeBucket('paused', 'Enabled');
   const kept = await putVersion('/paused/a', 'kept');
   await setVersioning('paused', 'Suspended');
@@ -128,7 +128,7 @@ test('while versions are suspended, writes and deletions replace the version nul
   assert.equal(await textOf('/paused/a'), 'last');
 });
 
-test('a list of deletions may name several versions of one object', async () => {
+test('a batch delete may name several versions of one object', async () => {
   await makeBucket('many', 'Enabled');
   const ids: string[] = [];
   for (const body of ['1', '2', '3', '4']) ids.push(await putVersion('/many/a', body));
@@ -148,7 +148,7 @@ test('a list of deletions may name several versions of one object', async () => 
   assert.match(await versionsIn('many'), /^a \w+\*-, a \w+, never \w+\*-$/);
 });
 
-test('a list of versions comes in pages of any size, and in the order of keys', async () => {
+test('versions are listed in key order, in pages of any size', async () => {
   await makeBucket('pages');
   await put('/pages/b', 'null');
   await setVersioning('pages', 'Enabled');
@@ -201,7 +201,7 @@ test('a client that deletes each page before it asks for the next one sees every
   assert.deepEqual(found, expected);
 });
 
-test('a listing from a marker within a common prefix goes on after the prefix', async () => {
+test('a listing from a marker within a common prefix resumes after the prefix', async () => {
   await makeBucket('markers');
   // Recorded answers of S3.
   for (const key of ['a/1', 'a/2', 'file1', 'file2']) {
@@ -222,7 +222,7 @@ test('a listing from a marker within a common prefix goes on after the prefix', 
   }
 });
 
-test('an older version can be copied, and is named by the copy', async () => {
+test('an older version can be copied, and the response names that version', async () => {
   await makeBucket('source', 'Enabled');
   const old = await putVersion('/source/a', 'old');
   await put('/source/a', 'new');
@@ -236,7 +236,7 @@ test('an older version can be copied, and is named by the copy', async () => {
   assert.deepEqual([about.headers['x-amz-version-id'], /<ObjectSize>3</.test(about.text)], [old, true]);
 });
 
-test('a version that a policy keeps from being read is neither copied nor described', async () => {
+test('a version that a policy makes unreadable cannot be copied or described', async () => {
   await makeBucket('withheld', 'Enabled');
   const version = await putVersion('/withheld/a', 'old');
   await put('/withheld/a', 'new');
@@ -261,7 +261,7 @@ test('a version that a policy keeps from being read is neither copied nor descri
   await refused([403, 'AccessDenied'], 'GET', `/withheld/a?attributes&versionId=${version}`, about);
 });
 
-test('changes of one object at the same time leave each version once', async () => {
+test('concurrent changes of one object store each version exactly once', async () => {
   await makeBucket('busy', 'Enabled');
   const ids = new Set<string>();
   const put = async (i: number) => void ids.add(await putVersion('/busy/a', `${i}`));
@@ -274,7 +274,7 @@ test('changes of one object at the same time leave each version once', async () 
   assert.equal(await versionsIn('busy'), '');
 });
 
-test('protection of versions by MFA is refused by name', async () => {
+test('MFA delete is refused with an error that names it', async () => {
   await makeBucket('mfa');
   const body =
     '<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Enabled</MfaDelete></VersioningConfiguration>';

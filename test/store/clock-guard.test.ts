@@ -11,7 +11,7 @@ import { temporaryStore } from './temporary.ts';
 const START = Date.UTC(2026, 0, 1);
 const HOUR_MS = 3_600_000;
 
-describe('the time that a store remembers', () => {
+describe('the last known time in the store', () => {
   let opened: Awaited<ReturnType<typeof temporaryStore>>;
   let rows: FrontRows;
   beforeEach(async () => {
@@ -29,7 +29,7 @@ describe('the time that a store remembers', () => {
     assert.equal((await row())?.version, 3);
   });
 
-  it('is what a clock is compared with where the journal tells of less', async () => {
+  it("is used to check the clock if the journal's last time is earlier", async () => {
     await guard().check(START);
     for (const lastTime of [0, START - 30 * DAY_MS]) {
       assert.equal(await guard(lastTime).check(START + DAY_MS), undefined);
@@ -41,7 +41,7 @@ describe('the time that a store remembers', () => {
     }
   });
 
-  it('goes back with a clock that is set back', async () => {
+  it('moves back when the clock is set back', async () => {
     const which = guard();
     await which.check(START + 20 * HOUR_MS);
     await which.check(START);
@@ -50,7 +50,7 @@ describe('the time that a store remembers', () => {
   });
 });
 
-it('no retention of an object ends while the clock is in doubt', async () => {
+it('object retention does not expire while the clock is in doubt', async () => {
   const { store, destroy } = await temporaryStore();
   const rows = await openRows(store, new HmacAuthenticator());
   const guard = new ClockGuard({ rows, lastTime: () => 0 });

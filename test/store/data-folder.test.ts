@@ -37,7 +37,7 @@ const refusal = (code: DataFolderErrorCode, message: RegExp) => (error: unknown)
 const mark = () => join(path, 'VERSION');
 
 describe('a data folder', () => {
-  it('is made for its owner alone, marked, and opened again', async () => {
+  it('is created with owner-only access, marked, and reopened', async () => {
     path = join(path, 'deep', 'er');
     assert.deepEqual(await openDataFolder(path), { path, created: true });
     assert.equal(statSync(path).mode & 0o777, 0o700);
@@ -61,7 +61,7 @@ describe('a data folder', () => {
     assert.deepEqual(readdirSync(path), []);
   });
 
-  it('is refused when other users may open what is in it', async () => {
+  it('is refused when other users can open its files', async () => {
     await openDataFolder(path);
     for (const folder of ['journal', 'objects']) mkdirSync(join(path, folder), { mode: 0o700 });
     const files = [
@@ -107,7 +107,7 @@ describe('a data folder', () => {
     await assert.rejects(openDataFolder(join(path, 'inside')), refusal('permissions', /ENOTDIR/));
   });
 
-  it('is refused where no folder can be made at all', {
+  it('is refused in a location where folders cannot be created', {
     skip: process.platform !== 'linux' && 'needs /proc',
     timeout: 30_000,
   }, async () => {
@@ -125,7 +125,7 @@ describe('a data folder', () => {
     await assert.rejects(openDataFolder(path), refusal('permissions', /belongs to user \d+/));
   });
 
-  it('is refused when it holds files of something else', async () => {
+  it('is refused when it contains unrelated files', async () => {
     mkdirSync(path, { mode: 0o700 });
     writeFileSync(join(path, 'thesis.tex'), 'irreplaceable');
     await assert.rejects(openDataFolder(path), refusal('foreign', /thesis\.tex/));
@@ -143,7 +143,7 @@ describe('a data folder', () => {
 });
 
 describe('a durable file', () => {
-  it('is replaced whole, with the mode given, and leaves nothing beside it', async () => {
+  it('is replaced atomically, with the given mode, and leaves no temporary file', async () => {
     mkdirSync(path);
     const file = join(path, 'file');
     await replaceFileDurably(file, 'one', 0o644);
@@ -164,7 +164,7 @@ describe('a durable file', () => {
 describe('the lock of a data folder', () => {
   beforeEach(() => mkdirSync(path));
 
-  it('is held once in a process, and free after its release', async () => {
+  it('can be held only once in a process, and is free after release', async () => {
     const release = await lockDataFolder(path, 'lock');
     await assert.rejects(
       lockDataFolder(path, 'lock'),
@@ -198,7 +198,7 @@ describe('the lock of a data folder', () => {
     }
   });
 
-  it('is no file of something else', async () => {
+  it('is refused if the lock file has foreign content', async () => {
     writeFileSync(join(path, 'lock.db'), 'no database '.repeat(100));
     await assert.rejects(
       lockDataFolder(path, 'lock'),
@@ -206,7 +206,7 @@ describe('the lock of a data folder', () => {
     );
   });
 
-  it('is waited for no longer than was said', async () => {
+  it('is awaited no longer than the timeout', async () => {
     const release = await lockDataFolder(path, 'front-lock');
     await assert.rejects(lockDataFolder(path, 'front-lock', 60), { code: 'locked' });
     release();

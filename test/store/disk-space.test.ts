@@ -33,7 +33,7 @@ function watched() {
   return { seen, health, monitor };
 }
 
-test('a full disk under the database alone is reported, and stays so until a reserve fits', async () => {
+test('a full database disk is reported until a reserve can be written', async () => {
   const { seen, health } = watched();
   assert.equal(await health(), undefined);
   seen.free.data = 900 * 1024;

@@ -32,7 +32,7 @@ describe('rows authenticated by the engine', () => {
     content: Buffer.alloc(size, id),
   });
 
-  it('answers for each row in order, those of one turn by one message', async () => {
+  it('returns results in row order, and batches the rows of one tick into one message', async () => {
     const authenticator = engineAuthenticator(engine);
     calls = 0;
     const asked = Array.from({ length: 40 }, (_, i) =>
@@ -52,7 +52,7 @@ describe('rows authenticated by the engine', () => {
     assert.equal(calls, 2);
   });
 
-  it('splits what does not fit into one message', async () => {
+  it('splits batches that do not fit into one message', async () => {
     const authenticator = engineAuthenticator(engine);
     const rows = [row('x', 600_000), row('y', 400_000), row('z', 200_000), row('w', 10)];
     const macs = await authenticator.authenticate(rows);

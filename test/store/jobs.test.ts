@@ -67,7 +67,7 @@ describe('durable jobs', () => {
     return { ran, handler };
   };
 
-  it('run when they are due, in that order, and once', async () => {
+  it('run once when due, in order of due time', async () => {
     const { ran, handler } = recorder();
     await plan('later', now + 5000);
     await plan('second', now - 1);
@@ -81,7 +81,7 @@ describe('durable jobs', () => {
     assert.deepEqual(await jobs(), []);
   });
 
-  it('come with their payload, and the same timer may be set twice', async () => {
+  it('receive their payload, and the same timer may be set twice', async () => {
     const seen: JobRequest[] = [];
     const due = now;
     await rows.commit({
@@ -94,7 +94,7 @@ describe('durable jobs', () => {
     for (const job of seen) assert.deepEqual([job.id, job.kind, job.due], ['a/b', 'work', due]);
   });
 
-  it('go by the reading of the clock that was believed when they fell due', async () => {
+  it('use the time that was verified when they became due', async () => {
     const readings: number[] = [];
     const run: JobHandler['run'] = async (_, context) => void readings.push(context.now);
     const which = runner({ work: { destructive: true, run } });
@@ -117,7 +117,7 @@ describe('durable jobs', () => {
       assert.throws(() => schedule({ id: 'x', payload: {}, ...job }), RangeError);
   });
 
-  it('run again after a failure, later each time, from where they had come', async () => {
+  it('are retried with backoff after a failure, from their last cursor', async () => {
     const cursors: Json[] = [];
     const handler: JobHandler = {
       destructive: false,
@@ -145,7 +145,7 @@ describe('durable jobs', () => {
     assert.deepEqual(await jobs(), []);
   });
 
-  it('go on after a restart from the last durable cursor', async () => {
+  it('resume after a restart from the last durable cursor', async () => {
     const reached = Promise.withResolvers<void>();
     const first: JobHandler = {
       destructive: false,
@@ -245,7 +245,7 @@ describe('durable jobs', () => {
     assert.deepEqual(ran.toSorted(), Array.from({ length: 20 }, (_, i) => `j${i}`).toSorted());
   });
 
-  it('stop when the runner does, and stay to be done', async () => {
+  it('stop with the runner, and remain pending', async () => {
     const begun = Promise.withResolvers<void>();
     const patient: JobHandler = {
       destructive: false,
@@ -269,7 +269,7 @@ describe('durable jobs', () => {
     assert.equal(work.status().running, 0);
   });
 
-  it('are begun as far as there is room, until all are done', async () => {
+  it('run up to the concurrency limit until all are done', async () => {
     let most = 0;
     let running = 0;
     let done = 0;
@@ -291,8 +291,8 @@ describe('durable jobs', () => {
     assert.deepEqual([done, most], [50, 3]);
   });
 
-  describe('that destroy', () => {
-    it('wait while the clock stands more than a day past the journal', async () => {
+  describe('that are destructive', () => {
+    it('wait while the clock is more than a day ahead of the journal', async () => {
       const [harmless, destroyer] = [recorder(), recorder(true)];
       await plan('key', now + 2 * DAY_MS, 'destroy');
       await plan('note', now + 2 * DAY_MS);
@@ -309,7 +309,7 @@ describe('durable jobs', () => {
       assert.deepEqual(logged, ['jobs-held']);
     });
 
-    it('wait after a restart too, though the journal has gone on', async () => {
+    it('still wait after a restart, even though the journal has newer entries', async () => {
       const { ran, handler } = recorder(true);
       await plan('key', now + 3 * DAY_MS, 'destroy');
       now += 2 * DAY_MS;
@@ -323,7 +323,7 @@ describe('durable jobs', () => {
       assert.deepEqual([ran, second.status().clock], [[], 'held']);
     });
 
-    it('go on when an operator says that the clock is right', async () => {
+    it('resume when an operator acknowledges the clock', async () => {
       const { ran, handler } = recorder(true);
       await plan('key', now + 3 * DAY_MS, 'destroy');
       now += 5 * DAY_MS;
@@ -340,7 +340,7 @@ describe('durable jobs', () => {
       assert.deepEqual([ran, work.status().clock], [['key'], 'held']);
     });
 
-    it('go on by themselves when the clock is set right', async () => {
+    it('resume automatically when the clock is corrected', async () => {
       const { ran, handler } = recorder(true);
       await plan('key', now + DAY_MS / 2, 'destroy');
       const work = runner({ destroy: handler });
@@ -356,7 +356,7 @@ describe('durable jobs', () => {
       assert.deepEqual(ran, ['key']);
     });
 
-    it('wait where the journal was emptied: the store remembers the time that was believed', async () => {
+    it('wait even if the journal was emptied, because the store keeps the last trusted time', async () => {
       const { ran, handler } = recorder(true);
       await settle(runner({ destroy: handler }));
       await plan('key', now + 7 * DAY_MS, 'destroy');
@@ -370,7 +370,7 @@ describe('durable jobs', () => {
       assert.deepEqual([ran, work.status().clock], [['key'], 'trusted']);
     });
 
-    it('wait where there are keys and nothing tells the time, until an operator does', async () => {
+    it('wait for an operator if there are keys but no recorded time', async () => {
       const { ran, handler } = recorder(true);
       await rows.commit({ put: [{ table: 'key', id: 'a/r/k', version: 1, value: {} }] });
       await plan('key', now, 'destroy');
@@ -384,7 +384,7 @@ describe('durable jobs', () => {
       assert.deepEqual(ran, ['key']);
     });
 
-    it('do not wait on a server that has run all the time, or has just been made', async () => {
+    it('do not wait on a new server, or on one that has run continuously', async () => {
       const { ran, handler } = recorder(true);
       await plan('key', now + 3 * DAY_MS, 'destroy');
       const work = runner({ destroy: handler }, { guard: guard(0) });

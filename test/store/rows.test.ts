@@ -76,7 +76,7 @@ describe('authenticated rows', () => {
   const stored = async (id: string, table: Table = 'key') => (await opened.store.get(table, id)) as Row;
   const name = async (id: string, from = rows) => (await from.get<Value>('key', id))?.value.name;
 
-  it('stores canonical JSON, and answers from the cache what was committed', async () => {
+  it('stores canonical JSON, and serves committed rows from the cache', async () => {
     const value = { z: 1, a: 'ü', nested: { list: [2, 1], gone: undefined } };
     await rows.commit({ put: [{ table: 'key', id: 'a', version: 1, value }] });
     const { content } = await stored('a');
@@ -96,7 +96,7 @@ describe('authenticated rows', () => {
     assert.equal(await stored('a'), undefined);
   });
 
-  it('writes nothing before what must come first has succeeded, and nothing at all when that fails', async () => {
+  it("writes only after a commit's prerequisite succeeds, and not at all if it fails", async () => {
     const file = Promise.withResolvers<void>();
     const committed = rows.commit({ put: [put('a', 1, 'one')], after: file.promise });
     await rows.commit({ put: [put('b', 1, 'meanwhile')] });
@@ -110,7 +110,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('a'), 'one');
   });
 
-  it('reads a row once for all who ask, and checks it once', async () => {
+  it('loads and verifies a row once for concurrent readers', async () => {
     await (await another()).commit({ put: [put('a', 1, 'one')] });
     assert.equal(rows.peek('key', 'a'), undefined);
     const found = await Promise.all(Array.from({ length: 10 }, () => name('a')));
@@ -121,7 +121,7 @@ describe('authenticated rows', () => {
     assert.equal(await rows.get('key', 'absent'), undefined);
   });
 
-  it('refuses a row that was edited, moved or brought from another store', async () => {
+  it('refuses a row that was edited, moved or copied from another store', async () => {
     await rows.commit({ put: [put('a', 1, 'one'), put('b', 1, 'two')] });
     const row = await stored('a');
     const forged: readonly Row[] = [
@@ -147,7 +147,7 @@ describe('authenticated rows', () => {
     await assert.rejects(foreign.get('key', 'b'), RowError);
   });
 
-  it('scans rows it has not cached after checking them, without filling the cache', async () => {
+  it('verifies uncached rows during a scan, without caching them', async () => {
     await (await another()).commit({ put: [put('p/1', 1, 'one'), put('p/2', 1, 'two'), put('q', 1, 'no')] });
     await rows.get('key', 'p/1');
     const found = await rows.scan<Value>('key', 'p/', { limit: 10 });
@@ -162,13 +162,13 @@ describe('authenticated rows', () => {
     assert.equal(rows.peek('key', 'p/2'), undefined);
   });
 
-  it('keeps the domain out', async () => {
+  it('refuses access to the domain table', async () => {
     await assert.rejects(rows.get('domain', 'state'), RangeError);
     assert.throws(() => rows.peek('domain', 'state'), RangeError);
     await assert.rejects(rows.commit({ put: [put('state', 1, 'x', 'domain')] }), RangeError);
   });
 
-  it('forgets what is deleted, and what a conflict shows to be old', async () => {
+  it('evicts deleted rows, and rows that a conflict shows to be stale', async () => {
     const other = await another();
     await rows.commit({ put: [put('a', 1, 'one'), put('b', 1, 'bee')] });
     await other.commit({ put: [put('a', 2, 'two')] });
@@ -184,7 +184,7 @@ describe('authenticated rows', () => {
     assert.equal(await rows.get('key', 'b'), undefined);
   });
 
-  it('never keeps a version that a load brought after a commit', async () => {
+  it('never caches a stale version whose load finishes after a commit', async () => {
     const other = await another();
     await other.commit({ put: [put('a', 1, 'one'), put('b', 1, 'bee')] });
     const release = held.hold();
@@ -202,7 +202,7 @@ describe('authenticated rows', () => {
     assert.equal(rows.peek('key', 'b'), undefined);
   });
 
-  it('never keeps a version that a load brought after the change feed told of a later one', async () => {
+  it('never caches a stale version whose load finishes after the change feed reported a newer one', async () => {
     const other = await another();
     await other.commit({ put: [put('a', 1, 'one')] });
     await rows.refresh();
@@ -216,7 +216,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('a'), 'two');
   });
 
-  it('follows what other fronts commit', async () => {
+  it('picks up commits from other fronts', async () => {
     const other = await another();
     await rows.commit({ put: [put('a', 1, 'one'), put('b', 1, 'bee'), put('c', 1, 'sea')] });
     await other.commit({ put: [put('a', 2, 'two')], delete: [{ table: 'key', id: 'b', version: 1 }] });
@@ -231,7 +231,7 @@ describe('authenticated rows', () => {
     assert.equal(await rows.refresh(), await opened.store.position());
   });
 
-  it('forgets everything when the feed no longer reaches back', async () => {
+  it('clears the cache after falling too far behind the change feed', async () => {
     const other = await another();
     await rows.commit({ put: [put('a', 1, 'one')] });
     await other.commit({ put: [put('a', 2, 'two')] });
@@ -246,7 +246,7 @@ describe('authenticated rows', () => {
     assert.equal(await rows.refresh(), await opened.store.position());
   });
 
-  it('follows by itself until it is told to stop', async () => {
+  it('polls the change feed automatically until stopped', async () => {
     const other = await another();
     await rows.commit({ put: [put('a', 1, 'one')] });
     const stop = rows.followChanges(1, (error) => assert.ifError(error));
@@ -256,7 +256,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('a'), 'two');
   });
 
-  it('holds no more rows than it may', async () => {
+  it('limits the number of cached rows', async () => {
     const small = await openRows(opened.store, authenticator, { cacheRows: 10 });
     for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, 1, `${i}`)] });
     const count = () =>
@@ -266,7 +266,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('k/0', small), '0');
   });
 
-  it('holds no more bytes than it may', async () => {
+  it('limits the size of the cache in bytes', async () => {
     const small = await openRows(opened.store, authenticator, { cacheBytes: 10_000 });
     const text = 'x'.repeat(900);
     for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, 1, text)] });
@@ -276,7 +276,7 @@ describe('authenticated rows', () => {
     assert.equal(await name('k/0', small), text);
   });
 
-  it('shows every front what was committed, whatever order reads and commits come in', async () => {
+  it('every front sees committed data, in any order of reads and commits', async () => {
     const fronts = [rows, await another(), await another()];
     await rows.commit({ put: [put('n', 1, '0')] });
     let committed = 0;

@@ -6,7 +6,7 @@ import { scanAll } from '../../src/store/scan-all.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { temporaryStore } from './temporary.ts';
 
-test('every row of a prefix comes once and in order, over page after page', async () => {
+test('every row with a prefix is returned once and in order, across pages', async () => {
   const { store, destroy } = await temporaryStore();
   try {
     const rows = await openRows(store, new HmacAuthenticator());

@@ -61,7 +61,7 @@ function marksIn(files: readonly string[]): Set<string> {
 const filesOf = (folder: string) => readdirSync(folder).map((name) => join(folder, name));
 
 describe('erasing', () => {
-  it('leaves no byte of what was deleted or overwritten in any file', async () => {
+  it('leaves no deleted or overwritten bytes in any file', async () => {
     const opened = await temporaryStore();
     const { store, file } = opened;
     try {
@@ -97,7 +97,7 @@ describe('erasing', () => {
     }
   });
 
-  it('leaves no byte of what was deleted, nor of what is in no copy, in a backup', async () => {
+  it('leaves no bytes of deleted rows or excluded tables in a backup', async () => {
     const opened = await temporaryStore();
     const { store, file } = opened;
     try {
@@ -115,7 +115,7 @@ describe('erasing', () => {
 });
 
 describe('the change feed', () => {
-  it('reaches back as far as it is told to, and says when it does not', async () => {
+  it('keeps the configured history, and reports positions that are too old', async () => {
     const opened = await temporaryStore({ keepChanges: 100 });
     const { store } = opened;
     try {

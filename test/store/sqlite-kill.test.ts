@@ -26,7 +26,7 @@ async function has(path: string, acknowledged: readonly string[]): Promise<void>
 }
 
 describe('a process killed while it commits', () => {
-  it('loses nothing that was acknowledged, ten times in turn', async () => {
+  it('loses no acknowledged commit across ten kills', async () => {
     const folder = await temporaryFolder();
     const path = join(folder.path, 'store.db');
     const acknowledged: string[] = [];
@@ -51,7 +51,7 @@ describe('a process killed while it commits', () => {
     }
   });
 
-  it('answers every call when the disk refuses to write, and keeps what it had', async () => {
+  it('answers every call when disk writes fail, and keeps existing data', async () => {
     const folder = await temporaryFolder();
     const path = join(folder.path, 'store.db');
     try {
@@ -71,7 +71,7 @@ describe('a process killed while it commits', () => {
     }
   });
 
-  it('refuses commits on a full disk, and goes on when there is space again', async (t) => {
+  it('refuses commits on a full disk, and resumes when there is space again', async (t) => {
     const folder = await temporaryFolder();
     const disk = join(folder.path, 'disk');
     mkdirSync(disk);

@@ -20,7 +20,7 @@ import { openSqliteStore } from '../../src/store/sqlite/store.ts';
 import { isCode, row } from './suite.ts';
 import { temporaryFolder } from './temporary.ts';
 
-describe('a store file that is not right', () => {
+describe('an invalid store file', () => {
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   let path: string;
   beforeEach(async () => {
@@ -56,7 +56,7 @@ describe('a store file that is not right', () => {
     await refused('corrupt', /damaged.*restore the last backup/);
   });
 
-  it('is refused when its end is missing', async () => {
+  it('is refused when it is truncated', async () => {
     await filled();
     truncateSync(path, statSync(path).size - 3 * 4096);
     await refused('corrupt', /restore the last backup/);
@@ -70,7 +70,7 @@ describe('a store file that is not right', () => {
     await refused('corrupt', /restore the last backup/);
   });
 
-  it('is refused when only its log of commits is left', async () => {
+  it('is refused when only its write-ahead log is left', async () => {
     const store = await openSqliteStore(path);
     await store.commit({ put: [row('a')] });
     copyFileSync(`${path}-wal`, join(folder.path, 'kept'));
@@ -111,7 +111,7 @@ describe('a store file that is not right', () => {
     await refused('unavailable', /chmod 600/);
   });
 
-  it('is refused where its folder is missing', async () => {
+  it('is refused when its folder is missing', async () => {
     await assert.rejects(openSqliteStore(join(folder.path, 'absent', 'store.db')), isCode('unavailable'));
   });
 
@@ -150,7 +150,7 @@ describe('the worker of a store', () => {
   const worker = (source: string) => new Channel(new Worker(source, { eval: true, execArgv: [] }));
   const opens = `const { parentPort } = require('node:worker_threads'); parentPort.postMessage([{ seq: 0 }]);`;
 
-  it('rejects what waits and what comes later when it exits', async () => {
+  it('rejects pending and later calls when it exits', async () => {
     const channel = worker(`${opens} parentPort.on('message', () => process.exit(0))`);
     await channel.opened;
     const calls = [channel.call('position', {}), channel.call('get', { table: 'key', id: 'a' })];
@@ -158,7 +158,7 @@ describe('the worker of a store', () => {
     await assert.rejects(channel.call('position', {}), isCode('unavailable'));
   });
 
-  it('rejects what waits when it throws, and when it never opens', async () => {
+  it('rejects pending calls when it throws or fails to open', async () => {
     const throwing = worker(`${opens} parentPort.on('message', () => { throw new Error('lost') })`);
     await throwing.opened;
     await assert.rejects(throwing.call('position', {}), /lost/);

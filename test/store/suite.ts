@@ -81,7 +81,7 @@ function versions(store: () => Store): void {
     assert.equal(await store().get('alias', 'a/b'), undefined);
   });
 
-  it('takes a write only at the version that follows the one it holds', async () => {
+  it('accepts a write only with the next version number', async () => {
     await store().commit({ put: [row('a')] });
     await assert.rejects(store().commit({ put: [row('a')] }), isCode('conflict'));
     await assert.rejects(store().commit({ put: [row('a', 3)] }), isCode('conflict'));
@@ -90,7 +90,7 @@ function versions(store: () => Store): void {
     assert.deepEqual(plain([(await store().get('key', 'a')) as Row]), plain([row('a', 2)]));
   });
 
-  it('deletes only the version that was read, and begins again at 1', async () => {
+  it('deletes only the version that was read, and restarts versions at 1', async () => {
     await store().commit({ put: [row('a')] });
     await store().commit({ put: [row('a', 2)] });
     const ref = { table: 'key', id: 'a' } as const;
@@ -101,7 +101,7 @@ function versions(store: () => Store): void {
     await store().commit({ put: [row('a')] });
   });
 
-  it('holds a change to versions of rows that it does not write', async () => {
+  it('can make a change conditional on the versions of rows that it does not write', async () => {
     await store().commit({ put: [row('a')] });
     const expect = (version: number, id = 'a') => [{ table: 'key' as const, id, version }];
     await assert.rejects(store().commit({ expect: expect(0), put: [row('b')] }), isCode('conflict'));
@@ -122,7 +122,7 @@ function versions(store: () => Store): void {
     assert.deepEqual(ids(await store().changes('0', 10)), ['a']);
   });
 
-  it('refuses malformed changes as errors of the program', async () => {
+  it('refuses malformed changes as programming errors', async () => {
     const malformed = [
       store().commit({ put: [row('')] }),
       store().commit({ put: [row('a\0b')] }),
@@ -140,7 +140,7 @@ function versions(store: () => Store): void {
     assert.equal(await store().position(), '0');
   });
 
-  it('lets one of many that change the same row win', async () => {
+  it('accepts exactly one of many concurrent changes to a row', async () => {
     await store().commit({ put: [row('a')] });
     const attempts = Array.from({ length: 20 }, (_, i) =>
       store().commit({ put: [row('a', 2, `writer ${i}`), row(`mine/${i}`)], event: event(`e${i}`) }),
@@ -165,7 +165,7 @@ function versions(store: () => Store): void {
 }
 
 function scans(store: () => Store): void {
-  it('scans a prefix in the order of bytes', async () => {
+  it('scans a prefix in byte order', async () => {
     const names = [
       'a',
       'a/',
@@ -199,7 +199,7 @@ function scans(store: () => Store): void {
     assert.deepEqual(await scan('p'), names.slice(0, 5));
   });
 
-  it('goes on after an id, whether or not it exists, without leaving the prefix', async () => {
+  it('resumes a scan after an id, whether or not it exists, without leaving the prefix', async () => {
     const names = ['k/1', 'k/10', 'k/2', 'k/3', 'l/1'];
     await store().commit({ put: names.map((id) => row(id)) });
     const after = async (prefix: string, id: string, limit: number) =>
@@ -223,7 +223,7 @@ function scans(store: () => Store): void {
 }
 
 function feed(store: () => Store, opened: () => OpenStore): void {
-  it('tells changes in the order of commits, those of one commit together', async () => {
+  it('reports changes in commit order, grouped by commit', async () => {
     assert.deepEqual(await store().changes('0', 10), []);
     const first = await store().commit({ put: [row('a'), row('b')] });
     await store().commit({ event: event('only an event') });
@@ -248,7 +248,7 @@ function feed(store: () => Store, opened: () => OpenStore): void {
     assert.equal(BigInt(second.position) - BigInt(first.position), 2n);
   });
 
-  it('gives each reader every change once, whatever commits beside it', async () => {
+  it('gives each reader every change once, despite concurrent commits', async () => {
     const writing = Promise.all(
       Array.from({ length: 120 }, (_, i) => store().commit({ put: [row(`r/${i}`), row(`s/${i}`)] })),
     );
@@ -267,7 +267,7 @@ function feed(store: () => Store, opened: () => OpenStore): void {
     await assert.rejects(store().changes('5', 10), isCode('pruned'));
   });
 
-  it('goes on counting after it was opened again', async () => {
+  it('continues its positions after reopening', async () => {
     await store().commit({ put: [row('a')] });
     const { position } = await store().commit({ put: [row('b')] });
     const again = await opened().reopen();
@@ -279,7 +279,7 @@ function feed(store: () => Store, opened: () => OpenStore): void {
 }
 
 function outbox(store: () => Store, opened: () => OpenStore): void {
-  it('holds events in the order of commits until they are dropped', async () => {
+  it('keeps events in commit order until they are dropped', async () => {
     for (const id of ['z', 'm', 'a']) await store().commit({ put: [row(id)], event: event(id) });
     const found = await store().outbox(10);
     assert.deepEqual(ids(found), ['z', 'm', 'a']);
@@ -299,7 +299,7 @@ function outbox(store: () => Store, opened: () => OpenStore): void {
     assert.deepEqual(ids(await store().outbox(10)), ['caller', 'owner']);
   });
 
-  it('takes the same event once', async () => {
+  it('refuses a commit with a duplicate event', async () => {
     await store().commit({ put: [row('a')], event: event('e') });
     const second = store().commit({ put: [row('b')], event: event('e') });
     const beside = store().commit({ put: [row('c')], event: event('f') });
@@ -335,19 +335,19 @@ function sizes(store: () => Store): void {
 }
 
 function lifetime(store: () => Store, opened: () => OpenStore): void {
-  it('has everything after it was closed and opened', async () => {
+  it('keeps all data after closing and reopening', async () => {
     await store().commit({ put: [row('a'), row('b')], event: event('e') });
     const again = await opened().reopen();
     assert.deepEqual(plain(await again.scan('key', '', { limit: 9 })), plain([row('a'), row('b')]));
   });
 
-  it('says how far deleting has come', async () => {
+  it('reports whether erasure is complete or pending', async () => {
     await store().commit({ put: [row('a', 1, 'secret')] });
     await store().commit({ delete: [{ table: 'key', id: 'a', version: 1 }] });
     assert.match(await store().erase(), /^(erased|pending)$/);
   });
 
-  it('copies itself while it is in use', async () => {
+  it('can be backed up while in use', async () => {
     await store().commit({
       put: Array.from({ length: 500 }, (_, i) => row(`old/${i}`, 1, 'x'.repeat(500))),
       event: event('e'),
@@ -376,7 +376,7 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
     await assert.rejects(store().backup(opened().backupPath), isCode('unavailable'));
   });
 
-  it('leaves out of a copy what is in no copy', async () => {
+  it('omits excluded tables from a backup', async () => {
     await store().commit({ put: [row('kept'), row('left out', 1, 'secret', 'import-key')] });
     await store().backup(opened().backupPath);
     const copy = await opened().openBackup(opened().backupPath);

@@ -45,11 +45,11 @@ async function check(): Promise<string | undefined> {
   }
 }
 
-test('files that are what their generator writes pass', async () => {
+test("files that match their generator's output pass", async () => {
   assert.equal(await check(), undefined);
 });
 
-test('a stale file is named, whatever it says of itself, and is not written', async () => {
+test('a stale file is reported regardless of its header, and is not rewritten', async () => {
   clone.write('docs/page.md', 'About locks\n');
   const said = (await check()) ?? '';
   assert.match(said, /docs\/page\.md/);
@@ -57,7 +57,7 @@ test('a stale file is named, whatever it says of itself, and is not written', as
   assert.equal(readFileSync(join(clone.path, 'docs', 'page.md'), 'utf8'), 'About locks\n');
 });
 
-test('a file that is missing is named, and not made', async () => {
+test('a missing file is reported, and not created', async () => {
   rmSync(join(clone.path, 'made'), { recursive: true });
   assert.match((await check()) ?? '', /made\/page\.json/);
   assert.ok(!readdirSync(clone.path).includes('made'));

@@ -21,7 +21,7 @@ describe('npm run tour', { timeout: 120_000 }, () => {
   });
   after(() => rmSync(folder, { recursive: true, force: true }));
 
-  test('installs, then goes on under the pinned Node with its arguments', async () => {
+  test('installs, then continues under the pinned Node with its arguments', async () => {
     const clone = new Clone();
     try {
       const child = clone.tour('--keep');
@@ -39,7 +39,7 @@ describe('npm run tour', { timeout: 120_000 }, () => {
     }
   });
 
-  test('stopped in its middle, it stops its server and leaves nothing', async () => {
+  test('stops its server and leaves no files when interrupted', async () => {
     const child = spawn(process.execPath, [main], {
       env: { ...programEnvironment, TMPDIR: folder },
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -60,14 +60,14 @@ describe('npm run tour', { timeout: 120_000 }, () => {
     );
   });
 
-  test('an argument that it does not know is refused', async () => {
+  test('refuses an unknown argument', async () => {
     const child = spawn(process.execPath, [main, '--what'], { stdio: ['ignore', 'ignore', 'ignore'] });
     const [code] = await once(child, 'close');
     assert.notEqual(code, 0);
   });
 });
 
-describe('what the order obtained, beside the report', () => {
+describe('comparing the result of the legal order with the report', () => {
   const arrangement = { number: '2', name: 'a key', object: 'o', subject: 'k' };
   const basis = { basis: 'assumed', because: 'a test' } as const;
   /** Material in clear on the disk, where the tour reads it; without `readable`, under a secret that is elsewhere. */
@@ -91,19 +91,19 @@ describe('what the order obtained, beside the report', () => {
     return resultOf(arrangement, { attempts, notAttempted: [] }, report(readable, operator)).contradictions;
   };
 
-  test('agrees when both say the same', () => {
+  test('agrees when they match', () => {
     assert.deepEqual(contradictions(['material', 'use'], true, 'alone'), []);
     assert.deepEqual(contradictions([], false, 'needs'), []);
     // If an attempt was not made, the report may say more.
     assert.deepEqual(contradictions([], false, 'alone'), []);
   });
 
-  test('contradicts when more was obtained than the rules allow', () => {
+  test('disagrees when more was obtained than the rules predict', () => {
     assert.equal(contradictions(['material'], false, 'alone').length, 1);
     assert.equal(contradictions(['material', 'use'], false, 'needs').length, 4);
   });
 
-  test('contradicts when what the rules give was not obtained', () => {
+  test('disagrees when less was obtained than the rules predict', () => {
     assert.equal(contradictions([], true, 'alone').length, 2);
     assert.equal(contradictions(['use'], true, 'alone').length, 1);
   });

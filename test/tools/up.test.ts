@@ -61,7 +61,7 @@ describe('npm run up', { timeout: 30_000 }, () => {
     assert.equal(code, 7);
   });
 
-  test('passes a signal that arrives twice at once on to the server once', async () => {
+  test('forwards a duplicated signal to the server only once', async () => {
     const child = clone.up();
     const output = outputOf(child);
     const closed = once(child, 'close');
@@ -83,7 +83,7 @@ describe('npm run up', { timeout: 30_000 }, () => {
     assert.match(output.text, /SIGTERM/);
   });
 
-  test('takes the server along when it is killed', async () => {
+  test('stops the server when it is killed', async () => {
     const child = clone.up();
     const output = outputOf(child);
     const closed = once(child, 'close');
@@ -93,7 +93,7 @@ describe('npm run up', { timeout: 30_000 }, () => {
     assert.match(output.text, /disconnect/);
   });
 
-  test('does not reinstall under a running program of the clone', {
+  test('does not reinstall while a program from the same clone is running', {
     skip: process.platform !== 'linux',
   }, async () => {
     await serveOnce();

@@ -31,7 +31,7 @@ const shape: StructureShape = {
 };
 const read = (form: string) => compileForm(shape)(parseForm(form));
 
-test('a form is read by the shape of the input, whatever else is in it', () => {
+test('a form is decoded by the input shape, and other fields are ignored', () => {
   const form = [
     'Action=TagUser&Version=2010-05-08',
     'UserName=J%C3%BCrgen+%26+co%2B',
@@ -53,7 +53,7 @@ test('a form is read by the shape of the input, whatever else is in it', () => {
   assert.deepEqual(read(''), {});
 });
 
-test('a form that does not fit its shape is the fault of the client', () => {
+test('a form that does not fit its shape is a client error', () => {
   const bad = [
     'UserName=%ff',
     'UserName=%',
@@ -76,7 +76,7 @@ test('a form that does not fit its shape is the fault of the client', () => {
     );
 });
 
-test('an answer has a result, or its request id alone', () => {
+test('a response has a result, or only a request id', () => {
   const answered = { head: new HttpHead('POST', '/', [], ''), requestId: 'id-1' };
   const write = (output: StructureShape | null, value: unknown) => {
     const { body } = compileResult('GetUser', output, 'urn:x')(value);
@@ -100,7 +100,7 @@ test('an answer has a result, or its request id alone', () => {
   );
 });
 
-test('the service is that of the scope, in the header or the query', () => {
+test('the service comes from the credential scope, in the header or the query', () => {
   const scope = 'AKIA/20260102/us-east-1/sts/aws4_request';
   const header = ['authorization', `AWS4-HMAC-SHA256 Credential=${scope}, SignedHeaders=host, Signature=0`];
   assert.equal(serviceInSignature(new HttpHead('POST', '/', header, '')), 'sts');

@@ -30,7 +30,7 @@ async function begin(): Promise<Socket> {
 }
 const answerOf = async (socket: Socket): Promise<string> => String((await once(socket, 'data'))[0]);
 
-test('bodies that are coming in share bounded memory, which those who leave give back', async () => {
+test('incoming bodies share a memory budget, which is released when clients disconnect', async () => {
   const first = await begin();
   // Nothing tells a client that its bytes were taken in, so the next one is tried until it is refused.
   let refused = '';
@@ -44,7 +44,7 @@ test('bodies that are coming in share bounded memory, which those who leave give
   assert.match(taken, /MissingAuthenticationTokenException/);
 });
 
-test('a body that was refused is discarded up to a limit, where the connection ends', async () => {
+test('a refused body is discarded up to a limit, and then the connection is closed', async () => {
   const socket = connect(server.port, '127.0.0.1').setEncoding('latin1');
   sockets.push(socket);
   await once(socket, 'connect');
@@ -62,7 +62,7 @@ test('a body that was refused is discarded up to a limit, where the connection e
   assert.ok(sent < 100_000_000, `${sent} bytes were taken`);
 });
 
-test('a body in chunks of one byte takes no more memory than is counted, and that is twice its length', () => {
+test('a body in one-byte chunks stays within its memory charge of twice its length', () => {
   const length = 100_000;
   for (const announced of [undefined, length]) {
     const memory = new BodyMemory(2 * length - 1);

@@ -64,7 +64,7 @@ describe('decoding AWS JSON', () => {
     assert.deepEqual(from('{"S":null,"Nope":{"deep":[1]},"I":1}'), { I: 1 });
   });
 
-  test('__proto__ is a key of a map like any other, and pollutes nothing', () => {
+  test('__proto__ is an ordinary map key, and does not pollute the prototype', () => {
     const { Map: map } = from('{"Map":{"__proto__":"a","constructor":"b"},"__proto__":{"S":"x"}}');
     assert.deepEqual(Object.entries(map as object), [
       ['__proto__', 'a'],
@@ -74,7 +74,7 @@ describe('decoding AWS JSON', () => {
     assert.equal(from('{"__proto__":{"S":"x"}}').S, undefined);
   });
 
-  test('a key given twice counts as its last', () => {
+  test('the last value of a duplicate key wins', () => {
     assert.equal(from('{"S":"a","S":"b"}').S, 'b');
   });
 
@@ -126,12 +126,12 @@ describe('decoding AWS JSON', () => {
     assert.throws(() => parseBody(body), { code: 'SerializationException' });
   });
 
-  test('nesting without end costs no stack', () => {
+  test('deep nesting does not overflow the stack', () => {
     const deep = `{"Nope":${'['.repeat(200_000)}${']'.repeat(200_000)},"S":"a"}`;
     assert.deepEqual(from(deep), { S: 'a' });
   });
 
-  test('a shape whose member every object inherits is refused when compiled', () => {
+  test('a shape with a member named after an Object.prototype property fails to compile', () => {
     assert.throws(
       () =>
         compileDecoder(
@@ -142,14 +142,14 @@ describe('decoding AWS JSON', () => {
   });
 });
 
-test('every operation of KMS has a bound for its body that its model needs', () => {
+test('every KMS operation has a body size limit derived from its model', () => {
   const limits = Object.values(operations).map(({ input }) => jsonBodyLimit(input));
   assert.ok(Math.min(...limits) >= 16 * 1024);
   assert.ok(Math.max(...limits) <= 1024 * 1024);
   assert.ok(jsonBodyLimit(operations.Decrypt.input) > (262_144 / 3) * 4);
 });
 
-test('fuzz: any JSON decodes to a valid input or is refused by an error of the client', () => {
+test('fuzz: any JSON decodes to a valid input or is refused as a client error', () => {
   const member = fc.oneof(fc.jsonValue({ maxDepth: 3 }), fc.base64String(), fc.string({ unit: 'binary' }));
   for (const { name, input } of Object.values(operations)) {
     const [read, validate] = [compileDecoder(input), compileValidator(input)];

@@ -19,14 +19,14 @@ test('blobs are base64, timestamps epoch seconds, absent members left out', () =
   );
 });
 
-test('a value that does not fit its shape is our fault', () => {
+test('a value that does not fit its shape is an internal error', () => {
   const encode = compileEncoder(operations.Encrypt.output);
   for (const output of [null, { KeyId: 1 }, { CiphertextBlob: 'text' }]) {
     assert.throws(() => encode(output), TypeError);
   }
 });
 
-test('what is encoded decodes to the same', () => {
+test('values survive encoding and decoding', () => {
   const shape: StructureShape = {
     type: 'structure',
     members: {

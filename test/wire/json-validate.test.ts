@@ -9,8 +9,8 @@ const { Encrypt, UntagResource, CreateKey, CreateGrant, TagResource, ListKeys, C
 const failed = (shape: StructureShape, value: Record<string, unknown>, message: string): void =>
   assert.throws(() => compileValidator(shape)(value), { code: 'ValidationException', wireMessage: message });
 
-describe('validation in the words of AWS', () => {
-  test('what is valid passes', () => {
+describe("validation with AWS's messages", () => {
+  test('valid input passes', () => {
     compileValidator(Encrypt.input)({
       KeyId: 'alias/a',
       Plaintext: Buffer.from('x'),
@@ -74,7 +74,7 @@ describe('validation in the words of AWS', () => {
     );
   });
 
-  test('a pattern matches the whole value, whatever the model anchors', () => {
+  test('a pattern must match the whole value, even if the model does not anchor it', () => {
     failed(
       operations.GetKeyPolicy.input,
       { KeyId: 'a', PolicyName: 'a\n' },
@@ -102,7 +102,7 @@ describe('validation in the words of AWS', () => {
     );
   });
 
-  test('scalars in a list are told of the list, with all their constraints', () => {
+  test('errors in list scalars are reported on the list, with all their constraints', () => {
     failed(
       UntagResource.input,
       { KeyId: 'a', TagKeys: ['ok', ''] },
@@ -158,7 +158,7 @@ describe('validation in the words of AWS', () => {
     );
   });
 
-  test('ten errors are told, however many there are', () => {
+  test('at most ten errors are reported', () => {
     assert.throws(
       () => compileValidator(TagResource.input)({ KeyId: 'a', Tags: Array(5000).fill({}) }),
       /^ServiceError: 10 validation errors detected: /,

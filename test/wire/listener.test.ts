@@ -54,7 +54,7 @@ describe('the listener', () => {
       .join('');
   };
 
-  test('every answer has an id and a date', async () => {
+  test('every response has a request id and a date', async () => {
     const [a, b] = [await server.call('GetNote', { Name: 'a' }), await server.send('GET', '/nothing', {})];
     for (const { headers } of [a, b]) {
       assert.match(String(headers['x-amzn-requestid']), UUID);
@@ -63,7 +63,7 @@ describe('the listener', () => {
     assert.notEqual(a.headers['x-amzn-requestid'], b.headers['x-amzn-requestid']);
   });
 
-  test('also what is answered below the protocols', async () => {
+  test('HTTP-level errors have a request id and a date too', async () => {
     for (const [text, status] of [
       ['nonsense\r\n\r\n', 400],
       [`GET / HTTP/1.1\r\nA: ${'x'.repeat(9000)}\r\n\r\n`, 431],
@@ -85,7 +85,7 @@ describe('the listener', () => {
     }
   });
 
-  test('paths that are not served, and methods', async () => {
+  test('unknown paths and methods are refused', async () => {
     for (const [method, path, status, allow] of [
       ['GET', '/nothing', 404, undefined],
       ['POST', '/nothing', 404, undefined],
@@ -100,7 +100,7 @@ describe('the listener', () => {
     assert.equal(server.pipeline.refused.get('UnknownPath'), 5);
   });
 
-  test('a service that is not served is refused in the form that its clients read', async () => {
+  test('an unsupported service is refused in the error format of its clients', async () => {
     const ask = (service: string, method: string, path: string, type = 'application/json') => {
       const { Authorization = '' } = signedHeaders(
         { accessKeyId, secretAccessKey: secret },
@@ -136,7 +136,7 @@ describe('the listener', () => {
     );
   });
 
-  test('HEAD of the health is that of GET', async () => {
+  test('the health check answers HEAD like GET', async () => {
     const [get, head] = [await server.send('GET', '/healthz', {}), await server.send('HEAD', '/healthz', {})];
     assert.deepEqual([head.status, head.body], [200, '']);
     assert.equal(head.headers['content-length'], get.headers['content-length']);
@@ -145,11 +145,11 @@ describe('the listener', () => {
     assert.equal((await server.send('HEAD', '/healthz', {})).status, 503);
   });
 
-  test('HTTP/1.0 knows no Host', async () => {
+  test('HTTP/1.0 needs no Host header', async () => {
     assert.match(await raw('GET /healthz HTTP/1.0\r\n\r\n'), /^HTTP\/1\.1 200 /);
   });
 
-  test('who waits for an operation hears that it goes on', async () => {
+  test('sends heartbeats during a long operation', async () => {
     await server.close();
     server = await startServer({ ...limits, signOfLifeMs: 100 });
     const gate = Promise.withResolvers<void>();
@@ -174,7 +174,7 @@ describe('the listener', () => {
     assert.equal(text.split('HTTP/1.1 400').length, 3);
   });
 
-  test('calls come whole, in pieces and together, with others between them', async () => {
+  test('calls may arrive whole, split or pipelined, mixed with other requests', async () => {
     const socket = await open();
     const body = '{"Name":"a"}';
     const call = `POST / HTTP/1.1\r\n${signed('GetNote', body)}\r\n${body}`;
@@ -202,7 +202,7 @@ describe('the listener', () => {
     assert.deepEqual(statuses, ['400', '400', '400', '200', '400', '400', '400', '200']);
   });
 
-  test('a client that sends no more after its call still gets the answer, however it came', async () => {
+  test('a client that half-closes after its call still gets the response, however the call arrived', async () => {
     const body = '{"Name":"a"}';
     const call = `POST / HTTP/1.1\r\n${signed('GetNote', body)}\r\n${body}`;
     for (const cut of [0, 50, call.length - 3]) {
@@ -215,7 +215,7 @@ describe('the listener', () => {
     }
   });
 
-  test('a client that takes no answer is given up, however its call came', async () => {
+  test('a client that does not read its response is disconnected, however the call arrived', async () => {
     const Text = 'x'.repeat(16 * 1024 * 1024);
     await server.world.rows.commit({ put: [{ table: 'setting', id: 'long', version: 1, value: { Text } }] });
     const body = '{"Name":"long"}';
@@ -231,7 +231,7 @@ describe('the listener', () => {
     }
   });
 
-  test('one client cannot have more than a few requests under way', async () => {
+  test('one client can have only a few requests in flight', async () => {
     const request = 'POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: Notes.GetNote\r\nContent-Length: 0\r\n\r\n';
     const socket = await open();
     const answer = rest(socket);
@@ -260,7 +260,7 @@ describe('the listener', () => {
     assert.match(answer, /\r\nKeep-Alive: timeout=0\.3\r\n/);
   });
 
-  test('a body that is too large is refused as it is announced, and as it comes', async () => {
+  test('an oversized body is refused by its declared length, or while it arrives', async () => {
     const head = 'POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: Notes.GetNote\r\n';
     const announced = await raw(`${head}Content-Length: 10000000\r\n\r\n`);
     assert.match(announced, /^HTTP\/1\.1 413 .*RequestEntityTooLargeException/s);
@@ -288,7 +288,7 @@ describe('the listener', () => {
     assert.doesNotMatch(refused, /100 Continue/);
   });
 
-  test('what is not HTTP ends with 400, and the server goes on', async () => {
+  test('input that is not HTTP gets a 400, and the server keeps running', async () => {
     for (const text of [
       'nonsense\r\n\r\n',
       'POST / HTTP/9.9\r\n\r\n',
@@ -301,7 +301,7 @@ describe('the listener', () => {
     assert.equal((await server.send('GET', '/healthz', {})).status, 200);
   });
 
-  test('a head or a body that does not come in time is given up', async () => {
+  test('slow headers and bodies time out', async () => {
     const slow = await Promise.all([
       raw('POST / HTTP/1.1\r\nHost: a\r\n'),
       raw('POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: Notes.GetNote\r\nContent-Length: 5\r\n\r\n{'),
@@ -309,14 +309,14 @@ describe('the listener', () => {
     for (const text of slow) assert.match(text, /^HTTP\/1\.1 408 /);
   });
 
-  test('a client that goes away in the middle leaves the server serving', async () => {
+  test('a client that disconnects in mid-request does not affect the server', async () => {
     const socket = await open();
     socket.write('POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: Notes.GetNote\r\nContent-Length: 500\r\n\r\n{');
     socket.destroy();
     assert.equal((await server.send('GET', '/healthz', {})).status, 200);
   });
 
-  test('draining answers what is under way, then closes', async () => {
+  test('draining finishes requests in flight, then closes', async () => {
     const { promise, resolve } = Promise.withResolvers<void>();
     server.notes.gate = promise;
     const waiting = server.call('Wait', { Name: 'a' });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { JsonLog } from '../../src/wire/log.ts';
 
-test('one JSON object a line, from the level that is asked for', () => {
+test('logs one JSON object per line, at or above the configured level', () => {
   const lines: string[] = [];
   const log = new JsonLog(
     'info',
@@ -24,7 +24,7 @@ test('one JSON object a line, from the level that is asked for', () => {
   assert.deepEqual([log.enabled('debug'), log.enabled('warn')], [false, true]);
 });
 
-test('nothing that a caller chose can steer the terminal of who reads the log', () => {
+test('a caller cannot inject terminal control characters into the log', () => {
   const lines: string[] = [];
   new JsonLog('info', (line) => lines.push(line)).info('refused', { agent: '\u009b2J\u202e' });
   assert.match(lines[0] ?? '', /\\u009b2J\\u202e/);

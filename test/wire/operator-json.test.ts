@@ -22,6 +22,6 @@ test('an operator is told that the disk is full, and what to do', () => {
   assert.match(told(new StoreError('full', 'no space is left for the store')), /^no space is left/);
 });
 
-test('and of other faults inside nothing', () => {
+test('an operator gets no details of other internal errors', () => {
   assert.match(told(new Error('a secret')), /^The request was rejected because an internal exception/);
 });

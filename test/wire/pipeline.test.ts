@@ -28,7 +28,7 @@ describe('one call through the pipeline', () => {
   });
   afterEach(() => server.close());
 
-  test('a change takes effect with its event, which the journal holds before the answer', async () => {
+  test('a change is committed with its event, which is journalled before the response', async () => {
     const answer = await server.call('PutNote', { Name: 'a', Text: 'hello' });
     assert.deepEqual([answer.status, answer.body], [200, '']);
     const [event, ...more] = await server.events();
@@ -61,7 +61,7 @@ describe('one call through the pipeline', () => {
     assert.equal(server.dropped.length, 1);
   });
 
-  test('what fails after authentication is in the journal with its error', async () => {
+  test('a failure after authentication is journalled with its error', async () => {
     for (const [operation, input, code, message] of [
       ['GetNote', { Name: 'none' }, 'NotFoundException', 'There is no note none.'],
       ['Break', { Name: 'silent' }, 'InvalidCiphertextException', undefined],
@@ -91,7 +91,7 @@ describe('one call through the pipeline', () => {
     assert.equal(event?.more?.requestParameters, undefined);
   });
 
-  test('what fails before authentication is counted and leaves no event', async () => {
+  test('a failure before authentication is counted but not journalled', async () => {
     const answers = await Promise.all([
       server.send('POST', '/', { 'X-Amz-Target': 'Notes.GetNote' }, '{}'),
       server.call('GetNote', {}, { service: 'kms' }),
@@ -113,7 +113,7 @@ describe('one call through the pipeline', () => {
     ]);
   });
 
-  test("another account's resource is refused in AWS's words", async () => {
+  test("another account's resource is refused with AWS's message", async () => {
     const answer = await server.call('GetNote', { Name: 'a', Account: OTHER_ACCOUNT });
     assert.equal(answer.status, 400);
     assert.deepEqual(JSON.parse(answer.body), {
@@ -128,7 +128,7 @@ describe('one call through the pipeline', () => {
     assert.equal((await server.call('Unnamed', { Name: 'a' })).status, 500);
   });
 
-  test('faults tell the client nothing of their cause, and the log all', async () => {
+  test('the cause of an internal error is logged but hidden from the client', async () => {
     for (const [name, status, code, message] of [
       ['other', 500, 'InternalFailure', INTERNAL],
       ['store', 500, 'InternalFailure', INTERNAL],
@@ -157,7 +157,7 @@ describe('one call through the pipeline', () => {
     assert.match(server.logged.join(''), /"a call failed".*row setting forged is not authentic/);
   });
 
-  test('a commit that meets another change runs again', async () => {
+  test('a commit that conflicts with another change is retried', async () => {
     server.notes.conflicts = 2;
     assert.equal((await server.call('PutNote', { Name: 'a', Text: 'x' })).status, 200);
     assert.equal(server.notes.runs, 3);
@@ -168,7 +168,7 @@ describe('one call through the pipeline', () => {
     );
   });
 
-  test('but not for ever: then the client is told to slow down', async () => {
+  test('a commit that keeps conflicting ends in a throttling error', async () => {
     server.notes.conflicts = 100;
     const answer = await server.call('PutNote', { Name: 'a', Text: 'x' });
     assert.equal(answer.status, 400);
@@ -192,7 +192,7 @@ describe('one call through the pipeline', () => {
     assert.equal((await server.call('PutNote', { Name: 'a', Text: 'x' })).status, 200);
   });
 
-  test('changes of one row at one time all succeed, one after the other', async () => {
+  test('concurrent changes of one row all succeed, in sequence', async () => {
     const calls = Array.from({ length: 60 }, (_, i) => server.call('PutNote', { Name: 'a', Text: `${i}` }));
     for (const { status, body } of await Promise.all(calls)) assert.equal(status, 200, body);
     assert.equal((await server.world.rows.get('setting', 'a'))?.version, 60);
@@ -201,7 +201,7 @@ describe('one call through the pipeline', () => {
     assert.equal((await server.events()).length, 60);
   });
 
-  test('changes of another row do not wait for them', async () => {
+  test('changes of one row do not wait for changes of another', async () => {
     const open = blockCommits('a');
     const blocked = server.call('PutNote', { Name: 'a', Text: 'x' });
     const behind = server.call('PutNote', { Name: 'a', Text: 'y' });
@@ -212,7 +212,7 @@ describe('one call through the pipeline', () => {
     for (const { status } of await Promise.all([blocked, behind])) assert.equal(status, 200);
   });
 
-  test('more than a thousand who wait for one row are told to slow down', async () => {
+  test('calls are throttled when more than a thousand wait for one row', async () => {
     const open = blockCommits('a');
     const input = { Name: 'a', Text: 'x' };
     const put = () =>
@@ -237,7 +237,7 @@ describe('one call through the pipeline', () => {
     return gate.resolve;
   }
 
-  test('what was committed is journalled as it took effect, though the call failed after it', async () => {
+  test('a committed change is journalled as applied, even if the call fails afterwards', async () => {
     assert.equal((await server.call('PutAndFail', { Name: 'a' })).status, 500);
     const events = await server.events();
     assert.deepEqual(
@@ -247,7 +247,7 @@ describe('one call through the pipeline', () => {
     assert.equal(server.dropped.length, 1);
   });
 
-  test('without a journal nothing succeeds, and health says so until it is back', async () => {
+  test('while the journal is unavailable, every call fails and the health check reports it', async () => {
     server.journal.broken = true;
     const change = await server.call('PutNote', { Name: 'a', Text: 'x' });
     assert.deepEqual([change.status, JSON.parse(change.body).__type], [500, 'InternalFailure']);
@@ -261,7 +261,7 @@ describe('one call through the pipeline', () => {
     assert.equal((await server.send('GET', '/healthz', {})).status, 200);
   });
 
-  test('health says that the journal is back without a call, once it takes anything', async () => {
+  test('the health check recovers without a call once the journal accepts writes', async () => {
     assert.equal((await server.call('PutNote', { Name: 'a', Text: 'x' })).status, 200);
     server.journal.broken = true;
     for (let i = 0; i < 2; i += 1) assert.equal((await server.call('GetNote', { Name: 'a' })).status, 500);
@@ -281,7 +281,7 @@ describe('callers other than users', () => {
   });
   afterEach(() => server.close());
 
-  test('a service calls as a user: the same checks, the same journal', async () => {
+  test('a service acting for a user is authorised and journalled like that user', async () => {
     const { pipeline } = server;
     await pipeline.invoke({
       bound: bound(server, 'PutNote'),
@@ -323,7 +323,7 @@ describe('callers other than users', () => {
     assert.equal(events[0]?.more?.sourceIPAddress, 's3.amazonaws.com');
   });
 
-  test("the operator's socket vouches for its caller", async () => {
+  test("the operator's socket authenticates its caller", async () => {
     const answer = await server.operate('PutNote', { Name: 'a', Text: 'x' });
     assert.equal(answer.status, 200);
     const missing = await server.operate('GetNote', { Name: 'b' });
@@ -341,7 +341,7 @@ describe('callers other than users', () => {
     assert.equal(event?.more?.userIdentity.arn, 'operator:1000');
   });
 
-  test('operators use the service of operators, and nobody else does', async () => {
+  test('only operators can use the operator service', async () => {
     const operator = { type: 'Operator', account, arn: 'operator:1', principalId: 'operator:1' } as const;
     await assert.rejects(
       server.pipeline.invoke({

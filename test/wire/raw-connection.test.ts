@@ -54,7 +54,7 @@ describe('a connection without node:http streams', () => {
     for (let i = 0; i < 50; i++) await new Promise(setImmediate);
   };
 
-  test('serves one call at a time, and none to a client that takes no answers', async () => {
+  test('serves one call at a time, and pauses while the client is not reading', async () => {
     client.write(call);
     await until(() => served.length === 1);
     client.write(call);
@@ -67,7 +67,7 @@ describe('a connection without node:http streams', () => {
     await until(() => served.length === 2);
   });
 
-  test('gives up a client that takes no answers', async () => {
+  test('disconnects a client that does not read its responses', async () => {
     requestMs = 100;
     client.write(call);
     await until(() => served.length === 1);
@@ -75,7 +75,7 @@ describe('a connection without node:http streams', () => {
     await until(() => closed.length === 1);
   });
 
-  test('lets a client take its time with the last answer', async () => {
+  test('lets a client read the last response slowly', async () => {
     client.write(call);
     await until(() => served.length === 1);
     served[0]?.answer({ text: LONG, encoding: 'latin1', last: true });
@@ -85,7 +85,7 @@ describe('a connection without node:http streams', () => {
     assert.equal(length, LONG.length);
   });
 
-  test('hands over what else comes, from its first byte, once it has answered', async () => {
+  test('hands other requests to node:http from their first byte, after the pending response', async () => {
     client.write(call);
     await until(() => served.length === 1);
     client.write('GET / HTTP/1.1');
@@ -98,7 +98,7 @@ describe('a connection without node:http streams', () => {
     assert.equal(String((await once(socket as Socket, 'data'))[0]), 'GET / HTTP/1.1');
   });
 
-  test('ends with the last answer, and when the client is gone', async () => {
+  test('closes after the last response, or when the client disconnects', async () => {
     client.resume().write(call);
     await until(() => served.length === 1);
     served[0]?.answer({ text: 'answer', encoding: 'latin1', last: true });

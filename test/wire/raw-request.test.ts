@@ -11,7 +11,7 @@ import { rounds } from '../support/random.ts';
 const read = (text: string) => readRawRequest(Buffer.from(text, 'latin1'), '127.0.0.1', 8192);
 const plain = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n{}';
 
-describe('a request that came whole', () => {
+describe('a request that arrives in one piece', () => {
   /** Parses the same bytes with node:http: head and body, or nothing. */
   let server: Server;
   let seen: { head: HttpHead; body: string } | undefined;
@@ -37,7 +37,7 @@ describe('a request that came whole', () => {
     return seen;
   };
 
-  test('is read as node:http reads it, whatever is in it', async () => {
+  test('is parsed as node:http parses it, for any content', async () => {
     const name = fc.constantFrom(
       ...[
         'Host',

@@ -9,7 +9,7 @@ const change = (...ids: string[]) => ({
 const settled = () => new Promise(setImmediate);
 
 describe('rows are held by one call at a time', () => {
-  test('who comes later waits, in order, and is told so', async () => {
+  test('later calls wait in order, and learn that they waited', async () => {
     const queues = new RowQueues(10);
     const calls = [0, 1, 2].map((): HeldRows => new Set());
     const order: string[] = [];
@@ -26,7 +26,7 @@ describe('rows are held by one call at a time', () => {
     assert.deepEqual(order, ['0 false', '1 true', '2 true']);
   });
 
-  test('rows that are held already, or free, are taken at once', async () => {
+  test('rows that are free, or already held by the same call, are acquired immediately', async () => {
     const queues = new RowQueues(10);
     const held: HeldRows = new Set();
     assert.equal(await queues.take(held, change('a')), false);
@@ -35,7 +35,7 @@ describe('rows are held by one call at a time', () => {
     assert.equal(await queues.take(new Set(), change('b', 'a')), false);
   });
 
-  test('a row that is released without anybody waiting is free', async () => {
+  test('a row released with no waiters is free', async () => {
     const queues = new RowQueues(0);
     const held: HeldRows = new Set();
     await queues.take(held, change('a'));
@@ -44,7 +44,7 @@ describe('rows are held by one call at a time', () => {
     assert.equal(await queues.take(held, change('a')), false);
   });
 
-  test('any mixture of rows comes to an end, and no row has two holders', async () => {
+  test('no combination of rows deadlocks, and no row has two holders', async () => {
     const queues = new RowQueues(1000);
     const random = seeded('row queues');
     const holders = new Map<string, number>();

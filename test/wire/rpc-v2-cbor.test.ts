@@ -21,7 +21,7 @@ const shape: StructureShape = {
 const read = compileBody(shape);
 const cbor = (value: unknown) => Buffer.from(encode(value));
 
-test('what is written as CBOR is read again', () => {
+test('values survive CBOR encoding and decoding', () => {
   const value = {
     Name: 'é',
     Count: 7,
@@ -35,7 +35,7 @@ test('what is written as CBOR is read again', () => {
   assert.deepEqual(read(Buffer.alloc(0)), {});
 });
 
-test('an input with text of indefinite structure, nulls and unknown members is read as JSON is', () => {
+test('indefinite-length items, nulls and unknown members decode as they do in JSON', () => {
   // {_ "Name": null, "Count": 1, "Other": {1: 2}}, without the map that has a key of another type.
   const body = Buffer.from('bf644e616d65f665436f756e7401654f74686572a0ff', 'hex');
   assert.deepEqual(read(body), { Count: 1 });
@@ -43,7 +43,7 @@ test('an input with text of indefinite structure, nulls and unknown members is r
   assert.deepEqual(Object.keys(tags), ['__proto__']);
 });
 
-test('what is no CBOR, or has other types than the shape, is refused', () => {
+test('invalid CBOR, and types that do not match the shape, are refused', () => {
   const bodies = [
     Buffer.from('ff', 'hex'),
     Buffer.from('a1', 'hex'),

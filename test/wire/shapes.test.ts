@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { operations } from '../../src/core/shapes/kms.ts';
 import { generateShapes, serviceModels } from '../../tools/generate-shapes.ts';
 
-test('the committed shapes are what the generator writes', () => {
+test("the committed shapes match the generator's output", () => {
   const models = serviceModels();
   assert.ok(models.length > 0);
   for (const { path, model } of models) assert.equal(readFileSync(path, 'utf8'), generateShapes(model), path);

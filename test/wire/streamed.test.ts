@@ -23,7 +23,7 @@ describe('a protocol with a streamed body', () => {
     });
   const stored = (name: string) => server.world.rows.get<{ Text: string }>('setting', name);
 
-  test('the operation reads what was signed', async () => {
+  test('the operation reads the signed body', async () => {
     const text = 'hello '.repeat(10_000);
     const answer = await upload('a', text);
     assert.deepEqual([answer.status, answer.body], [201, text.toUpperCase()]);
@@ -31,7 +31,7 @@ describe('a protocol with a streamed body', () => {
     assert.equal((await server.events())[0]?.name, 'Upload');
   });
 
-  test('a body that is not the declared one fails before anything is committed', async () => {
+  test('a body that does not match its declared hash fails before anything is committed', async () => {
     const answer = await upload('a', 'hello', hash('sha256', 'other', 'hex'));
     assert.equal(answer.status, 400);
     assert.equal(
@@ -48,7 +48,7 @@ describe('a protocol with a streamed body', () => {
     assert.equal(await stored('unread'), undefined);
   });
 
-  test('a declared hash that is none, and a hash that was not signed', async () => {
+  test('a malformed or unsigned body hash is refused', async () => {
     for (const declared of ['UNSIGNED-PAYLOAD', 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD', '']) {
       assert.match((await upload('a', 'hello', declared)).body, /^InvalidRequest: /);
     }
@@ -57,7 +57,7 @@ describe('a protocol with a streamed body', () => {
     assert.deepEqual(await server.events(), []);
   });
 
-  test('an answer begins before an operation that takes long has ended, also if it fails', async () => {
+  test('the response to a long operation starts early, even if the operation then fails', async () => {
     await server.close();
     server = await startServer({ earlyAnswerMs: 20 });
     for (const text of ['well,done', 'failed']) {
@@ -75,18 +75,18 @@ describe('a protocol with a streamed body', () => {
     }
   });
 
-  test('a body beyond the bound', async () => {
+  test('a body over the size limit is refused', async () => {
     const answer = await upload('a', 'x'.repeat(100_001));
     assert.equal(answer.status, 413);
     assert.equal(await stored('a'), undefined);
   });
 
-  test('its own errors and routes', async () => {
+  test('has its own errors and routes', async () => {
     assert.match((await server.send('GET', '/upload/a', {})).body, /^MethodNotAllowed/);
     assert.match((await upload('x'.repeat(21), 'a')).body, /^ValidationException: 1 validation error/);
   });
 
-  test('a client that waits for leave to send its body gets it once it is known who it is', async () => {
+  test('100 Continue is sent only after authentication', async () => {
     const ask = async (id: string) => {
       const headers = signedHeaders(
         { accessKeyId: id, secretAccessKey: secret },
@@ -114,7 +114,7 @@ describe('a protocol with a streamed body', () => {
     assert.deepEqual(await ask('AKIANOBODY'), ['HTTP/1.1 400', 'HTTP/1.1 400']);
   });
 
-  test('a body that is refused at its beginning is not taken for ever', { timeout: 20_000 }, async () => {
+  test('a body that was refused early is not read indefinitely', { timeout: 20_000 }, async () => {
     await server.close();
     server = await startServer({ requestMs: 500 });
     const socket = connect(server.port, '127.0.0.1').setEncoding('latin1');
@@ -128,7 +128,7 @@ describe('a protocol with a streamed body', () => {
     assert.match(answer, /^HTTP\/1\.1 400 /);
   });
 
-  test('a connection is closed when idle, also after a body that ended later than its refusal', {
+  test('an idle connection is closed, even after the rest of a refused body arrived', {
     timeout: 20_000,
   }, async () => {
     await server.close();
@@ -142,7 +142,7 @@ describe('a protocol with a streamed body', () => {
     await closed;
   });
 
-  test('a body may take longer than a whole request, but not stand still', { timeout: 20_000 }, async () => {
+  test('a body may exceed the request timeout, but must not stall', { timeout: 20_000 }, async () => {
     await server.close();
     server = await startServer({ requestMs: 900 });
     /** The answer to a body of which this many of five bytes come, one each 250 ms; empty where there is none. */

@@ -6,7 +6,7 @@ import { parseXml, writeXml } from '../../src/wire/rest-xml/xml.ts';
 const read = (document: string | Buffer) => parseXml(Buffer.from(document), 'a');
 const key = (inner: string): string | undefined => read(`<a><Key>${inner}</Key></a>`).one('Key')?.text;
 
-test('a text is read with every character that it has', () => {
+test('parsing preserves every character of a text', () => {
   const texts: readonly [xml: string, text: string][] = [
     [' report.txt ', ' report.txt '],
     ['\n a\n ', '\n a\n '],
@@ -22,7 +22,7 @@ test('a text is read with every character that it has', () => {
   for (const [xml, text] of texts) assert.equal(key(xml), text, xml);
 });
 
-test('what is not XML 1.0, or has a document type, is malformed', () => {
+test('input that is not XML 1.0, or has a document type, is malformed', () => {
   const wrong = [
     '',
     'text',
@@ -49,7 +49,7 @@ test('what is not XML 1.0, or has a document type, is malformed', () => {
     assert.throws(() => read(document), { code: 'MalformedXML' }, String(document).slice(0, 60));
 });
 
-test('an element has the members that are asked for, once', () => {
+test('unexpected or repeated child elements are malformed', () => {
   const node = read(
     '\ufeff<?xml version="1.0" encoding="utf-8"?>\n<s:a xmlns:s="urn:x">\n <s:b> 1 </s:b>\n <c/><c/></s:a>',
   );
@@ -63,7 +63,7 @@ test('an element has the members that are asked for, once', () => {
   assert.throws(() => read('<a>text<b/></a>').only('b'), malformed);
 });
 
-test('what is written is read as it was', () => {
+test('values survive writing and parsing', () => {
   const text = fc
     .string({ unit: 'binary' })
     .filter((each) => !/[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u.test(each));
@@ -74,7 +74,7 @@ test('what is written is read as it was', () => {
   );
 });
 
-test('characters that XML 1.0 has no form for are written as references, line ends too', () => {
+test('line ends and characters invalid in XML 1.0 are written as character references', () => {
   const written = writeXml(
     'a',
     { Key: ['\u0001\u001f\ufffe', 'a\r\n\tb', '<&">'], '@x': '"<', none: undefined, empty: '' },
