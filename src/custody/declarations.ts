@@ -16,7 +16,7 @@ export interface Declared {
   readonly declaredAt: string;
 }
 
-/** The parties that were declared at one time. */
+/** The parties that were declared at a given time. */
 export interface Declaration {
   readonly facts: readonly Declared[];
   /** Where the server ran, and as which user of the operating system. */

@@ -25,11 +25,11 @@ function startOn(limits: string): { said: string; left: readonly string[] } | un
 
 for (const [name, limits] of [
   ['blocks', 'size=256k'],
-  ['files: none for a folder', 'size=24m,nr_inodes=2'],
-  ['files: none for the mark', 'size=24m,nr_inodes=3'],
-  ['files: none for the lock', 'size=24m,nr_inodes=4'],
-  ['files: none for its process id', 'size=24m,nr_inodes=5'],
-  ['files: none for the seal', 'size=24m,nr_inodes=6'],
+  ['the inode of a folder', 'size=24m,nr_inodes=2'],
+  ['the inode of the mark', 'size=24m,nr_inodes=3'],
+  ['the inode of the lock', 'size=24m,nr_inodes=4'],
+  ['the inode of its process id', 'size=24m,nr_inodes=5'],
+  ['the inode of the seal', 'size=24m,nr_inodes=6'],
 ] as const) {
   test(`a first start without disk space for ${name} reports it and leaves no files`, (t) => {
     const seen = startOn(limits);

@@ -1,4 +1,4 @@
-/** A server that is killed again and again, on one data folder and port. */
+/** A server that is killed repeatedly, on one data folder and port. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -143,7 +143,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'backup, of what lives',
+    'backup of a live key',
     simple({}),
     simple({ backups: false }),
     { 'thief-of-backup M': ['K', 'O.'], 'thief-of-backup U': ['K', 'O or X or T.'] },

@@ -52,7 +52,7 @@ const rules: readonly Rule[] = [
     catches: ['randomBytes(32)', 'randomFillSync(b)'],
   },
   {
-    name: 'Math.random is nowhere',
+    name: 'Math.random is never used',
     pattern: /\bMath\s*\.\s*random\b/,
     allowed: [],
     catches: ['Math.random()'],

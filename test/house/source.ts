@@ -26,6 +26,10 @@ const tokens = /\/\/[^\n]*|\/\*[\s\S]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n]
 export const withoutComments = (text: string): string =>
   text.replace(tokens, (token) => (token.startsWith('/') ? ' ' : token));
 
+/** The string and template literals of the source, with their quotes. */
+export const stringsOf = (text: string): readonly string[] =>
+  (text.match(tokens) ?? []).filter((token) => !token.startsWith('/'));
+
 /** The source without comments and without what is said in strings. */
 export const codeOnly = (text: string): string =>
   text.replace(tokens, (token) => {

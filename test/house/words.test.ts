@@ -1,7 +1,7 @@
-/** The words that docs/glossary.md bans are not in comments and documents. */
+/** The words that docs/glossary.md bans are not in comments, documents, test names or printed text. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { projectFiles, read } from './source.ts';
+import { projectFiles, read, sourceFiles, stringsOf } from './source.ts';
 
 /** Texts about the custody report may use the words for an unnamed actor. */
 const isAboutCustody = (path: string): boolean => /custody|tour|who-can-read-it/.test(path);
@@ -25,13 +25,58 @@ const textLines = (path: string): readonly string[] => {
   return [...text.matchAll(/\/\*[\s\S]*?\*\/|(?<!:)\/\/[^\n]*/g)].flatMap(([comment]) => comment.split('\n'));
 };
 
-test('comments and documents have none of the words that the glossary bans', () => {
-  assert.ok(banned.length > 8);
-  const paths = projectFiles().filter((path) => /\.(ts|mjs|md)$/.test(path) && path !== 'docs/glossary.md');
-  const found = paths.flatMap((path) =>
-    textLines(path)
-      .filter((line) => pattern.test(isAboutCustody(path) ? line.replace(unnamedActors, '') : line))
-      .map((line) => `${path}: ${line.trim()}`),
+/** The names of the tests and suites in a file, if they are written as literals. */
+const testNames = (path: string): readonly string[] =>
+  [...read(path).matchAll(/\b(?:describe|it|test)\(\s*(['"`])((?:\\.|(?!\1)[^\\])*)\1,/g)].map(
+    ([, , name = '']) => name,
   );
-  assert.deepEqual(found, []);
+
+/** The strings of a source file that may be printed. A string without a space is an identifier. */
+const printedText = (path: string): readonly string[] =>
+  stringsOf(read(path)).filter((text) => text.includes(' '));
+
+/** Parts of the messages that may contain banned words. */
+const exemptMessages = [
+  // This is AWS's own wording.
+  'not whitelisted by the resource',
+  // These are older than the rule. Remove an entry when its message is reworded, and add none.
+  'somebody whose name was erased',
+  'Whoever has its key gets every key',
+  'until somebody gives it the unlock code',
+  'HSMs start and join by themselves',
+  'it opens them for whoever has it',
+  'whose policy nobody can change',
+  'Nobody can do ',
+  'whoever takes this folder',
+  'all HSMs of a cluster at one time',
+  'KiB at one time',
+  'is judged by itself',
+  'although the journal tells of it',
+];
+
+/** Returns `path: text` for each text that contains a banned word. */
+function findBanned(paths: readonly string[], textsOf: (path: string) => readonly string[]): string[] {
+  assert.ok(banned.length > 8);
+  const texts = paths.flatMap((path) => textsOf(path).map((text) => ({ path, text })));
+  assert.ok(texts.length > 1000, `only ${texts.length} texts were found`);
+  return texts
+    .filter(({ path, text }) => pattern.test(isAboutCustody(path) ? text.replace(unnamedActors, '') : text))
+    .map(({ path, text }) => `${path}: ${text.trim()}`);
+}
+
+test('comments and documents have none of the words that the glossary bans', () => {
+  const paths = projectFiles().filter((path) => /\.(ts|mjs|md)$/.test(path) && path !== 'docs/glossary.md');
+  assert.deepEqual(findBanned(paths, textLines), []);
+});
+
+test('test names have none of the words that the glossary bans', () => {
+  const paths = projectFiles().filter((path) => /^(test|examples)\/.*\.(ts|m?js)$/.test(path));
+  assert.deepEqual(findBanned(paths, testNames), []);
+});
+
+test('printed text has none of the words that the glossary bans', () => {
+  const found = findBanned(sourceFiles(), printedText);
+  const unexpected = found.filter((text) => !exemptMessages.some((part) => text.includes(part)));
+  const unusedExemptions = exemptMessages.filter((part) => !found.some((text) => text.includes(part)));
+  assert.deepEqual({ unexpected, unusedExemptions }, { unexpected: [], unusedExemptions: [] });
 });

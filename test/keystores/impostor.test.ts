@@ -19,7 +19,7 @@ before(async () => {
 after(() => store.stop());
 
 for (const [what, subject] of [
-  ['a cluster certificate of somebody else’s key', undefined],
+  ['a cluster certificate for a different key', undefined],
   ['a web server’s certificate', '/CN=www.example.com/O=Example'],
 ] as const)
   test(`${what} gets no password`, async () => {

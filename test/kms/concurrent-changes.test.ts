@@ -1,4 +1,4 @@
-/** Many changes of one key at one time: each succeeds or answers its proper error, and no limit is passed. */
+/** Concurrent changes of one key: each succeeds or answers its proper error, and no limit is passed. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
@@ -15,7 +15,7 @@ after(() => kms.stop());
 
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.KeyId;
 
-/** How often each code came, of calls made at one time; `ok` for success. */
+/** Counts the error codes of concurrent calls; `ok` for success. */
 async function outcomes(
   operation: string,
   inputs: readonly object[],

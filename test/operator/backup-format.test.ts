@@ -12,7 +12,7 @@ before(async () => {
 });
 after(() => lone.stop());
 
-test('format 1, which had no keys of HSM clusters', async () => {
+test('a backup in format 1, which has no HSM clusters, can be restored', async () => {
   const { path, engines } = lone;
   const { id } = await backUp(lone.node, path('backup'));
   const { clusters: _, ...manifest } = JSON.parse(await readFile(path('backup/manifest.json'), 'utf8'));

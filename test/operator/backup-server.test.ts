@@ -138,7 +138,7 @@ const waitForRotation = () =>
     stdio: ['ignore', 'ignore', 'pipe'],
   });
 
-test('a command starts a rotation of the domain key and shows it', async () => {
+test('a domain key rotation is shown, and continues after its command is interrupted', async () => {
   const waiting = waitForRotation();
   const ended = once(waiting, 'close');
   const said = waiting.stderr.setEncoding('utf8').toArray();

@@ -187,7 +187,7 @@ describe('backups', () => {
     const size = node.journal.size;
 
     await lose();
-    // An old copy of the database alone is refused; the same from a backup goes on, past the journal's last epoch.
+    // An old copy of the database alone is refused; the same from a backup continues after the journal's last epoch.
     assert.equal((await restore(path('data/journal'))).entries, size);
     const again = await start('restored');
     assert.equal(again.domain.inForce.epoch, 3);

@@ -142,7 +142,7 @@ export async function startNode(
     const mark = await readRestoreMark(data);
     await domain.load();
     if (mark) await verifyRestored(mark, engine);
-    // As at every start: what the store tells of and the journal does not have yet.
+    // As at every start, replay the events that are in the store but not yet in the journal.
     await replayOutbox({ store, journal, node: NODE, authenticator });
     await domain.start(rows, mark !== undefined || options.restored);
     if (mark) await finishRestore(mark, { ...parts, kms, rows, data, clusterTimers });

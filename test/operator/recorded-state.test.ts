@@ -46,7 +46,7 @@ test('the last state is found by reading the journal from the saved mark', async
   assert.deepEqual(from, [mark]);
 });
 
-test('an event with the same name from another source is ignored', async () => {
+test('an event that only quotes the name of a state change is ignored', async () => {
   const before = await recordedSince(node.journal);
   const forged = encodeServerEvent(node.parts, 'Other', { epoch: 99, reason: '"name":"DomainStateChanged"' });
   await node.journal.append(forged);

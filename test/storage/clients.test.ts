@@ -129,7 +129,7 @@ const requests: readonly (readonly [client: string, method: string, path: string
   ['s3cmd, PutObject', 'PUT', '/bucket/s3cmd', { body: 'x', headers: { 'x-amz-storage-class': 'STANDARD' } }],
 ];
 
-describe('requests of', () => {
+describe('requests as sent by', () => {
   for (const [client, method, path, options] of requests)
     test(client, async () => {
       const reply = await s3(method, path, options);

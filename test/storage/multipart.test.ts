@@ -233,7 +233,7 @@ test('a conditional upload does not replace an object written since it began', a
   await complete(path, again, [await putPart(path, again, 1, last)], match);
 });
 
-test('an upload of a new object must begin after an old one was deleted', async () => {
+test('an If-None-Match upload fails if it began before the old object was deleted', async () => {
   const path = '/parts/deleted';
   await ok('PUT', path, { body: 'x' });
   const id = await begin(path);

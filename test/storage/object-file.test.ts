@@ -69,7 +69,7 @@ const changes = (size: number): Readonly<Record<string, Change>> => ({
   'an edited tag': flip(() => chunkOffset(1) - 1),
   'an edited manifest': flip((file) => file.length - 20),
   'a truncated end': (file) => file.subarray(0, -1),
-  'a file that goes on': (file) => Buffer.concat([file, Buffer.of(0)]),
+  'an appended byte': (file) => Buffer.concat([file, Buffer.of(0)]),
   'a truncation at a chunk': (file) => file.subarray(0, chunkOffset(2)),
   'no chunks': (file) => file.subarray(0, HEADER_SIZE),
   'an empty file': () => Buffer.alloc(0),

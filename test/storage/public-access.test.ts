@@ -111,7 +111,7 @@ describe('a bucket policy', () => {
     assert.deepEqual(await readers('s3://open/a'), []);
   });
 
-  test('is refused if it names an invalid principal', async () => {
+  test('is refused if it is malformed or has an invalid principal or resource', async () => {
     const policies: readonly (readonly [string, RegExp])[] = [
       ['', /first byte must be/],
       ['{}', /Missing required field Statement/],

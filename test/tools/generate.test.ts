@@ -49,7 +49,7 @@ test("files that match their generator's output pass", async () => {
   assert.equal(await check(), undefined);
 });
 
-test('a stale file is reported regardless of its header, and is not rewritten', async () => {
+test('a stale file is reported even if not marked as generated, and is not rewritten', async () => {
   clone.write('docs/page.md', 'About locks\n');
   const said = (await check()) ?? '';
   assert.match(said, /docs\/page\.md/);

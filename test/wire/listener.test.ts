@@ -63,7 +63,7 @@ describe('the listener', () => {
     assert.notEqual(a.headers['x-amzn-requestid'], b.headers['x-amzn-requestid']);
   });
 
-  test('HTTP-level errors have a request id and a date too', async () => {
+  test('HTTP-level errors have a request id too', async () => {
     for (const [text, status] of [
       ['nonsense\r\n\r\n', 400],
       [`GET / HTTP/1.1\r\nA: ${'x'.repeat(9000)}\r\n\r\n`, 431],
@@ -324,7 +324,7 @@ describe('the listener', () => {
     const call = `POST / HTTP/1.1\r\n${signed('Wait', body)}\r\n${body}`;
     const eager = await open();
     let eagerly = '';
-    // A server that has closed resets a client that goes on writing.
+    // A server that has closed resets a client that keeps writing.
     eager
       .on('error', () => undefined)
       .on('data', (chunk) => {

@@ -1,5 +1,5 @@
 /**
- * Run with a folder on a tiny file system: fills it with segments, makes a little room again and again, and shows
+ * Run with a folder on a tiny file system: fills it with segments, repeatedly frees a little space, and shows
  * that every acknowledged event is held and no refused one. Prints one line of JSON.
  */
 import { rmSync, writeFileSync } from 'node:fs';
