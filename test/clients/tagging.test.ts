@@ -27,6 +27,7 @@ import { taggingService } from '../../src/tagging/service.ts';
 import type { ResourceSource } from '../../src/tagging/tagging.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { kmsClient, readCredentials } from './environment.ts';
+import { credentialsIn, query } from './query.ts';
 
 let server: TestServer;
 let tagging: ResourceGroupsTaggingAPIClient;
@@ -159,4 +160,37 @@ test('a policy can check which tags are removed from a bucket', async () => {
   };
   assert.equal(await remove('env'), undefined);
   assert.match((await remove('cost')) ?? '', /^AccessDenied/);
+});
+
+test('each operation needs its own permission', async () => {
+  const iam = (action: string, input = {}) =>
+    query(server, readCredentials(server.credentialsFile), 'iam', action, { UserName: 'clerk', ...input });
+  await iam('CreateUser');
+  const credentials = credentialsIn(await iam('CreateAccessKey'));
+  const clerk = new ResourceGroupsTaggingAPIClient({
+    endpoint: server.endpoint,
+    region: 'us-east-1',
+    credentials,
+  });
+  const ResourceARNList = [BUCKET];
+  const calls = {
+    GetResources: () => clerk.send(new GetResourcesCommand({})),
+    GetTagKeys: () => clerk.send(new GetTagKeysCommand({})),
+    GetTagValues: () => clerk.send(new GetTagValuesCommand({ Key: 'team' })),
+    TagResources: () => clerk.send(new TagResourcesCommand({ ResourceARNList, Tags: { a: 'b' } })),
+    UntagResources: () => clerk.send(new UntagResourcesCommand({ ResourceARNList, TagKeys: ['a'] })),
+  };
+  const allow = (actions: object) => {
+    const Statement = { Effect: 'Allow', Resource: '*', ...actions };
+    return iam('PutUserPolicy', {
+      PolicyName: 'p',
+      PolicyDocument: JSON.stringify({ Version: '2012-10-17', Statement }),
+    });
+  };
+  for (const [name, call] of Object.entries(calls)) {
+    await allow({ NotAction: `tag:${name}` });
+    await assert.rejects(call, { name: 'AccessDeniedException' }, name);
+    await allow({ Action: `tag:${name}` });
+    await call();
+  }
 });

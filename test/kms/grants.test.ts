@@ -256,3 +256,26 @@ test('a key policy and a trust policy with identical text are evaluated separate
   assert.throws(authorize('kms:Decrypt'), { code: 'AccessDeniedException' });
   assert.doesNotThrow(authorize('sts:AssumeRole'));
 });
+
+test('a child grant must keep the SourceArn of its parent', async () => {
+  const key = await newKey();
+  const SourceArn = `arn:aws:backup:eu-central-1:${ACCOUNT}:vault`;
+  const principalId = 'backup.amazonaws.com';
+  await grant(key, {
+    GranteePrincipal: undefined,
+    GranteeServicePrincipal: principalId,
+    RetiringServicePrincipal: principalId,
+    Operations: ['CreateGrant', 'Encrypt', 'Decrypt'],
+    Constraints: { SourceArn },
+  });
+  const caller = {
+    type: 'AWSService',
+    account: ACCOUNT,
+    arn: principalId,
+    principalId,
+    sourceArn: SourceArn,
+  };
+  for (const Constraints of [undefined, { SourceArn: `${SourceArn}-2` }])
+    await assert.rejects(grant(key, { Constraints }, { caller }), { code: 'AccessDeniedException' });
+  await grant(key, { Constraints: { SourceArn } }, { caller });
+});

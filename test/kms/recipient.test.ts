@@ -11,6 +11,7 @@ import { hex, readVectors } from '../support/vectors.ts';
 
 const TIME = Date.parse('2026-01-15T12:00:00Z');
 const hypervisor = startHypervisor(TIME);
+const forgers = [startHypervisor(TIME, 'zone'), startHypervisor(TIME, 'module')];
 const enclave = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const IMAGE = randomBytes(48);
 const registers = { 0: IMAGE, 1: randomBytes(48), 5: Buffer.alloc(48) };
@@ -20,7 +21,7 @@ const Plaintext = Buffer.from('attack at dawn');
 
 let kms: TestKms;
 before(async () => {
-  kms = await startKms({ attestationRoots: hypervisor.root });
+  kms = await startKms({ attestationRoots: [hypervisor, ...forgers].map(({ root }) => root).join('\n') });
 });
 after(() => kms.stop());
 
@@ -157,4 +158,17 @@ test("by default documents must chain to AWS's root, and a real one does", async
   const verifying = new Recipients(AWS_ROOT).verify(asked, { time, account: ACCOUNT });
   // The last thing that is checked.
   await assert.rejects(verifying, /invalid: it has no public key/);
+});
+
+test('refuses a chain with a certificate that its issuer did not sign', async () => {
+  for (const forger of forgers) {
+    const forged = {
+      ...Recipient,
+      AttestationDocument: forger.document({ publicKey: enclave.publicKey, registers }),
+    };
+    kms.clock.time = TIME;
+    await assert.rejects(kms.call('GenerateRandom', { NumberOfBytes: 1, Recipient: forged }), {
+      message: /do not form a chain/,
+    });
+  }
 });

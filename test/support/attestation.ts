@@ -86,12 +86,26 @@ export interface TestHypervisor {
   document(measured: Measured): Buffer;
 }
 
-/** Its certificates are valid for three hours from `time` on. */
-export function startHypervisor(time: number): TestHypervisor {
+/**
+ * Its certificates are valid for three hours from `time` on. The certificate `forged` names the right issuer, but
+ * another key signs it.
+ */
+export function startHypervisor(time: number, forged?: 'zone' | 'module'): TestHypervisor {
   const from = time;
   const root = issue({ name: 'root', isAuthority: true, from });
-  const zone = issue({ name: 'zone', issuer: root, isAuthority: true, from });
-  const module = issue({ name: 'module', issuer: zone, isAuthority: false, from });
+  const impostor = ({ name }: Holder) => issue({ name, isAuthority: true, from });
+  const zone = issue({
+    name: 'zone',
+    issuer: forged === 'zone' ? impostor(root) : root,
+    isAuthority: true,
+    from,
+  });
+  const module = issue({
+    name: 'module',
+    issuer: forged === 'module' ? impostor(zone) : zone,
+    isAuthority: false,
+    from,
+  });
   const der = ({ certificate }: Holder) => Buffer.from(AsnConvert.serialize(certificate));
   return {
     root: pemOf('CERTIFICATE', root.certificate),
