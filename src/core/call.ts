@@ -50,6 +50,8 @@ export interface WebIdentity {
 /** The claims in the token of a temporary credential (docs/formats/session-token.md). */
 export interface SessionClaims {
   readonly accessKeyId: string;
+  /** The id of the session key. Tokens of Lockholm 0.2 have none, and count as expired. */
+  readonly key?: number;
   readonly type: 'Root' | 'IAMUser' | 'AssumedRole' | 'FederatedUser';
   readonly account: AccountId;
   /** The unique id of the role or user behind the session; empty for the account's root. */

@@ -22,6 +22,15 @@ export interface DomainKey {
   readonly key: KeyObject;
 }
 
+/** A key from which the secrets of STS sessions are derived (docs/formats/session-token.md). */
+export interface SessionKey {
+  /** The epoch of the first state that had this key. */
+  readonly id: number;
+  /** Milliseconds since the Unix epoch. */
+  readonly created: number;
+  readonly key: KeyObject;
+}
+
 export interface DomainState {
   /** Starts at 1. */
   readonly epoch: number;
@@ -30,6 +39,8 @@ export interface DomainState {
   readonly rowKey: KeyObject;
   readonly materialIdKey: KeyObject;
   readonly fingerprintKey: KeyObject;
+  /** The current session key, then the previous one if it is kept. Empty in a state that Lockholm 0.2 or older wrote. */
+  readonly sessionKeys: readonly SessionKey[];
   /** Whether the data folder was created with `--dev`. Every later state inherits this flag. */
   readonly isDev: boolean;
 }
@@ -39,7 +50,17 @@ const VERSION = 1;
 const HEADER_SIZE = 25;
 const KEY_SIZE = 32;
 const DOMAIN_KEY_SIZE = 4 + 8 + KEY_SIZE;
-const tags = { domainKey: 1, currentKey: 2, rowKey: 3, materialIdKey: 4, fingerprintKey: 5, dev: 6 } as const;
+const SESSION_KEY_SIZE = 8 + 8 + KEY_SIZE;
+const MAX_SESSION_KEYS = 2;
+const tags = {
+  domainKey: 1,
+  currentKey: 2,
+  rowKey: 3,
+  materialIdKey: 4,
+  fingerprintKey: 5,
+  dev: 6,
+  sessionKey: 7,
+} as const;
 const sealLabel = kdfLabel('lockholm/domain-state/1', 0);
 const NO_CONTEXT = Buffer.alloc(0);
 
@@ -61,6 +82,7 @@ export function newDomainState(created: number, isDev: boolean): DomainState {
     rowKey: newSecret(),
     materialIdKey: newSecret(),
     fingerprintKey: newSecret(),
+    sessionKeys: [{ id: 1, created, key: newSecret() }],
     isDev,
   };
 }
@@ -120,14 +142,32 @@ function encodeRecords(state: DomainState): Buffer {
   record(tags.materialIdKey, state.materialIdKey.export());
   record(tags.fingerprintKey, state.fingerprintKey.export());
   if (state.isDev) record(tags.dev, Buffer.alloc(0));
+  for (const key of state.sessionKeys) record(tags.sessionKey, encodeSessionKey(key));
   const out = Buffer.concat(parts);
   for (const part of parts) part.fill(0);
   return out;
 }
 
+function encodeSessionKey({ id, created, key }: SessionKey): Buffer {
+  const value = Buffer.alloc(SESSION_KEY_SIZE);
+  value.writeBigUInt64BE(BigInt(id), 0);
+  value.writeBigUInt64BE(BigInt(created), 8);
+  const raw = key.export();
+  value.set(raw, 16);
+  raw.fill(0);
+  return value;
+}
+
+const decodeSessionKey = (value: Buffer): SessionKey => ({
+  id: Number(value.readBigUInt64BE(0)),
+  created: Number(value.readBigUInt64BE(8)),
+  key: createSecretKey(value.subarray(16)),
+});
+
 function decodeRecords(epoch: number, records: Buffer): DomainState | undefined {
   const keys = new Map<number, DomainKey>();
   const single = new Map<number, Buffer>();
+  const sessionKeys: SessionKey[] = [];
   let at = 0;
   while (at < records.length) {
     if (records.length - at < 6) return undefined;
@@ -136,6 +176,11 @@ function decodeRecords(epoch: number, records: Buffer): DomainState | undefined 
     if (end > records.length) return undefined;
     const value = records.subarray(at + 6, end);
     at = end;
+    if (tag === tags.sessionKey) {
+      if (value.length !== SESSION_KEY_SIZE || sessionKeys.length === MAX_SESSION_KEYS) return undefined;
+      sessionKeys.push(decodeSessionKey(value));
+      continue;
+    }
     if (tag !== tags.domainKey) {
       if (single.has(tag)) return undefined;
       single.set(tag, value);
@@ -147,12 +192,13 @@ function decodeRecords(epoch: number, records: Buffer): DomainState | undefined 
     const created = Number(value.readBigUInt64BE(4));
     keys.set(id, { id, created, key: createSecretKey(value.subarray(12)) });
   }
-  return assemble(epoch, keys, single);
+  return assemble(epoch, keys, sessionKeys, single);
 }
 
 function assemble(
   epoch: number,
   keys: ReadonlyMap<number, DomainKey>,
+  sessionKeys: readonly SessionKey[],
   single: ReadonlyMap<number, Buffer>,
 ): DomainState | undefined {
   const secret = (tag: number): KeyObject | undefined => {
@@ -167,5 +213,5 @@ function assemble(
   const isDev = single.get(tags.dev)?.length === 0;
   if (single.size !== (isDev ? 5 : 4)) return undefined;
   if (!current || !rowKey || !materialIdKey || !fingerprintKey) return undefined;
-  return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, isDev };
+  return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, sessionKeys, isDev };
 }

@@ -6,6 +6,7 @@ import {
   newDomainState,
   newSecret,
   openDomainState,
+  type SessionKey,
   sealDomainState,
 } from './domain-state.ts';
 import { EngineError } from './protocol/messages.ts';
@@ -86,6 +87,7 @@ export class Domain {
     return seal(root, newDomainState(Date.now(), isDev));
   }
 
+  /** Proposes a new domain key and a new session key. Of the older session keys, only the last is kept. */
   proposeRotation(minimumEpoch = 0): Proposal & { readonly domainKeyId: number } {
     const { state } = this;
     const epoch = Math.max(state.epoch + 1, minimumEpoch);
@@ -94,8 +96,9 @@ export class Domain {
     if (id > MAX_ID) throw new EngineError('refused', 'no domain key id is left');
     const current = { id, created: Date.now(), key: newSecret() };
     const keys = new Map(state.keys).set(id, current);
+    const sessionKeys = [newSessionKey(epoch), ...state.sessionKeys.slice(0, 1)];
     return {
-      ...seal(this.#needRoot(), { ...state, epoch, keys, current }),
+      ...seal(this.#needRoot(), { ...state, epoch, keys, current, sessionKeys }),
       domainKeyId: id,
     };
   }
@@ -104,6 +107,13 @@ export class Domain {
     const { state } = this;
     const keys = new Map([[state.current.id, state.current]]);
     return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1, keys });
+  }
+
+  /** Proposes a state whose only session key is a new one. */
+  proposeSessionRevocation(): Proposal {
+    const { state } = this;
+    const epoch = state.epoch + 1;
+    return seal(this.#needRoot(), { ...state, epoch, sessionKeys: [newSessionKey(epoch)] });
   }
 
   #needRoot(): KeyObject {
@@ -118,6 +128,8 @@ export class Domain {
     if (stale) throw new EngineError('stale-domain', `epoch ${this.epoch} is in force`);
   }
 }
+
+const newSessionKey = (epoch: number): SessionKey => ({ id: epoch, created: Date.now(), key: newSecret() });
 
 function seal(root: KeyObject, state: DomainState): Proposal {
   if (!Number.isSafeInteger(state.epoch)) throw new EngineError('refused', 'no epoch is left');

@@ -7,6 +7,7 @@ import { rootArn } from '../core/ids.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import { newAccessKeyId } from './access-keys.ts';
 import { entityArn, type Role, type User } from './iam/entity.ts';
+import { SKEW_MS } from './sigv4/time.ts';
 
 /** Identifies the version of the token format. */
 const PREFIX = 'LKS1.';
@@ -16,15 +17,31 @@ export const MAX_TOKEN = 6144;
 /** The id of a role or user. Empty for the account's root. */
 const ENTITY_ID = /^[A-Z0-9]{0,64}$/;
 
+const HOUR_MS = 3_600_000;
+const MAX_DURATION_MS = 36 * HOUR_MS;
+/** The longest session that STS issues, by type. */
+const MAX_DURATIONS_MS: Readonly<Record<SessionClaims['type'], number>> = {
+  Root: HOUR_MS,
+  AssumedRole: 12 * HOUR_MS,
+  IAMUser: MAX_DURATION_MS,
+  FederatedUser: MAX_DURATION_MS,
+};
+
+/** The current session key, then the previous one if it is kept. `created` is in milliseconds since the epoch. */
+export type SessionKeys = readonly { readonly id: number; readonly created: number }[];
+
+/** Claims that name their session key. */
+export type KeyedClaims = SessionClaims & { readonly key: number };
+
 /** Returns the session token. The claims are encoded, not encrypted, so the client can read them. */
 export const encodeSession = (claims: SessionClaims): string =>
   PREFIX + Buffer.from(JSON.stringify(claims)).toString('base64url');
 
 /** Adds a padding claim, so that the token has at least `minimumSize` characters. */
 export function padSession(
-  claims: Omit<SessionClaims, 'accessKeyId'>,
+  claims: Omit<KeyedClaims, 'accessKeyId'>,
   minimumSize: number,
-): Omit<SessionClaims, 'accessKeyId'> {
+): Omit<KeyedClaims, 'accessKeyId'> {
   const missing = minimumSize - encodeSession({ accessKeyId: 'ASIA0000000000000000', ...claims }).length;
   // Base64 encodes three bytes as four characters.
   return missing > 0 ? { ...claims, padding: ' '.repeat(Math.ceil((missing * 3) / 4)) } : claims;
@@ -49,14 +66,37 @@ export function decodeSession(token: string): SessionClaims | undefined {
 
 /** Checks only the claims that are read before signature verification, which then authenticates the rest. */
 function isSessionClaims(value: unknown): value is SessionClaims {
-  const { accessKeyId, account, source, expires } = (value ?? {}) as Partial<Record<string, unknown>>;
+  const { accessKeyId, type, account, source, issued, expires } = (value ?? {}) as Partial<
+    Record<string, unknown>
+  >;
   return (
     typeof accessKeyId === 'string' &&
+    typeof type === 'string' &&
+    Object.hasOwn(MAX_DURATIONS_MS, type) &&
     typeof account === 'string' &&
     typeof source === 'string' &&
     ENTITY_ID.test(source) &&
+    typeof issued === 'number' &&
     typeof expires === 'number'
   );
+}
+
+/**
+ * Returns whether a session may be used at `now` (ms since the epoch). An attacker with a stolen session key chooses
+ * the claims, so this also refuses times that STS could not have issued under that key.
+ */
+export function isSessionLive(
+  claims: SessionClaims,
+  [current, previous]: SessionKeys,
+  now: number,
+): claims is KeyedClaims {
+  const [issued, expires] = [claims.issued * 1000, claims.expires * 1000];
+  const maxDuration = MAX_DURATIONS_MS[claims.source === '' ? 'Root' : claims.type];
+  const isInTime = issued <= now + SKEW_MS && now < expires && expires - issued <= maxDuration;
+  if (!isInTime || current === undefined) return false;
+  if (claims.key === current.id) return true;
+  if (previous === undefined || claims.key !== previous.id) return false;
+  return issued <= current.created + SKEW_MS && now < current.created + MAX_DURATION_MS;
 }
 
 export interface NewSession {
@@ -69,11 +109,11 @@ export interface NewSession {
 /** Issues temporary credentials with a new access key id. The caller MUST have authorised the claims. */
 export async function newSession(
   engine: Engine,
-  claims: Omit<SessionClaims, 'accessKeyId'>,
+  claims: Omit<KeyedClaims, 'accessKeyId'>,
 ): Promise<NewSession> {
   const complete = { accessKeyId: newAccessKeyId('ASIA'), ...claims };
   const token = encodeSession(complete);
-  const { secret } = await engine.call('sessionSecret', { claims: claimsBytes(token) });
+  const { secret } = await engine.call('sessionSecret', { keyId: claims.key, claims: claimsBytes(token) });
   return { claims: complete, token, secret };
 }
 

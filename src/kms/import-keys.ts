@@ -82,7 +82,9 @@ export class ImportKeys {
       throw invalidImportToken(
         'The import token was used already, or was issued before a backup was restored.',
       );
-    const { keySpec, algorithm } = stored.value;
+    const { keySpec, algorithm, validTo } = stored.value;
+    // The key of the MAC is in every old copy of the domain state, so the MAC alone does not prove the expiry.
+    if (facts.validTo !== validTo) throw foreignImportToken();
     return {
       importKey: {
         keySpec,

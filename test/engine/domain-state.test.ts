@@ -19,6 +19,7 @@ interface Case {
   readonly rowKey: string;
   readonly materialIdKey: string;
   readonly fingerprintKey: string;
+  readonly sessionKeys?: Case['domainKeys'];
   readonly dev?: true;
   readonly records: string;
   readonly blob: string;
@@ -39,7 +40,7 @@ const secret = (text: string) => createSecretKey(hex(text));
 const code = (expected: string) => (error: { code?: string }) => error.code === expected;
 
 test('there are vectors of domain states', () => {
-  assert.equal(cases.length, 3);
+  assert.equal(cases.length, 4);
   assert.equal(materialNames.length, 2);
 });
 
@@ -55,6 +56,7 @@ for (const vector of cases) {
       rowKey: secret(vector.rowKey),
       materialIdKey: secret(vector.materialIdKey),
       fingerprintKey: secret(vector.fingerprintKey),
+      sessionKeys: (vector.sessionKeys ?? []).map((key) => ({ ...key, key: secret(key.key) })),
       isDev: vector.dev === true,
     };
     const root = secret(vector.rootKey);
@@ -73,6 +75,7 @@ for (const vector of cases) {
     assert.ok(opened?.rowKey.equals(state.rowKey));
     assert.ok(opened?.materialIdKey.equals(state.materialIdKey));
     assert.ok(opened?.fingerprintKey.equals(state.fingerprintKey));
+    assert.deepEqual(opened?.sessionKeys, state.sessionKeys);
     assert.equal(opened?.isDev, state.isDev);
   });
 }
@@ -117,6 +120,10 @@ test('unknown, missing, duplicate and truncated records are refused', () => {
   assert.equal(open(Buffer.concat([records, hex('00060000000100')])), undefined, 'unknown');
   assert.equal(open(Buffer.concat([records, records.subarray(-38)])), undefined, 'doubled');
   assert.equal(open(records.subarray(0, -38)), undefined, 'missing');
+  const sessionKey = `000700000030${'01'.repeat(48)}`;
+  assert.ok(open(Buffer.concat([records, hex(sessionKey.repeat(2))])));
+  assert.equal(open(Buffer.concat([records, hex(sessionKey.repeat(3))])), undefined, 'three session keys');
+  assert.equal(open(Buffer.concat([records, hex('00070000000100')])), undefined, 'a short session key');
   for (let size = 0; size < records.length; size += 1)
     assert.equal(open(records.subarray(0, size)), undefined);
   const random = seeded('domain records');

@@ -45,7 +45,12 @@ describe('accounts and their root access keys, with real engines', () => {
     assert.deepEqual(await getAccount(rows, FIRST_ACCOUNT), account);
     assert.match(accessKey.accessKeyId, /^AKIA[A-Z2-7]{16}$/);
     assert.match(accessKey.secret, /^[A-Za-z0-9/+]{40}$/);
-    const verifier = new SigV4Verifier({ rows, engine: engines.engine, clock: systemClock });
+    const verifier = new SigV4Verifier({
+      rows,
+      engine: engines.engine,
+      clock: systemClock,
+      sessionKeys: () => [],
+    });
     const sign = (secretAccessKey: string) =>
       headOf(
         signedHeaders({ accessKeyId: accessKey.accessKeyId, secretAccessKey }, { time: systemClock.now() }),

@@ -50,5 +50,13 @@ export async function openWorld(secrets: Record<string, string> = { [accessKeyId
     return rows.commit({ put: [{ table: 'access-key', id, version, value }] });
   };
   for (const id of Object.keys(secrets)) await putAccessKey(id, 1, 'Active');
-  return { rows, store, engine: new KnownSecrets(secrets), clock, putAccessKey, close: destroy };
+  return {
+    rows,
+    store,
+    engine: new KnownSecrets(secrets),
+    clock,
+    sessionKeys: () => [],
+    putAccessKey,
+    close: destroy,
+  };
 }

@@ -3,6 +3,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { recordExportReceipt } from '../../src/kms/export-receipts.ts';
+import { encodeImportToken, parseImportToken } from '../../src/kms/import-token.ts';
 import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { keyWrap, oaep, rsaAesKeyWrap, wraps } from '../support/wrapping.ts';
 import { FOREVER, importing, plain } from './importing.ts';
@@ -205,6 +206,17 @@ test('an import token is valid for one key, one day and one import', async () =>
   // The import key is erased by now: what is wrong with the token is still known.
   await refused(late, 'ExpiredImportTokenException');
   assert.deepEqual(await rowsOf('import-key', a.KeyId), []);
+});
+
+test('an import token cannot be extended, even with the key of its MAC', async () => {
+  const { KeyId } = await emptyKey();
+  const input = await request(KeyId, randomBytes(32));
+  const [row] = await rowsOf('import-key', KeyId);
+  const facts = parseImportToken(input.ImportToken)?.facts;
+  assert.ok(row && facts);
+  const content = encodeImportToken({ ...facts, validTo: facts.validTo + DAY_MS });
+  const ImportToken = Buffer.concat([content, await kms.kms.imports.authenticate(row.id, content)]);
+  await refused({ ...input, ImportToken }, 'InvalidImportTokenException');
 });
 
 test('only one of two concurrent imports with the same token succeeds', async () => {

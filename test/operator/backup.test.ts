@@ -190,7 +190,7 @@ describe('backups', () => {
     // An old copy of the database alone is refused; the same from a backup continues after the journal's last epoch.
     assert.equal((await restore(path('data/journal'))).entries, size);
     const again = await start('restored');
-    assert.equal(again.domain.inForce.epoch, 3);
+    assert.equal(again.domain.inForce.epoch, 4);
     const state = async (name: (typeof names)[number]) =>
       (await again.kms.keys.get(key(name), key(name).id))?.value;
     assert.equal(await state('deleted'), undefined);

@@ -133,11 +133,14 @@ describe('the domain state of a server', () => {
     await copyFile(join(folder.path, 'old.db'), database);
     await forgetDomain();
     const third = await start({ restored: true });
-    assert.equal(third.domain.inForce.epoch, 4);
+    assert.equal(third.domain.inForce.epoch, 5);
     // The two keys that were made meanwhile have ids 2 and 3.
     assert.equal(third.domain.inForce.currentKey, 4);
     assert.equal(await decrypt(third, key, ciphertext), 'kept');
-    assert.deepEqual((await stateEvents(third)).at(-1), { epoch: 4, reason: 'restored' });
+    assert.deepEqual((await stateEvents(third)).slice(-2), [
+      { epoch: 4, reason: 'restored' },
+      { epoch: 5, reason: 'sessions-revoked' },
+    ]);
   });
 
   it('refuses an empty database if the journal has recorded a state', async () => {

@@ -36,14 +36,14 @@ export function fastLane(
       requireAccessKey(key.binding);
       return { key: deriveSigningKey(key.secret, request) };
     },
-    sessionSecret({ claims }) {
-      const secret = sessionSecret(domain.state.rowKey, claims);
+    sessionSecret({ keyId, claims }) {
+      const secret = sessionSecret(domain.state.sessionKeys, keyId, claims);
       const text = secret.toString('ascii');
       secret.fill(0);
       return { secret: text };
     },
     sessionSigningKey(request) {
-      const secret = sessionSecret(domain.state.rowKey, request.claims);
+      const secret = sessionSecret(domain.state.sessionKeys, request.keyId, request.claims);
       const key = createSecretKey(secret);
       secret.fill(0);
       return { key: deriveSigningKey(key, request) };

@@ -72,10 +72,12 @@ export function slowLane(
     },
     rotateDomainKey: ({ minimumEpoch }) => domain.proposeRotation(minimumEpoch),
     retireDomainKeys: () => domain.proposeRetirement(),
+    revokeSessions: () => domain.proposeSessionRevocation(),
     describeDomain() {
       const { epoch, keys, current, isDev } = domain.state;
       const domainKeys = [...keys.values()].map(({ id, created }) => ({ id, created }));
-      return { epoch, domainKeys, currentDomainKey: current.id, dev: isDev };
+      const sessionKeys = domain.state.sessionKeys.map(({ id, created }) => ({ id, created }));
+      return { epoch, domainKeys, currentDomainKey: current.id, sessionKeys, dev: isDev };
     },
     async createMaterial(request) {
       needState();

@@ -86,12 +86,12 @@ export const messages = {
     struct({ key: secret }),
   ),
   /** Derives a session's secret access key from its claims, for the response that creates the session. */
-  sessionSecret: define(25, 'fast', struct({ claims: bytes }), struct({ secret: text })),
+  sessionSecret: define(25, 'fast', struct({ keyId: u64, claims: bytes }), struct({ secret: text })),
   /** Like `signingKey`, but for a session. Altered claims yield an unrelated key. */
   sessionSigningKey: define(
     26,
     'fast',
-    struct({ claims: bytes, date: text, region: text, service: text }),
+    struct({ keyId: u64, claims: bytes, date: text, region: text, service: text }),
     struct({ key: secret }),
   ),
   /** Drops an opened token from the memory of both engines; the front erases the token itself. */
@@ -207,6 +207,8 @@ export const messages = {
   ),
   /** Proposes a state without the domain keys older than the current one. */
   retireDomainKeys: define(33, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
+  /** Proposes a state whose only session key is a new one, which ends all STS sessions. */
+  revokeSessions: define(35, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
   /** Returns the metadata of the domain state. Times are milliseconds since the epoch. */
   describeDomain: define(
     34,
@@ -216,6 +218,8 @@ export const messages = {
       epoch: u64,
       domainKeys: list(struct({ id: u32, created: u64 })),
       currentDomainKey: u32,
+      /** The current one comes first. */
+      sessionKeys: list(struct({ id: u64, created: u64 })),
       dev: flag,
     }),
   ),

@@ -11,7 +11,7 @@ import { type AccessKey, callerOf } from '../access-keys.ts';
 import { FIRST_ACCOUNT } from '../accounts.ts';
 import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
 import type { Role, User } from '../iam/entity.ts';
-import { decodeSession, sessionCaller } from '../session.ts';
+import { decodeSession, isSessionLive, type SessionKeys, sessionCaller } from '../session.ts';
 import { type Credential, parseAuthorization } from '../sigv4/authorization.ts';
 import { ANY_SIGNATURE, SIGNED_CHUNKS } from '../sigv4/chunk-signatures.ts';
 import { isPresigned, parsePresigned } from '../sigv4/presigned.ts';
@@ -31,6 +31,7 @@ import { refuseCrossSiteRequest } from './cross-site.ts';
 export interface DevParts {
   readonly rows: Rows;
   readonly clock: Clock;
+  readonly sessionKeys: () => SessionKeys;
   /** Regions that are served; all when absent. */
   readonly regions?: ReadonlySet<string>;
   /** Creates an account that does not exist yet. */
@@ -102,10 +103,10 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   async #sessionOf(accessKeyId: string, token: string): Promise<Caller | undefined> {
     const claims = decodeSession(token);
     if (claims?.accessKeyId !== accessKeyId) return undefined;
-    const { source, account, expires } = claims;
+    const { source, account } = claims;
     const entity = source === '' ? undefined : await this.#parts.rows.get<User | Role>('iam', source);
     if (source !== '' && entity?.value.account !== account) throw unrecognized();
-    if (expires * 1000 <= this.#parts.clock.now()) throw expired();
+    if (!isSessionLive(claims, this.#parts.sessionKeys(), this.#parts.clock.now())) throw expired();
     return sessionCaller(claims, entity?.value);
   }
 

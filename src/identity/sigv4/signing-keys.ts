@@ -17,7 +17,7 @@ import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
 import { type AccessKey, accessKeyBinding, callerOf } from '../access-keys.ts';
 import type { Role, User } from '../iam/entity.ts';
-import { claimsBytes, decodeSession, sessionCaller } from '../session.ts';
+import { claimsBytes, type KeyedClaims, sessionCaller } from '../session.ts';
 import type { Credential } from './authorization.ts';
 import { SKEW_MS } from './time.ts';
 
@@ -141,16 +141,20 @@ export class SigningKeys {
   }
 
   /**
-   * Derives a session's signing key from its token. Resolves with undefined if the token is malformed or belongs to
-   * another access key, or if its role or user was deleted.
+   * Derives a session's signing key from its token, which has these claims. Resolves with undefined if the token
+   * belongs to another access key, or if its role or user was deleted.
    */
-  async loadSession(credential: Credential, token: string): Promise<SigningKey | undefined> {
-    const claims = decodeSession(token);
-    if (claims === undefined || claims.accessKeyId !== credential.accessKeyId) return undefined;
+  async loadSession(
+    credential: Credential,
+    token: string,
+    claims: KeyedClaims,
+  ): Promise<SigningKey | undefined> {
+    if (claims.accessKeyId !== credential.accessKeyId) return undefined;
     const source = claims.source === '' ? undefined : await this.#rows.get<User | Role>('iam', claims.source);
     if (claims.source !== '' && source?.value.account !== claims.account) return undefined;
     const { date, regionText: region, service } = credential;
     const reply = await this.#engine.call('sessionSigningKey', {
+      keyId: claims.key,
       claims: claimsBytes(token),
       date,
       region,

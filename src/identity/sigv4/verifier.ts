@@ -13,7 +13,7 @@ import { LruCache, MIB } from '../../core/lru-cache.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows } from '../../store/rows-contract.ts';
 import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
-import { decodeSession } from '../session.ts';
+import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
 import {
   type Credential,
   incomplete,
@@ -34,6 +34,8 @@ export interface SigV4Parts {
   readonly rows: Rows;
   readonly engine: Engine;
   readonly clock: Clock;
+  /** Called for every request of a session, so that a revocation also ends cached sessions. */
+  readonly sessionKeys: () => SessionKeys;
   /** Regions that are served; all when absent. */
   readonly regions?: ReadonlySet<string>;
   /** The accepted host names, without port. If absent, any name is accepted. */
@@ -158,10 +160,12 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   ): Promise<Authenticated> {
     const { credential } = signed.terms;
     const cached = this.#keys.cachedSession(credential, token);
-    const key = cached ?? (await this.#keys.loadSession(credential, token));
-    if (key === undefined) throw decodeSession(token) ? unrecognized() : new MalformedSessionToken();
+    const claims = cached?.caller.session ?? decodeSession(token);
+    if (claims === undefined) throw new MalformedSessionToken();
+    if (!isSessionLive(claims, this.#parts.sessionKeys(), now)) throw expired();
+    const key = cached ?? (await this.#keys.loadSession(credential, token, claims));
+    if (key === undefined) throw unrecognized();
     const caller = verifySignature(signed, key);
-    if ((caller.session?.expires ?? 0) * 1000 <= now) throw expired();
     if (cached === undefined) this.#keys.cacheSession(credential, token, key);
     return { caller, region, ...seedOf(signed, key) };
   }

@@ -1,7 +1,7 @@
 /** Code shared by the operations that create sessions: limits, session policies, tags and the response. */
 import type { SessionClaims } from '../../core/call.ts';
 import type { ServiceError } from '../../core/errors.ts';
-import type { AccountId } from '../../core/ids.ts';
+import { type AccountId, assertDefined } from '../../core/ids.ts';
 import type { Credentials, PolicyDescriptorType, Tag } from '../../core/shapes/sts.ts';
 import { checkingPolicy } from '../iam/errors.ts';
 import { requireAttachablePolicy } from '../iam/policy-reference.ts';
@@ -70,14 +70,15 @@ interface CreatedSession {
  * characters. Throws PackedPolicyTooLarge if the claims do not fit into a token.
  */
 export async function createSession(
-  { engine }: Sts,
-  claims: Omit<SessionClaims, 'accessKeyId' | 'issued' | 'expires'>,
+  { engine, sessionKeys }: Sts,
+  claims: Omit<SessionClaims, 'accessKeyId' | 'key' | 'issued' | 'expires'>,
   time: number,
   durationSeconds: number,
   minimumSize = 0,
 ): Promise<CreatedSession> {
   const issued = Math.floor(time / 1000);
-  const complete = padSession({ ...claims, issued, expires: issued + durationSeconds }, minimumSize);
+  const key = assertDefined(sessionKeys()[0], 'session key').id;
+  const complete = padSession({ ...claims, key, issued, expires: issued + durationSeconds }, minimumSize);
   const size = encodeSession({ accessKeyId: 'ASIA0000000000000000', ...complete }).length;
   if (size > MAX_TOKEN) throw tooLarge(size, MAX_TOKEN);
   const { claims: made, token, secret } = await newSession(engine, complete);

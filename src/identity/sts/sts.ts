@@ -4,12 +4,14 @@ import type { Call } from '../../core/call.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, RowsChange } from '../../store/rows-contract.ts';
 import type { Directory } from '../iam/directory.ts';
+import type { SessionKeys } from '../session.ts';
 
 export type StsCall = Call<RowsChange>;
 
 export interface Sts {
   readonly rows: Rows;
   readonly engine: Engine;
+  readonly sessionKeys: () => SessionKeys;
   readonly directory: Directory;
   readonly refusals: Pick<Refusals, 'find'>;
   /** AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes roles. */

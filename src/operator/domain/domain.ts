@@ -9,6 +9,7 @@ import type { Lane } from '../../engine/protocol/ipc.ts';
 import type { Log } from '../../engine/protocol/log.ts';
 import { errorOrigin } from '../../engine/protocol/log.ts';
 import { type Engine, EngineError, type ReplyOf } from '../../engine/protocol/messages.ts';
+import type { SessionKeys } from '../../identity/session.ts';
 import { type Store, StoreError } from '../../store/contract.ts';
 import { engineAuthenticator } from '../../store/engine-authenticator.ts';
 import { outboxRow } from '../../store/outbox-row.ts';
@@ -45,10 +46,18 @@ export interface DomainKeyFacts {
 export interface DomainFacts extends StoredState {
   readonly currentKey: number;
   readonly keys: readonly DomainKeyFacts[];
+  readonly sessionKeys: SessionKeys;
   /** The data folder was created with `--dev`. */
   readonly isDev: boolean;
 }
-export type StateReason = 'created' | 'rotated' | 'retired' | 'restored' | 'found' | 'confirmed';
+export type StateReason =
+  | 'created'
+  | 'rotated'
+  | 'retired'
+  | 'restored'
+  | 'sessions-revoked'
+  | 'found'
+  | 'confirmed';
 
 const CHECKPOINT_POLL_MS = 1000;
 
@@ -97,6 +106,8 @@ export class Domain {
     const recorded = await this.#recorded.read();
     if (recorded.epoch === 0 && !restored) await this.#recordFirst(rows);
     else await this.#compare(recorded, restored);
+    // A backup may hold a session key that was revoked later, and the states of older releases hold none.
+    if (restored || this.inForce.sessionKeys.length === 0) await this.revokeSessions();
     await this.#checkpoint();
     this.#checkpointTimer = setInterval(() => void this.#checkpointIfDue(), CHECKPOINT_POLL_MS).unref();
   }
@@ -136,6 +147,14 @@ export class Domain {
       if (this.inForce.currentKey !== current) throw new Error('the domain key was rotated meanwhile');
       const { blob, epoch } = await this.#parts.engine.call('retireDomainKeys', {});
       return this.#change('retired', { blob: Buffer.from(blob), epoch });
+    });
+  }
+
+  /** Ends all STS sessions, by replacing all session keys with a new one. */
+  revokeSessions(): Promise<DomainFacts> {
+    return this.#changes.run(async () => {
+      const { blob, epoch } = await this.#parts.engine.call('revokeSessions', {});
+      return this.#change('sessions-revoked', { blob: Buffer.from(blob), epoch });
     });
   }
 
@@ -220,9 +239,9 @@ export class Domain {
   async #open(stored: StoredState): Promise<DomainFacts> {
     const { engine } = this.#parts;
     await this.#loadIntoEngine(stored);
-    const { epoch, domainKeys, currentDomainKey, dev } = await engine.call('describeDomain', {});
+    const { epoch, domainKeys, currentDomainKey, sessionKeys, dev } = await engine.call('describeDomain', {});
     if (epoch !== stored.epoch) throw alteredState(stored.epoch, epoch);
-    return { ...stored, currentKey: currentDomainKey, keys: domainKeys, isDev: dev };
+    return { ...stored, currentKey: currentDomainKey, keys: domainKeys, sessionKeys, isDev: dev };
   }
 
   async #loadIntoEngine({ blob }: SealedState): Promise<void> {

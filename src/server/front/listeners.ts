@@ -28,6 +28,7 @@ import { listHsmClusters } from '../../operator/operations/list-hsm-clusters.ts'
 import { listKeyAccess } from '../../operator/operations/list-key-access.ts';
 import { reloadSettings } from '../../operator/operations/reload-settings.ts';
 import { resetKeyPolicy } from '../../operator/operations/reset-key-policy.ts';
+import { revokeSessions } from '../../operator/operations/revoke-sessions.ts';
 import { rotateDomainKey } from '../../operator/operations/rotate-domain-key.ts';
 import { setStorageLimit } from '../../operator/operations/set-storage-limit.ts';
 import { describeStorageCheck, startStorageCheck } from '../../operator/operations/storage-check.ts';
@@ -107,12 +108,13 @@ export async function startListening(
   const served = settings.regions.length > 0 && { regions: new Set(settings.regions) };
   const policies = new Map([...s3Signatures, ...stsSignatures]);
   const ensure = ensureAccount(rows, storage.events);
+  const sessionKeys = () => unsealed.domain.inForce.sessionKeys;
   const signatures = settings.dev
     ? new DevAuthenticator(
-        { rows, clock, ...served, ensureAccount: ensure, domain: settings.s3Domain },
+        { rows, clock, sessionKeys, ...served, ensureAccount: ensure, domain: settings.s3Domain },
         policies,
       )
-    : new SigV4Verifier({ rows, engine, clock, ...served }, policies);
+    : new SigV4Verifier({ rows, engine, clock, sessionKeys, ...served }, policies);
   const kms = kmsService(services.kms);
   const s3 = await openS3(opening, storage, unsealed, {
     pipeline,
@@ -164,6 +166,7 @@ export async function startListening(
       service: stsService({
         rows,
         engine,
+        sessionKeys,
         directory,
         refusals: storage.audit.refusals,
         rootMayAssumeRoles: settings.dev,
@@ -245,6 +248,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
   };
   return operatorService({ ...parts, engines: () => watch.states() }, [
     rotateDomainKey({ domain, rows, clock }),
+    revokeSessions(domain),
     describeDomain({ domain, rows, clock }),
     createBackup({ backups, rows }),
     describeBackup({ backups, rows }),

@@ -1,0 +1,22 @@
+import type { Operation } from '../../core/call.ts';
+import type { Domain } from '../domain/domain.ts';
+import { operatorOperation } from '../operation.ts';
+import { count, structure } from '../shapes.ts';
+
+/** Ends the STS sessions of all accounts. When it returns, the change is durable and in force. */
+export const revokeSessions = (domain: Domain): Operation =>
+  operatorOperation({
+    name: 'RevokeSessions',
+    input: structure({}),
+    output: structure({
+      /** The epoch of the domain state that has the new session key. */
+      Epoch: count,
+    }),
+    readOnly: false,
+    audit: [],
+    async run(_, call) {
+      const { epoch } = await domain.revokeSessions();
+      call.record.additionalEventData = { epoch };
+      return { Epoch: epoch };
+    },
+  });

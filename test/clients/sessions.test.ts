@@ -1,0 +1,61 @@
+/** What ends the sessions of a running server. Each session is used first, so that the server has cached it. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { temporaryFolder } from '../operator/node.ts';
+import { lockholm } from '../support/command-line.ts';
+import { startServer, type TestServer } from '../support/server.ts';
+import { readCredentials } from './environment.ts';
+import { type AnyCredentials, credentialsIn, query } from './query.ts';
+
+const folder = await temporaryFolder();
+const data = `${folder.path}/data`;
+let server: TestServer;
+let root: AnyCredentials;
+before(async () => {
+  server = await startServer({ data });
+  root = readCredentials(server.credentialsFile);
+});
+after(async () => {
+  await server.stop();
+  await folder.remove();
+});
+
+const iam = (action: string, input: Record<string, string>) => query(server, root, 'iam', action, input);
+const newSession = async () => credentialsIn(await query(server, root, 'sts', 'GetSessionToken'));
+async function outcome(session: AnyCredentials): Promise<string | undefined> {
+  const { Arn, Code } = await query(server, session, 'sts', 'GetCallerIdentity');
+  return Arn === undefined ? Code : 'accepted';
+}
+
+test('a cached session ends when its role is deleted, even if the name is used again', async () => {
+  const { Arn: AWS } = await iam('CreateUser', { UserName: 'app' });
+  const user = credentialsIn(await iam('CreateAccessKey', { UserName: 'app' }));
+  const Statement = { Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS } };
+  const role = {
+    RoleName: 'worker',
+    AssumeRolePolicyDocument: JSON.stringify({ Version: '2012-10-17', Statement }),
+  };
+  const { Arn: RoleArn = '' } = await iam('CreateRole', role);
+  const session = credentialsIn(
+    await query(server, user, 'sts', 'AssumeRole', { RoleArn, RoleSessionName: 'run' }),
+  );
+  assert.equal(await outcome(session), 'accepted');
+  await iam('DeleteRole', { RoleName: 'worker' });
+  assert.equal(await outcome(session), 'InvalidClientTokenId');
+  await iam('CreateRole', role);
+  assert.equal(await outcome(session), 'InvalidClientTokenId');
+});
+
+test('revoke-sessions ends cached and unused sessions, and a kill does not undo it', async () => {
+  const [cached, unused] = [await newSession(), await newSession()];
+  const command = ['domain', 'revoke-sessions', '--data', data];
+  assert.equal((await lockholm(command)).code, 2);
+  assert.equal(await outcome(cached), 'accepted');
+  assert.equal((await lockholm([...command, '--yes'])).code, 0);
+  const sessions = [cached, unused, await newSession()];
+  const expected = ['ExpiredToken', 'ExpiredToken', 'accepted'];
+  assert.deepEqual(await Promise.all(sessions.map(outcome)), expected);
+  await server.kill();
+  server = await startServer({ data });
+  assert.deepEqual(await Promise.all(sessions.map(outcome)), expected);
+});
