@@ -12,6 +12,7 @@ export const ensureVenv = async (venv, requirementsFile) => {
   const stamp = `${venv}/.installed-requirements`;
   const wanted = createHash('sha256').update(readFileSync(requirementsFile)).digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted) return;
+  console.error(`Installing the Python packages of ${requirementsFile} ...`);
   rmSync(venv, { recursive: true, force: true });
   await makeVenv(venv);
   const install = ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', '--no-input'];

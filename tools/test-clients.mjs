@@ -5,12 +5,12 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import { inRoot, main } from './project.mjs';
+import { Failure, inRoot, main } from './project.mjs';
 import { ensureVenv } from './python-venv.mjs';
 
 const clients = inRoot('test', '.cache', 'venv');
 
-export const ensureTestClients = async () => {
+const ensureTestClients = async () => {
   await ensureVenv(clients, inRoot('test', 'requirements.txt'));
   for (const [name, program] of Object.entries(served)) writeScript(name, program);
 };
@@ -26,8 +26,18 @@ exec "$folder/python" -I -S "$folder/../../../support/python/client.py" ${progra
   writeFileSync(`${clients}/bin/${name}`, script, { mode: 0o755 });
 };
 
-/** Runs `body` while the servers for those programs are running, and returns its result. */
-export const withServedPrograms = async (body) => {
+/**
+ * Installs the clients, runs `body` while their servers are running, and returns its result. If they cannot be
+ * installed, `body` still runs, and the tests that need them report it (test/support/programs.ts).
+ */
+export const withTestClients = async (body) => {
+  try {
+    await ensureTestClients();
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+    console.error(error.message);
+    return body();
+  }
   const server = inRoot('test', 'support', 'python', 'server.py');
   const servers = Object.values(served).map((program) =>
     spawn(`${clients}/bin/python`, [server, program], { stdio: ['pipe', 'inherit', 'inherit'] }),

@@ -1,35 +1,18 @@
 /**
- * npm test: runs all tests, or only the given files:
- *   npm test -- 'test/kms/*.test.ts'
- * The runner's summary comes last.
+ * Installs what the tests need, and runs them. It works on a fresh clone.
+ *   npm test                            the tests that need only Node
+ *   npm run test:system                 the system tests, `*.system.test.ts`
+ *   npm test -- 'test/kms/*.test.ts'    the named files, of either tier
+ * Options of `node --test` are passed on, in the form `--test-name-pattern=grant`.
  */
-import { availableParallelism } from 'node:os';
-import { pathToFileURL } from 'node:url';
-import { build } from './build.mjs';
-import { Failure, main, pinnedNode, run } from './project.mjs';
-import { ensureTestClients, withServedPrograms } from './test-clients.mjs';
+import { existsSync } from 'node:fs';
+import { ensureInstalled } from './install.mjs';
+import { inRoot, main, pinnedNode, run } from './project.mjs';
 
-/** The timeout per test, far longer than any working test takes. */
-const TIMEOUT_MS = 900_000;
-/** Tests that start servers wait for disks and processes half of their time. */
-const concurrency = 2 * availableParallelism();
-
-export const runTests = async (files) => {
-  const options = [
-    '--test',
-    `--test-concurrency=${concurrency}`,
-    '--test-reporter=spec',
-    `--test-timeout=${TIMEOUT_MS}`,
-  ];
-  const args = [...options, ...(files.length > 0 ? files : ['test/**/*.test.ts'])];
-  const env = { TESTED_PROGRAM: await build() };
-  const { code } = await withServedPrograms(() => run(pinnedNode, args, { env }));
-  if (code !== 0) throw new Failure('Tests failed.');
-};
-
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
-  await main(async () => {
-    await ensureTestClients();
-    await runTests(process.argv.slice(2));
-  });
-}
+await main(async () => {
+  const args = process.argv.slice(2);
+  const isWholeTier = args.every((arg) => arg.startsWith('--'));
+  // A developer who runs single files may be adding a dependency, or have a server running from this clone.
+  if (isWholeTier || !existsSync(pinnedNode)) await ensureInstalled();
+  process.exitCode = (await run(pinnedNode, [inRoot('tools', 'test-runner.mjs'), ...args])).code;
+});

@@ -1,15 +1,12 @@
 /**
  * npm run verify: runs all checks that must pass before a change lands, and stops at the first failure.
  * It works on a fresh clone.
- * With `-- --slow` it also runs `test/slow/`, as CI does.
  */
 
 import { checkGenerated } from './generate.mjs';
 import { ensureInstalled } from './install.mjs';
 import { nodeSecurity } from './node-security.mjs';
-import { Failure, inRoot, main, run } from './project.mjs';
-import { runTests } from './test.mjs';
-import { ensureTestClients } from './test-clients.mjs';
+import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
 const step = async (name, body) => {
   const started = Date.now();
@@ -33,13 +30,10 @@ await main(async () => {
   await step('format and lint', () => tool('biome', ['check', '--error-on-warnings', '.']));
   await step('types', () => tool('tsc', ['--noEmit']));
   await step('generated files', checkGenerated);
-  await step('stock clients for tests', ensureTestClients);
   // This is only a notice: a new upstream release must not break the build.
   console.log(`security releases of Node\n  ${(await nodeSecurity()).join('\n  ')}`);
-  if (process.argv.includes('--slow')) {
-    console.log('slow tests');
-    await runTests(['test/slow/*.ts']);
+  for (const tier of [[], ['--system']]) {
+    const { code } = await run(pinnedNode, [inRoot('tools', 'test-runner.mjs'), ...tier]);
+    if (code !== 0) throw new Failure('Tests failed.');
   }
-  console.log('tests');
-  await runTests([]);
 });

@@ -66,7 +66,7 @@ test("an HSM selected by id gets a password only if it chains to the cluster's c
 });
 
 test('an HSM selected by address gets no password if its certificate is for something else', async () => {
-  const subject = '/CN=www.example.com/O=Example';
+  const subject = { CN: 'www.example.com', O: 'Example' };
   const web = await Impostor.start({ ca: cluster.ca, clusterId: cluster.clusterId, subject });
   try {
     const hsmOption = ['--hsm', `127.0.0.1:${web.address.port}`];

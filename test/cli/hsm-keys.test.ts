@@ -277,7 +277,6 @@ test('receipts are kept by the HSM, and checked without it', async () => {
   assert.deepEqual([forged.code, /the signature is wrong/.test(forged.stderr)], [1, true]);
   const other = makeCustomerCa();
   const anchor = commands.write('other.crt', other.certificate);
-  other.remove();
   const verify = (...more: string[]) => commands.run(['receipt', 'verify', 'wrapped.bin.receipt', ...more]);
   const foreign = await verify('--trust-anchor', anchor);
   assert.deepEqual([foreign.code, /the trust anchor did not sign/.test(foreign.stderr)], [1, true]);

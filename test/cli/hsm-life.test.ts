@@ -225,28 +225,24 @@ test('the unlock code is replaced, and the mode is changed', async () => {
 
 test("commands connect only to HSMs certified by the customer's CA", async () => {
   const other = makeCustomerCa();
-  try {
-    const anchor = commands.write('other.crt', other.certificate);
-    const login = ['--user', 'alice', '--password-file', 'alice.txt', '--trust-anchor', anchor];
-    await commands.fails(
-      1,
-      /the trust anchor did not sign the cluster's certificate\. Nothing was sent/,
-      'key',
-      'list',
-      ...login,
-    );
-    const cluster = ['--cluster-id', 'cluster-other000000'];
-    await commands.fails(
-      1,
-      /belongs to cluster cluster-abcdefghijk/,
-      'key',
-      'list',
-      ...login.slice(0, -2),
-      ...cluster,
-    );
-  } finally {
-    other.remove();
-  }
+  const anchor = commands.write('other.crt', other.certificate);
+  const login = ['--user', 'alice', '--password-file', 'alice.txt', '--trust-anchor', anchor];
+  await commands.fails(
+    1,
+    /the trust anchor did not sign the cluster's certificate\. Nothing was sent/,
+    'key',
+    'list',
+    ...login,
+  );
+  const cluster = ['--cluster-id', 'cluster-other000000'];
+  await commands.fails(
+    1,
+    /belongs to cluster cluster-abcdefghijk/,
+    'key',
+    'list',
+    ...login.slice(0, -2),
+    ...cluster,
+  );
 });
 
 test('a joining HSM is approved only by its identity', async () => {

@@ -16,7 +16,6 @@ before(async () => {
 });
 after(async () => {
   await hsm.stop();
-  ca.remove();
 });
 
 const backups = async (...states: readonly string[]): Promise<readonly string[]> => {

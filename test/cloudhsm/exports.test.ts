@@ -42,7 +42,6 @@ async function begin(): Promise<void> {
 after(async () => {
   alice.close();
   await hsm.stop();
-  ca.remove();
 });
 
 const stored = async () => (await hsm.parts.clusters.require(PLACE, id)).value;

@@ -20,7 +20,6 @@ before(async () => {
 });
 after(async () => {
   await hsm.stop();
-  ca.remove();
 });
 
 const cluster = async () =>

@@ -102,7 +102,6 @@ test('invalid certificates are refused, and the cluster does not change', async 
   await refused(initialize(ca.sign(csr), ca.sign(csr)), /TrustAnchor does not sign itself/);
   await refused(initialize(ca.sign(csr), ca.certificate + ca.certificate), /one certificate/);
   assert.equal((await user.cluster(id))?.State, 'UNINITIALIZED');
-  other.remove();
 });
 
 test('invalid HSMs are refused', async () => {

@@ -1,18 +1,20 @@
 /** The project's files as the house rules read them. */
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import ignore from 'ignore';
 
 export const root = join(import.meta.dirname, '..', '..');
 
-/** Files of the project, tracked or new, that git does not ignore; paths from the root. */
-export const projectFiles = (): readonly string[] =>
-  execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard'], {
-    cwd: root,
-    encoding: 'utf8',
-  })
-    .split('\n')
-    .filter((path) => path !== '' && existsSync(join(root, path)));
+/** Returns the files of the project that .gitignore does not exclude, as paths from the root. */
+export function projectFiles(): readonly string[] {
+  const excluded = ignore().add('.git').add(read('.gitignore'));
+  const filesIn = (folder: string): readonly string[] =>
+    readdirSync(join(root, folder), { withFileTypes: true })
+      .map((entry) => `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`)
+      .filter((path) => !excluded.ignores(path))
+      .flatMap((path) => (path.endsWith('/') ? filesIn(path) : [path]));
+  return filesIn('').toSorted();
+}
 
 export const sourceFiles = (): readonly string[] =>
   projectFiles().filter((path) => path.startsWith('src/') && path.endsWith('.ts'));

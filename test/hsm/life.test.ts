@@ -49,7 +49,6 @@ test('a certificate for another key or of another CA is refused', async () => {
     assert.equal(await refusal(hsm.asked.call('initialize', noPem)), 'refused');
   } finally {
     await other.remove();
-    ca.remove();
   }
   assert.equal((await hsm.describe()).state, 'uninitialized');
 });
@@ -74,7 +73,6 @@ test('a client with another trust anchor does not connect', async () => {
     await refusal(HsmConnection.connect({ address: hsm.address, trust: otherCluster })),
     'untrusted',
   );
-  ca.remove();
 });
 
 test('activation creates the first administrator and returns the unlock code once', async () => {

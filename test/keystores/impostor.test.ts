@@ -20,7 +20,7 @@ after(() => store.stop());
 
 for (const [what, subject] of [
   ['a cluster certificate for a different key', undefined],
-  ['a web server’s certificate', '/CN=www.example.com/O=Example'],
+  ['a web server’s certificate', { CN: 'www.example.com', O: 'Example' }],
 ] as const)
   test(`${what} gets no password`, async () => {
     const impostor = await Impostor.start({

@@ -65,11 +65,7 @@ test('the cluster must exist, be active, span two zones and match the trust anch
 
 test('another trust anchor is refused', async () => {
   const ca = makeCustomerCa();
-  try {
-    assert.equal(await codeOf({ TrustAnchorCertificate: ca.certificate }), 'IncorrectTrustAnchorException');
-  } finally {
-    ca.remove();
-  }
+  assert.equal(await codeOf({ TrustAnchorCertificate: ca.certificate }), 'IncorrectTrustAnchorException');
 });
 
 let id = '';

@@ -187,7 +187,6 @@ export class HsmUser {
   close(): void {
     for (const connection of this.#connections) connection.close();
     this.client.destroy();
-    this.ca.remove();
   }
 }
 

@@ -1,45 +1,39 @@
-/** A customer's CA as the CloudHSM user guide has it, made with openssl: a self-signed certificate, a signed request. */
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+/**
+ * A customer's CA: a self-signed certificate that signs requests. Its key is P-256, which takes no time to generate.
+ * The system tests of the documents use an RSA key and openssl, as the CloudHSM user guide does.
+ */
+import { CertificationRequest } from '@peculiar/asn1-csr';
+import { AsnConvert } from '@peculiar/asn1-schema';
+import type { Name } from '@peculiar/asn1-x509';
+import { distinguishedName, issueCertificate } from '../../src/core/certificates.ts';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { newKey, spkiOfKey } from '../../src/hsm/certificates.ts';
 
 export interface CustomerCa {
   /** PEM. */
   readonly certificate: string;
-  /** The certificate for a signing request, both PEM. */
-  sign(csr: string): string;
-  remove(): void;
+  /** Returns the certificate for a signing request, both PEM. `subject` replaces the requested one. */
+  sign(csr: string, subject?: Name): string;
 }
 
 export function makeCustomerCa(): CustomerCa {
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-ca-'));
-  const path = (name: string): string => join(folder, name);
-  const openssl = (...arguments_: string[]): void =>
-    void execFileSync('openssl', arguments_, { cwd: folder, stdio: 'pipe' });
-  // Three primes are found several times faster than two, and the public key has the same form.
-  openssl('genrsa', '-primes', '3', '-out', 'ca.key', '2048');
-  openssl(
-    'req',
-    '-new',
-    '-x509',
-    '-days',
-    '3652',
-    '-key',
-    'ca.key',
-    '-subj',
-    '/CN=Customer CA',
-    '-out',
-    'ca.crt',
-  );
+  const issuerKey = newKey();
+  const issuer = distinguishedName({ CN: 'Customer CA' });
+  const issue = (subject: Name, spki: Uint8Array): string =>
+    issueCertificate({
+      spki,
+      subject,
+      issuer,
+      issuerKey,
+      from: new Date(),
+      to: new Date(Date.now() + 3652 * DAY_MS),
+    });
   return {
-    certificate: readFileSync(path('ca.crt'), 'utf8'),
-    sign(csr) {
-      writeFileSync(path('cluster.csr'), csr);
-      const ca = ['-CA', 'ca.crt', '-CAkey', 'ca.key', '-CAcreateserial'];
-      openssl('x509', '-req', '-days', '3652', '-in', 'cluster.csr', ...ca, '-out', 'cluster.crt');
-      return readFileSync(path('cluster.crt'), 'utf8');
+    certificate: issue(issuer, spkiOfKey(issuerKey)),
+    sign(csr, subject) {
+      const der = Buffer.from(csr.replace(/-----.*-----/g, ''), 'base64');
+      const request = AsnConvert.parse(der, CertificationRequest).certificationRequestInfo;
+      return issue(subject ?? request.subject, Buffer.from(AsnConvert.serialize(request.subjectPKInfo)));
     },
-    remove: () => rmSync(folder, { recursive: true, force: true }),
   };
 }

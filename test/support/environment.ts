@@ -1,10 +1,13 @@
 import { join } from 'node:path';
 
 /** The complete environment of the programs that tests start. */
-const { PATH = '', NODE_COMPILE_CACHE } = process.env;
+const { NODE_COMPILE_CACHE } = process.env;
 
 export const programEnvironment: Readonly<Record<string, string>> = {
-  PATH,
+  // programs.ts extends the PATH after this module has loaded.
+  get PATH() {
+    return process.env.PATH ?? '';
+  },
   ...(NODE_COMPILE_CACHE !== undefined && { NODE_COMPILE_CACHE }),
 };
 

@@ -15,20 +15,12 @@ export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const ALICE = { user: 'alice', password: 'alice-password' };
 const PATIENCE_MS = 10_000;
 
-/** One CA for all clusters of a test file, because creating RSA keys takes time. */
-let ca: CustomerCa | undefined;
-function sharedCa(): CustomerCa {
-  if (ca === undefined) {
-    const made = makeCustomerCa();
-    process.once('exit', () => made.remove());
-    ca = made;
-  }
-  return ca;
-}
+/** All clusters of a test file have the same CA. */
+const sharedCa: CustomerCa = makeCustomerCa();
 
 export class TestCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'lockholm-hsm-'));
-  readonly ca: CustomerCa = sharedCa();
+  readonly ca: CustomerCa = sharedCa;
   readonly clusterId: string;
   readonly hsms: HostedHsm[] = [];
   readonly connections: HsmConnection[] = [];

@@ -22,11 +22,8 @@ type Name = (typeof names)[number];
 
 let ca: CustomerCa | undefined;
 export function customerCa(): CustomerCa {
-  if (ca !== undefined) return ca;
-  const made = makeCustomerCa();
-  process.once('exit', () => made.remove());
-  ca = made;
-  return made;
+  ca ??= makeCustomerCa();
+  return ca;
 }
 
 export interface LocalPlan {

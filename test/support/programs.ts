@@ -1,0 +1,90 @@
+/** How a system test asks for the programs that it needs beside Node. */
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { test } from 'node:test';
+
+const cache = join(import.meta.dirname, '..', '.cache');
+const installed = join(cache, 'bin');
+
+interface Source {
+  /** The command that installs the program. `.ci/run` must install it too. */
+  readonly command: string;
+  /** Its package in conda-forge, which needs no root to install. */
+  readonly conda?: string;
+  /** The file that shows that it is installed, if the PATH does not. */
+  readonly file?: string;
+}
+
+const sources = {
+  bash: { command: 'apt-get install bash', conda: 'bash' },
+  curl: { command: 'apt-get install curl', conda: 'curl' },
+  git: { command: 'apt-get install git', conda: 'git' },
+  openssl: { command: 'apt-get install openssl', conda: 'openssl' },
+  prlimit: { command: 'apt-get install util-linux' },
+  /** Python with test/requirements.txt, which includes the `aws` command. tools/test-clients.mjs installs them. */
+  'python-clients': {
+    command: 'apt-get install python3 python3-venv, then npm run test:system',
+    file: join(cache, 'venv', '.installed-requirements'),
+  },
+  'systemd-analyze': { command: 'apt-get install systemd' },
+  unshare: { command: 'apt-get install util-linux' },
+} satisfies Record<string, Source>;
+
+type Program = keyof typeof sources;
+
+/**
+ * Looks for the programs on the PATH, and installs the others with `micromamba` if it can. Returns a test's `skip`
+ * option: false, or how to install what is still missing. If TEST_REQUIRE_PROGRAMS is set, it throws that instead.
+ */
+export function skipWithout(...programs: readonly Program[]): string | false {
+  if (!searchPath().includes(installed)) process.env.PATH = [...searchPath(), installed].join(delimiter);
+  const reason = programs
+    .filter((name) => !provide(name, sources[name]))
+    .map((name) => `needs ${name}: ${sources[name].command}`)
+    .join('; ');
+  if (reason !== '' && process.env.TEST_REQUIRE_PROGRAMS) throw new Error(`This test ${reason}`);
+  return reason !== '' && reason;
+}
+
+/** Like `skipWithout`, for a whole file. Await it after the imports: if a program is missing, the file ends there. */
+export async function requirePrograms(...programs: readonly Program[]): Promise<void> {
+  const skip = skipWithout(...programs);
+  if (!skip) return;
+  await test(process.argv[1], { skip });
+  // The process ends once the skip is reported. Node would count the pending `await` as a failure.
+  await new Promise(() => process.once('exit', () => process.exit(0)));
+}
+
+const searchPath = (): readonly string[] => (process.env.PATH ?? '').split(delimiter);
+const isOnPath = (name: string): boolean => searchPath().some((folder) => existsSync(join(folder, name)));
+
+function provide(name: string, { conda, file }: Source): boolean {
+  if (file !== undefined) return existsSync(file);
+  if (!isOnPath(name) && conda !== undefined && isOnPath('micromamba')) installFromConda(name, conda);
+  return isOnPath(name);
+}
+
+/** Test files run concurrently, so each installs into its own folder and publishes the program by a rename. */
+function installFromConda(name: string, conda: string): void {
+  mkdirSync(installed, { recursive: true });
+  const folder = mkdtempSync(join(cache, `${name}-`));
+  const prefix = join(folder, 'prefix');
+  const args = [
+    'create',
+    '--yes',
+    '--quiet',
+    '--prefix',
+    prefix,
+    '--override-channels',
+    '-c',
+    'conda-forge',
+    conda,
+  ];
+  if (spawnSync('micromamba', args, { stdio: ['ignore', 'ignore', 'inherit'] }).status !== 0) {
+    rmSync(folder, { recursive: true });
+    return;
+  }
+  symlinkSync(join(prefix, 'bin', name), join(folder, name));
+  renameSync(join(folder, name), join(installed, name));
+}
