@@ -5,7 +5,9 @@
  * The list is stored with the index of the next entry to read, so that startup need not read the whole journal. If the
  * stored list is deleted or rolled back, it is completed by rereading more of the journal.
  */
+
 import type { Rows } from '../store/rows-contract.ts';
+import { defineTable } from '../store/table.ts';
 import type { JournalEntry } from './contract.ts';
 import { entryFacts, entryTime } from './entry.ts';
 import type { FileJournal } from './journal/journal.ts';
@@ -31,6 +33,7 @@ interface StoredList {
   readonly index: number;
   readonly entries: readonly DeclarationsEntry[];
 }
+const listTable = defineTable<StoredList>({ name: 'setting' });
 
 const STORE_MS = 60_000;
 
@@ -54,7 +57,7 @@ export class DeclarationEntries {
   /** Loads and updates the list. Rejects with JournalError, StoreError, or RowError if the list is not authentic. */
   static async open(parts: DeclarationEntriesParts): Promise<DeclarationEntries> {
     const { rows, journal, node } = parts;
-    const stored = (await rows.get<StoredList>('setting', idOf(node)))?.value ?? { index: 0, entries: [] };
+    const stored = (await rows.get(listTable, idOf(node)))?.value ?? { index: 0, entries: [] };
     const list = new DeclarationEntries(parts, await clampToJournal(stored, journal));
     await list.#catchUp();
     await list.#store();
@@ -100,9 +103,8 @@ export class DeclarationEntries {
     const { rows, node } = this.#parts;
     const value: StoredList = { index: this.#index, entries: [...this.#entries] };
     if (value.index === this.#stored) return;
-    const place = { table: 'setting', id: idOf(node) } as const;
-    const version = (await rows.get(place.table, place.id))?.version ?? 0;
-    await rows.commit({ put: [{ ...place, version: version + 1, value }] });
+    const id = idOf(node);
+    await rows.commit(listTable.upsert(id, await rows.get(listTable, id), value));
     this.#stored = value.index;
   }
 }

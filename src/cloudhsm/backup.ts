@@ -2,11 +2,12 @@
  * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an encrypted
  * file of the host (docs/formats/hsm-store.md, "Backup").
  */
+
 import type { AccountRegion } from '../core/ids.ts';
 import type { BackupState, ClusterMode, Tag } from '../core/shapes/cloudhsmv2.ts';
 import type { Mode } from '../hsm/protocol/values.ts';
-import type { RowRef } from '../store/contract.ts';
 import type { RowsChange, Stored } from '../store/rows-contract.ts';
+import { defineTable } from '../store/table.ts';
 import { accountRegionPrefix, type ClusterRecord, type Initialization } from './cluster.ts';
 
 export interface BackupContent {
@@ -40,17 +41,15 @@ export interface BackupRecord extends AccountRegion {
   /** Set when the backup is READY. */
   readonly content?: BackupContent;
 }
+export const hsmBackupTable = defineTable<BackupRecord>({ name: 'hsm-backup' });
 export type StoredBackup = Stored<BackupRecord>;
 
-export const backupRow = (accountRegion: AccountRegion, id: string): RowRef => ({
-  table: 'hsm-backup',
-  id: accountRegionPrefix(accountRegion) + id,
-});
+export const backupRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
 
 /** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
-export const replaceBackup = (stored: StoredBackup, value: BackupRecord): RowsChange => ({
-  put: [{ ...backupRow(value, value.id), version: stored.version + 1, value }],
-});
+export const replaceBackup = (stored: StoredBackup, value: BackupRecord): RowsChange =>
+  hsmBackupTable.update(stored, value);
 
 /** Like `replaceBackup`, but changes only the given fields. */
 export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): RowsChange =>

@@ -1,8 +1,9 @@
 /** Reads backups from the database. */
+
 import type { AccountRegion } from '../core/ids.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
-import { type BackupRecord, backupRow, type StoredBackup } from './backup.ts';
+import { backupRowId, hsmBackupTable, type StoredBackup } from './backup.ts';
 import { accountRegionPrefix } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
 
@@ -14,8 +15,7 @@ export class Backups {
   }
 
   get(accountRegion: AccountRegion, id: string): Promise<StoredBackup | undefined> {
-    const row = backupRow(accountRegion, id);
-    return this.#rows.get<BackupRecord>(row.table, row.id);
+    return this.#rows.get(hsmBackupTable, backupRowId(accountRegion, id));
   }
 
   /** Throws CloudHsmResourceNotFoundException if there is none, or if it is destroyed. */
@@ -27,9 +27,7 @@ export class Backups {
 
   /** Includes destroyed backups. In byte order of the ids. */
   all(accountRegion: AccountRegion): Promise<readonly StoredBackup[]> {
-    return Array.fromAsync(
-      scanAll<StoredBackup>(this.#rows, 'hsm-backup', accountRegionPrefix(accountRegion)),
-    );
+    return Array.fromAsync(scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion)));
   }
 
   /** Newest first. */

@@ -2,12 +2,13 @@
  * A cluster: one row of table `hsm-cluster`, `<account>/<region>/<cluster id>`, with its HSMs. The row has the
  * desired state; the reported state of each HSM is in hsm-host/client.ts.
  */
+
 import type { AccountRegion } from '../core/ids.ts';
 import type { ClusterMode, Tag } from '../core/shapes/cloudhsmv2.ts';
 import type { Bootstrap } from '../hsm/protocol/host-messages.ts';
 import type { Mode } from '../hsm/protocol/values.ts';
-import type { RowRef } from '../store/contract.ts';
 import type { RowsChange, Stored } from '../store/rows-contract.ts';
+import { defineIndex, defineTable } from '../store/table.ts';
 
 /** The stored states. DEGRADED is not stored, but derived from the HSMs. */
 export type StoredClusterState =
@@ -81,19 +82,19 @@ export interface ClusterRecord extends AccountRegion {
   /** When the next daily backup is due; set since the activation. */
   readonly nextBackup?: number;
 }
+export const clusterTable = defineTable<ClusterRecord>({ name: 'hsm-cluster' });
 export type StoredCluster = Stored<ClusterRecord>;
 
 /** Returns the prefix shared by the row ids of an account's clusters and backups in one Region. */
 export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
-export const clusterRow = (accountRegion: AccountRegion, id: string): RowRef => ({
-  table: 'hsm-cluster',
-  id: accountRegionPrefix(accountRegion) + id,
-});
+export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({ name: 'hsm-address' });
+
+export const clusterRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
 
 /** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
-export const replaceCluster = (stored: StoredCluster, value: ClusterRecord): RowsChange => ({
-  put: [{ ...clusterRow(value, value.id), version: stored.version + 1, value }],
-});
+export const replaceCluster = (stored: StoredCluster, value: ClusterRecord): RowsChange =>
+  clusterTable.update(stored, value);
 
 /** Like `replaceCluster`, but changes only the given fields. */
 export const putCluster = (stored: StoredCluster, change: Partial<ClusterRecord>): RowsChange =>

@@ -1,9 +1,13 @@
 /** Reads clusters from the database, and counts them for the limits of an account. */
+
 import type { AccountRegion } from '../core/ids.ts';
 import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
-import { accountRegionPrefix, type ClusterRecord, clusterRow, type StoredCluster } from './cluster.ts';
+import { defineTable } from '../store/table.ts';
+import { accountRegionPrefix, clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
+
+const limitTable = defineTable<Record<string, never>>({ name: 'hsm-limit' });
 
 /** Looks up cluster rows. It never writes: callers commit the changes. */
 export class Clusters {
@@ -13,8 +17,7 @@ export class Clusters {
   }
 
   get(accountRegion: AccountRegion, id: string): Promise<StoredCluster | undefined> {
-    const row = clusterRow(accountRegion, id);
-    return this.#rows.get<ClusterRecord>(row.table, row.id);
+    return this.#rows.get(clusterTable, clusterRowId(accountRegion, id));
   }
 
   /** Throws CloudHsmResourceNotFoundException if there is none, or if it is deleted. */
@@ -26,14 +29,12 @@ export class Clusters {
 
   /** Includes deleted clusters. In byte order of the ids. */
   all(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
-    return Array.fromAsync(
-      scanAll<StoredCluster>(this.#rows, 'hsm-cluster', accountRegionPrefix(accountRegion)),
-    );
+    return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
   }
 
   /** The clusters of every account and Region. */
   everywhere(): AsyncIterable<StoredCluster> {
-    return scanAll<StoredCluster>(this.#rows, 'hsm-cluster', '');
+    return scanAll(this.#rows, clusterTable, '');
   }
 
   /**
@@ -42,13 +43,13 @@ export class Clusters {
    */
   async counted({ account, region }: AccountRegion): Promise<Counted> {
     const id = `${account}/${region}`;
-    // Read the version first: if another commit comes before this one, the version no longer matches.
-    const version = (await this.#rows.get('hsm-limit', id))?.version ?? 0;
+    // Read this row before the clusters, so that a commit between the two reads causes a conflict.
+    const limit = await this.#rows.get(limitTable, id);
     const present = (await this.all({ account, region })).filter(({ value }) => value.state !== 'DELETED');
     return {
       clusters: present.length,
       hsms: present.reduce((sum, { value }) => sum + value.hsms.length, 0),
-      change: { put: [{ table: 'hsm-limit', id, version: version + 1, value: {} }] },
+      change: limitTable.upsert(id, limit, {}),
     };
   }
 }

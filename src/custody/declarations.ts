@@ -3,10 +3,12 @@
  * the server's user or its host have changed. Rows are never deleted, because past exposure depends on who had access
  * at the time.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { DeclarationsEntry } from '../audit/declaration-entries.ts';
-import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
+import { defineTable } from '../store/table.ts';
 
 /** A fact about the outside world, as the settings declare it. */
 export interface Declared {
@@ -30,6 +32,7 @@ export interface DeclaredSince extends Declaration {
   /** The id of the journal entry that records the change. Absent in older rows. */
   readonly event?: string;
 }
+export const declarationTable = defineTable<DeclaredSince>({ name: 'declaration' });
 
 /**
  * Returns the journal entries whose rows are missing. The server never deletes these rows, so the store was edited or
@@ -48,7 +51,7 @@ export function missingDeclarations(
 
 /** Returns the history of declarations, oldest first. */
 export const declarationsIn = (rows: Rows): Promise<readonly DeclaredSince[]> =>
-  Array.fromAsync(scanAll<Stored<DeclaredSince>>(rows, 'declaration', ''), ({ value }) => value);
+  Array.fromAsync(scanAll(rows, declarationTable, ''), ({ value }) => value);
 
 /** Returns the new row for the caller to commit, or undefined if the declaration equals the last one. */
 export async function changedDeclaration(
@@ -66,5 +69,5 @@ export async function changedDeclaration(
   // Keep the rows in order even if the clock was set back.
   const from = Math.max(now, (last?.from ?? 0) + 1);
   const id = String(from).padStart(15, '0');
-  return { put: [{ table: 'declaration', id, version: 1, value: { from, event, ...value } }] };
+  return declarationTable.insert(id, { from, event, ...value });
 }

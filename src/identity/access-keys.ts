@@ -2,6 +2,7 @@
  * Access keys are rows of the table `access-key`, keyed by access key id. The secret is stored as a token that only an
  * engine can open. It appears in plaintext only once, in the response that creates the key.
  */
+
 import { randomInt } from 'node:crypto';
 import type { Caller } from '../core/call.ts';
 import type { Clock } from '../core/clock.ts';
@@ -9,6 +10,7 @@ import { type AccountId, PARTITION, rootArn } from '../core/ids.ts';
 import { type Binding, encodeBinding } from '../engine/protocol/binding.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import type { RowsChange, Stored } from '../store/rows-contract.ts';
+import { defineTable, joinChanges } from '../store/table.ts';
 import type { Directory } from './iam/directory.ts';
 import { entityArn, type User } from './iam/entity.ts';
 
@@ -27,6 +29,7 @@ export interface AccessKey {
   /** Base64. */
   readonly token: string;
 }
+export const accessKeyTable = defineTable<AccessKey>({ name: 'access-key' });
 
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const RANDOM_CHARACTERS = 16;
@@ -59,10 +62,11 @@ export interface NewAccessKey {
   /** To be shown once, and never stored or logged. */
   readonly secret: string;
   /** Creates the key when committed. */
-  readonly row: NonNullable<RowsChange['put']>[number] & { readonly value: AccessKey };
+  readonly change: RowsChange;
+  readonly value: AccessKey;
 }
 
-/** Generates an access key for an account's root. The key exists only once the caller commits its `row`. */
+/** Generates an access key for an account's root. The key exists only once the caller commits its `change`. */
 export const newRootAccessKey = (
   engine: Engine,
   clock: Clock,
@@ -104,19 +108,20 @@ async function newAccessKey(
     created: clock.now(),
     token: Buffer.from(token).toString('base64'),
   };
-  return { accessKeyId, secret, row: { table: 'access-key', id: accessKeyId, version: 1, value } };
+  return { accessKeyId, secret, value, change: accessKeyTable.insert(accessKeyId, value) };
 }
 
 /** Returns the change that deletes an access key and removes it from its user's list. */
 export async function accessKeyDeletion(
-  { id, version, value }: Stored<AccessKey>,
+  stored: Stored<AccessKey>,
   directory: Directory,
 ): Promise<RowsChange> {
+  const { id, value } = stored;
   const user = value.user === undefined ? undefined : await directory.byId('user', value.user);
-  const deletion = { delete: [{ table: 'access-key', id, version }] } as const;
+  const deletion = accessKeyTable.delete(stored);
   if (user === undefined) return deletion;
   const accessKeys = user.value.accessKeys.filter((each) => each !== id);
-  return { ...(await directory.change('user', user, { accessKeys })), ...deletion };
+  return joinChanges(await directory.change('user', user, { accessKeys }), deletion);
 }
 
 /**

@@ -1,10 +1,12 @@
 /** Accounts are rows of the table `account`, keyed by id. Each is created with one root access key. */
+
 import { randomInt } from 'node:crypto';
 import type { Clock } from '../core/clock.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../core/ids.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
-import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
+import { defineTable, joinChanges } from '../store/table.ts';
 import { type NewAccessKey, newRootAccessKey } from './access-keys.ts';
 
 export interface Account {
@@ -17,6 +19,7 @@ export interface Account {
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
+export const accountTable = defineTable<Account>({ name: 'account' });
 
 /** The account that a server creates at its first start. */
 export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'account');
@@ -43,15 +46,14 @@ export async function newAccount(
 ): Promise<NewAccount> {
   const account: Account = { id, name, created: clock.now() };
   const accessKey = await newRootAccessKey(engine, clock, id, 'first');
-  const row = { table: 'account', id, version: 1, value: account } as const;
-  return { account, accessKey, change: { put: [row, accessKey.row] } };
+  return { account, accessKey, change: joinChanges(accountTable.insert(id, account), accessKey.change) };
 }
 
 /** Returns undefined if the account does not exist. */
 export const getAccount = async (rows: Rows, id: AccountId): Promise<Account | undefined> =>
-  (await rows.get<Account>('account', id))?.value;
+  (await rows.get(accountTable, id))?.value;
 
 /** Returns all accounts, sorted by id. */
 export async function listAccounts(rows: Rows): Promise<readonly Account[]> {
-  return Array.fromAsync(scanAll<Stored<Account>>(rows, 'account', ''), ({ value }) => value);
+  return Array.fromAsync(scanAll(rows, accountTable, ''), ({ value }) => value);
 }

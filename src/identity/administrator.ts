@@ -1,8 +1,10 @@
 /** The user that a new account gets for daily work, so that the root access key can be locked away. */
+
 import type { Clock } from '../core/clock.ts';
 import type { AccountId } from '../core/ids.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import type { Rows, RowsChange } from '../store/rows-contract.ts';
+import { joinChanges } from '../store/table.ts';
 import { type NewAccessKey, newUserAccessKey } from './access-keys.ts';
 import { Directory } from './iam/directory.ts';
 
@@ -35,5 +37,5 @@ export async function newAdministrator(
   const put = (change.put ?? []).map((row) =>
     row.table === 'iam' ? { ...row, value: { ...value, accessKeys: [accessKey.accessKeyId] } } : row,
   );
-  return { accessKey, change: { put: [...put, accessKey.row] } };
+  return { accessKey, change: joinChanges({ put }, accessKey.change) };
 }

@@ -10,9 +10,12 @@ import {
   type EntityKind,
   entityArn,
   type Group,
+  groupTable,
   type ManagedPolicy,
+  managedPolicyTable,
   type Role,
   type User,
+  userOrRoleTable,
 } from './iam/entity.ts';
 import { awsPolicies } from './iam/managed-policies.ts';
 import { defaultDocument } from './iam/policy-reference.ts';
@@ -63,7 +66,7 @@ export class CallerPermissions {
   /** A federated session that a root user created has only the permissions in its session policies. */
   async #rootFederatedPermissions(session: SessionClaims): Promise<Permissions> {
     const stored = (session.managed ?? []).filter((reference) => !reference.startsWith('arn:'));
-    await Promise.all(stored.map((id) => this.#rows.get<ManagedPolicy>('iam', id)));
+    await Promise.all(stored.map((id) => this.#rows.get(managedPolicyTable, id)));
     const allowed = this.#sessionPolicies(session) ?? [];
     return { identity: allowed, session: allowed, tags: tagMap(session.tags ?? []) };
   }
@@ -75,7 +78,7 @@ export class CallerPermissions {
 
   /** Returns undefined if a required row is not cached. With `isLoaded`, a missing session policy counts as deleted. */
   #collect(source: string, session: SessionClaims | undefined, isLoaded = false): Permissions | undefined {
-    const entity = this.#rows.peek<User | Role>('iam', source)?.value;
+    const entity = this.#rows.peek(userOrRoleTable, source)?.value;
     if (entity === undefined) return undefined;
     const identity = this.#policiesOf(entity);
     const boundary = entity.boundary === null ? undefined : this.#policy(entity.boundary);
@@ -93,10 +96,10 @@ export class CallerPermissions {
 
   /** Loads all rows that the caller's permissions depend on. */
   async #load(source: string, session: SessionClaims | undefined): Promise<Permissions> {
-    const entity = (await this.#rows.get<User | Role>('iam', source))?.value;
+    const entity = (await this.#rows.get(userOrRoleTable, source))?.value;
     if (entity === undefined) return { identity: [], tags: NO_TAGS };
     const groups = await Promise.all(
-      ('groups' in entity ? entity.groups : []).map((id) => this.#rows.get<Group>('iam', id)),
+      ('groups' in entity ? entity.groups : []).map((id) => this.#rows.get(groupTable, id)),
     );
     const holders = [entity, ...groups.flatMap((group) => (group === undefined ? [] : [group.value]))];
     const references = [
@@ -105,7 +108,7 @@ export class CallerPermissions {
       entity.boundary ?? '',
     ];
     const stored = references.filter((reference) => reference !== '' && !reference.startsWith('arn:'));
-    await Promise.all(stored.map((id) => this.#rows.get<ManagedPolicy>('iam', id)));
+    await Promise.all(stored.map((id) => this.#rows.get(managedPolicyTable, id)));
     const found = this.#collect(source, session, true);
     if (found === undefined) throw new NotCached(`the permissions of ${source} could not be loaded`);
     return found;
@@ -119,7 +122,7 @@ export class CallerPermissions {
       policies.push(policy);
     }
     for (const id of 'groups' in entity ? entity.groups : []) {
-      const group = this.#rows.peek<Group>('iam', id)?.value;
+      const group = this.#rows.peek(groupTable, id)?.value;
       const inherited = group && this.#policiesOf(group);
       if (inherited === undefined) return undefined;
       policies.push(...inherited);
@@ -155,7 +158,7 @@ export class CallerPermissions {
       this.#aws.set(reference, known);
       return known;
     }
-    const row = this.#rows.peek<ManagedPolicy>('iam', reference)?.value;
+    const row = this.#rows.peek(managedPolicyTable, reference)?.value;
     if (row === undefined) return undefined;
     return this.#compileOnce(row, () => [compile(defaultDocument(row), entityArn('policy', row))])[0];
   }

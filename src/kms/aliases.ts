@@ -2,10 +2,11 @@
  * Aliases are rows of table `alias`, `<account>/<region>/<alias name>`. Each has an index row in table `alias-by-key`,
  * `<account>/<region>/<key id>/<alias name>`, so that one scan finds the aliases of a key.
  */
+
 import type { AccountRegion, AliasName, KeyId } from '../core/ids.ts';
-import type { RowRef } from '../store/contract.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
+import { defineIndex, defineTable, joinChanges } from '../store/table.ts';
 import { accountRegionPrefix } from './key.ts';
 import type { MaybePromise } from './kms.ts';
 
@@ -16,19 +17,17 @@ export interface AliasRecord {
   readonly created: number;
   readonly updated: number;
 }
+export const aliasTable = defineTable<AliasRecord>({ name: 'alias' });
 export type StoredAlias = Stored<AliasRecord>;
 
-const aliasRow = (accountRegion: AccountRegion, name: string): RowRef => ({
-  table: 'alias',
-  id: accountRegionPrefix(accountRegion) + name,
-});
-const aliasByKeyRow = (accountRegion: AccountRegion, key: KeyId, name: string): RowRef => ({
-  table: 'alias-by-key',
-  id: keyPrefix(accountRegion, key) + name,
-});
+const aliasRowId = (accountRegion: AccountRegion, name: string): string =>
+  accountRegionPrefix(accountRegion) + name;
+const aliasByKeyRowId = (accountRegion: AccountRegion, key: KeyId, name: string): string =>
+  keyPrefix(accountRegion, key) + name;
 const keyPrefix = (accountRegion: AccountRegion, key: KeyId): string =>
   `${accountRegionPrefix(accountRegion)}${key}/`;
 type NamedAlias = Pick<AliasRecord, 'name'>;
+export const aliasesByKey = defineIndex<NamedAlias>({ name: 'alias-by-key' });
 
 /** Reads aliases by name or by target key. */
 export class Aliases {
@@ -38,8 +37,8 @@ export class Aliases {
   }
 
   find(accountRegion: AccountRegion, name: AliasName): MaybePromise<StoredAlias | undefined> {
-    const { table, id } = aliasRow(accountRegion, name);
-    return this.#rows.peek<AliasRecord>(table, id) ?? this.#rows.get<AliasRecord>(table, id);
+    const rowId = aliasRowId(accountRegion, name);
+    return this.#rows.peek(aliasTable, rowId) ?? this.#rows.get(aliasTable, rowId);
   }
 
   /** Lists aliases in byte order of their names, starting after `after`. */
@@ -49,7 +48,7 @@ export class Aliases {
     limit: number,
   ): Promise<readonly StoredAlias[]> {
     const prefix = accountRegionPrefix(accountRegion);
-    return this.#rows.scan<AliasRecord>('alias', prefix, {
+    return this.#rows.scan(aliasTable, prefix, {
       ...(after === undefined ? {} : { after: prefix + after }),
       limit,
     });
@@ -65,7 +64,7 @@ export class Aliases {
     const prefix = keyPrefix(accountRegion, key);
     for (let from = after === undefined ? undefined : prefix + after; ; ) {
       const wanted = limit - aliases.length;
-      const page = await this.#rows.scan<NamedAlias>('alias-by-key', prefix, {
+      const page = await this.#rows.scan(aliasesByKey, prefix, {
         ...(from === undefined ? {} : { after: from }),
         limit: wanted,
       });
@@ -77,7 +76,7 @@ export class Aliases {
   }
 
   async allOfKey(accountRegion: AccountRegion, key: KeyId): Promise<readonly StoredAlias[]> {
-    const rows = scanAll<Stored<NamedAlias>>(this.#rows, 'alias-by-key', keyPrefix(accountRegion, key));
+    const rows = scanAll(this.#rows, aliasesByKey, keyPrefix(accountRegion, key));
     return this.#ofKey(accountRegion, key, await Array.fromAsync(rows));
   }
 
@@ -92,20 +91,17 @@ export class Aliases {
 }
 
 /** Returns the change that inserts an alias and its index row. It conflicts if the name is taken. */
-export const putNewAlias = (accountRegion: AccountRegion, value: AliasRecord): RowsChange => ({
-  put: [
-    { ...aliasRow(accountRegion, value.name), version: 1, value },
-    { ...aliasByKeyRow(accountRegion, value.target, value.name), version: 1, value: { name: value.name } },
-  ],
-});
+export const putNewAlias = (accountRegion: AccountRegion, value: AliasRecord): RowsChange =>
+  joinChanges(
+    aliasTable.insert(aliasRowId(accountRegion, value.name), value),
+    aliasesByKey.insert(aliasByKeyRowId(accountRegion, value.target, value.name), { name: value.name }),
+  );
 
 /** Returns the change that deletes an alias. Its index row is never updated, so that version is always 1. */
-export const dropAlias = (accountRegion: AccountRegion, { value, version }: StoredAlias): RowsChange => ({
-  delete: [
-    { ...aliasRow(accountRegion, value.name), version },
-    { ...aliasByKeyRow(accountRegion, value.target, value.name), version: 1 },
-  ],
-});
+export function dropAlias(accountRegion: AccountRegion, alias: StoredAlias): RowsChange {
+  const { target, name } = alias.value;
+  return aliasesByKey.deleteWith(aliasTable.delete(alias), aliasByKeyRowId(accountRegion, target, name));
+}
 
 /** Returns the change that points an alias at `target` and updates the index. */
 export function moveAlias(
@@ -114,15 +110,11 @@ export function moveAlias(
   target: KeyId,
   time: number,
 ): RowsChange {
-  const { value, version } = alias;
-  const moved = { ...value, target, updated: time };
-  const put = [{ ...aliasRow(accountRegion, value.name), version: version + 1, value: moved }];
-  if (target === value.target) return { put };
-  return {
-    put: [
-      ...put,
-      { ...aliasByKeyRow(accountRegion, target, value.name), version: 1, value: { name: value.name } },
-    ],
-    delete: [{ ...aliasByKeyRow(accountRegion, value.target, value.name), version: 1 }],
-  };
+  const { name, target: previous } = alias.value;
+  const update = aliasTable.update(alias, { ...alias.value, target, updated: time });
+  if (target === previous) return update;
+  return joinChanges(
+    aliasesByKey.deleteWith(update, aliasByKeyRowId(accountRegion, previous, name)),
+    aliasesByKey.insert(aliasByKeyRowId(accountRegion, target, name), { name }),
+  );
 }

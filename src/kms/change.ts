@@ -1,17 +1,14 @@
 /** Builds the row changes that are joined into a call's single commit. */
+
 import type { RowsChange } from '../store/rows-contract.ts';
-import { type KeyFacts, type KeyRecord, keyRow } from './key.ts';
+import { type KeyFacts, type KeyRecord, keyRowId, keyTable } from './key.ts';
 import type { StoredKey } from './kms.ts';
 
 /** Returns the change that inserts a key. It conflicts if the id is taken. */
-export const putNewKey = (value: KeyRecord): RowsChange => ({
-  put: [{ ...keyRow(value, value.id), version: 1, value }],
-});
+export const putNewKey = (value: KeyRecord): RowsChange => keyTable.insert(keyRowId(value, value.id), value);
 
 /** Returns the change that replaces a key. It conflicts if the key was modified since it was read. */
-export const replaceKey = (stored: StoredKey, value: KeyRecord): RowsChange => ({
-  put: [{ ...keyRow(value, value.id), version: stored.version + 1, value }],
-});
+export const replaceKey = (stored: StoredKey, value: KeyRecord): RowsChange => keyTable.update(stored, value);
 
 /** Like `replaceKey`, but changes only the given members. */
 export const putKey = (stored: StoredKey, change: Partial<KeyFacts>): RowsChange =>
@@ -22,12 +19,3 @@ export const putKey = (stored: StoredKey, change: Partial<KeyFacts>): RowsChange
  * calls cannot exceed the alias limit or add an alias to a destroyed key.
  */
 export const bumpKeyVersion = (stored: StoredKey): RowsChange => putKey(stored, {});
-
-/** Merges changes so that they commit atomically. */
-export function joinChanges(...parts: readonly RowsChange[]): RowsChange {
-  return {
-    expect: parts.flatMap((part) => part.expect ?? []),
-    put: parts.flatMap((part) => part.put ?? []),
-    delete: parts.flatMap((part) => part.delete ?? []),
-  };
-}

@@ -10,11 +10,11 @@
  * key that was brought into HSMs. These ids cannot collide with others, because their fixed words are not valid Regions
  * or accounts.
  */
+
 import type { AccountId } from '../core/ids.ts';
-import type { RowRef } from '../store/contract.ts';
-import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
-import { joinChanges } from './change.ts';
+import { defineTable, joinChanges } from '../store/table.ts';
 import type { Holder, HsmExportRecord } from './lineage.ts';
 
 export interface ExportReceipt {
@@ -26,12 +26,14 @@ export interface ExportReceipt {
   readonly signed: string;
   readonly from: HsmExportRecord;
 }
+export const exportReceiptTable = defineTable<ExportReceipt>({ name: 'export-receipt' });
 
 /** An HSM key that also exists, or once existed, outside the HSMs. */
 export interface ExportedKey extends HsmExportRecord {
   /** `generated` means inside the cluster's HSMs. With any other origin, the key existed elsewhere before. */
   readonly origin: 'generated' | 'unwrapped' | 'imported';
 }
+const exportedKeyTable = defineTable<ExportedKey>({ name: 'lineage' });
 
 /** One export of key material from an HSM. */
 export interface Export extends ExportedKey {
@@ -40,11 +42,9 @@ export interface Export extends ExportedKey {
   /** Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin. */
   readonly publicKeyHash?: string;
 }
+const exportTable = defineTable<Export>({ name: 'lineage' });
 
-const exportReceiptRow = (account: AccountId, wrappedHash: string): RowRef => ({
-  table: 'export-receipt',
-  id: `${account}/${wrappedHash}`,
-});
+const exportReceiptRowId = (account: AccountId, wrappedHash: string): string => `${account}/${wrappedHash}`;
 
 const exportsPrefix = (account: AccountId, lineage: string): string => `${account}/hsm/${lineage}/`;
 
@@ -59,8 +59,8 @@ export async function recordExportReceipt(
   receipt: ExportReceipt,
   owner = account,
 ): Promise<RowsChange> {
-  const row = exportReceiptRow(account, wrappedHash);
-  if ((await rows.get(row.table, row.id)) !== undefined) return {};
+  const id = exportReceiptRowId(account, wrappedHash);
+  if ((await rows.get(exportReceiptTable, id)) !== undefined) return {};
   const { from, publicKeyHash } = receipt;
   const left = await recordExport(rows, owner, {
     ...from,
@@ -68,7 +68,7 @@ export async function recordExportReceipt(
     publicKeyHash,
     origin: 'generated',
   });
-  return joinChanges({ put: [{ ...row, version: 1, value: receipt }] }, left);
+  return joinChanges(exportReceiptTable.insert(id, receipt), left);
 }
 
 /**
@@ -78,27 +78,21 @@ export async function recordExportReceipt(
 export async function recordExport(rows: Rows, account: AccountId, left: Export): Promise<RowsChange> {
   const time = String(left.time).padStart(15, '0');
   const id = `${exportsPrefix(account, left.lineage)}${time}-${left.wrappedHash}`;
-  const missing = async (row: RowRef) => ((await rows.get(row.table, row.id)) === undefined ? [row] : []);
-  const wanted = await Promise.all(
-    [{ table: 'lineage', id } as const, exportRow(left.wrappedHash)].map(missing),
-  );
-  return { put: wanted.flat().map((row) => ({ ...row, version: 1, value: left })) };
+  const insertIfMissing = async (rowId: string) =>
+    (await rows.get(exportTable, rowId)) === undefined ? exportTable.insert(rowId, left) : {};
+  return joinChanges(await Promise.all([id, exportRowId(left.wrappedHash)].map(insertIfMissing)));
 }
 
-const exportRow = (wrappedHash: string): RowRef => ({ table: 'lineage', id: `export/${wrappedHash}` });
+const exportRowId = (wrappedHash: string): string => `export/${wrappedHash}`;
 
 /** Finds an export by the hash of the wrapped bytes. Returns undefined if no HSM of this server reported it. */
 export async function findExport(rows: Rows, wrappedHash: string): Promise<Export | undefined> {
-  const { table, id } = exportRow(wrappedHash);
-  return (await rows.get<Export>(table, id))?.value;
+  return (await rows.get(exportTable, exportRowId(wrappedHash)))?.value;
 }
 
 /** Returns all recorded exports of a material, oldest first. */
 export const exportsOf = (rows: Rows, account: AccountId, lineage: string): Promise<readonly Export[]> =>
-  Array.fromAsync(
-    scanAll<Stored<Export>>(rows, 'lineage', exportsPrefix(account, lineage)),
-    ({ value }) => value,
-  );
+  Array.fromAsync(scanAll(rows, exportTable, exportsPrefix(account, lineage)), ({ value }) => value);
 
 /** Returns the change that records a key that was unwrapped into HSMs, or an empty one if it is already recorded. */
 export async function recordUnwrapped(
@@ -106,18 +100,15 @@ export async function recordUnwrapped(
   account: AccountId,
   key: Omit<ExportedKey, 'origin'>,
 ): Promise<RowsChange> {
-  const row = { table: 'lineage', id: `${account}/unwrapped/${key.lineage}` } as const;
-  if ((await rows.get(row.table, row.id)) !== undefined) return {};
-  return { put: [{ ...row, version: 1, value: { ...key, origin: 'unwrapped' } }] };
+  const id = `${account}/unwrapped/${key.lineage}`;
+  if ((await rows.get(exportedKeyTable, id)) !== undefined) return {};
+  return exportedKeyTable.insert(id, { ...key, origin: 'unwrapped' });
 }
 
 /** Returns all records of keys that were exported from an account's HSMs or unwrapped into them. */
 export const exportedKeysOf = async (rows: Rows, account: AccountId): Promise<readonly ExportedKey[]> => {
   const all = ['hsm', 'unwrapped'].map((kind) =>
-    Array.fromAsync(
-      scanAll<Stored<ExportedKey>>(rows, 'lineage', `${account}/${kind}/`),
-      ({ value }) => value,
-    ),
+    Array.fromAsync(scanAll(rows, exportedKeyTable, `${account}/${kind}/`), ({ value }) => value),
   );
   return (await Promise.all(all)).flat();
 };
@@ -129,7 +120,6 @@ export async function findExportReceipt(
   wrappedHash: string,
   publicKeyHash: string,
 ): Promise<ExportReceipt | undefined> {
-  const { table, id } = exportReceiptRow(account, wrappedHash);
-  const found = (await rows.get<ExportReceipt>(table, id))?.value;
+  const found = (await rows.get(exportReceiptTable, exportReceiptRowId(account, wrappedHash)))?.value;
   return found?.publicKeyHash === publicKeyHash ? found : undefined;
 }

@@ -7,10 +7,10 @@
 import type { AccountId, AccountRegion, KeyId, Region } from '../core/ids.ts';
 import { cacheKeyOf, LruCache, MIB, smallValue } from '../core/lru-cache.ts';
 import type { GrantConstraints, GrantOperation } from '../core/shapes/kms.ts';
-import type { RowRef } from '../store/contract.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
-import { joinChanges, putKey } from './change.ts';
+import { defineIndex, defineTable, joinChanges } from '../store/table.ts';
+import { putKey } from './change.ts';
 import { limitExceeded } from './errors.ts';
 import { accountRegionPrefix, arnOf, type KeyRecord } from './key.ts';
 import type { MaybePromise, StoredKey } from './kms.ts';
@@ -35,11 +35,13 @@ export interface GrantRecord {
   /** A revoked grant with a name keeps its row, because the same grant can be created again under the same id. */
   readonly revoked?: true;
 }
+export const grantTable = defineTable<GrantRecord>({ name: 'grant' });
 type StoredGrant = Stored<GrantRecord>;
 
 interface GranteeRecord {
   readonly grants: readonly string[];
 }
+const granteeTable = defineTable<GranteeRecord>({ name: 'grant-by-grantee' });
 
 /** Service quota "Grants per KMS key". */
 const MAX_PER_KEY = 50_000;
@@ -50,18 +52,16 @@ const [MIN_PAGE, MAX_PAGE] = [100, 500];
 
 const keyPrefix = ({ account, region }: AccountRegion, key: KeyId): string =>
   `${accountRegionPrefix({ account, region })}${key}/`;
-const grantRow = (key: AccountRegion, keyId: KeyId, id: string): RowRef => ({
-  table: 'grant',
-  id: keyPrefix(key, keyId) + id,
-});
-const granteeRow = (key: KeyRecord, grantee: string): RowRef => ({
-  table: 'grant-by-grantee',
-  id: keyPrefix(key, key.id) + grantee,
-});
-const retirerRow = ({ account, region, keyId, id }: GrantRecord, retirer: string): RowRef => ({
-  table: 'grant-by-retirer',
-  id: `${region}/${retirer}/${account}/${keyId}/${id}`,
-});
+const grantRowId = (key: AccountRegion, keyId: KeyId, id: string): string => keyPrefix(key, keyId) + id;
+const granteeRowId = (key: KeyRecord, grantee: string): string => keyPrefix(key, key.id) + grantee;
+const grantsByRetirer = defineIndex<Record<string, never>>({ name: 'grant-by-retirer' });
+/** Adds the deletion of a grant's index entry, if it has one, to the change that ends the grant. */
+const withoutRetirer = (change: RowsChange, grant: GrantRecord): RowsChange =>
+  grant.retirer === undefined || grant.revoked
+    ? change
+    : grantsByRetirer.deleteWith(change, retirerRowId(grant, grant.retirer));
+const retirerRowId = ({ account, region, keyId, id }: GrantRecord, retirer: string): string =>
+  `${region}/${retirer}/${account}/${keyId}/${id}`;
 
 /** Reads grants, and builds the changes that keep grants and their indexes consistent. */
 export class Grants {
@@ -81,13 +81,11 @@ export class Grants {
   /** Returns the grants of one principal on one key, synchronously if all rows are cached. */
   ofGrantee(key: KeyRecord, grantee: string): MaybePromise<readonly GrantRecord[]> {
     if (this.#principalsWithoutGrants.get(`${cacheKeyOf(key)} ${grantee}`)) return [];
-    const row = granteeRow(key, grantee);
-    const known = this.#rows.peek<GranteeRecord>(row.table, row.id);
+    const known = this.#rows.peek(granteeTable, granteeRowId(key, grantee));
     if (known === undefined) return this.#loadGrantee(key, grantee);
     const grants: GrantRecord[] = [];
     for (const id of known.value.grants) {
-      const { table, id: rowId } = grantRow(key, key.id, id);
-      const grant = this.#rows.peek<GrantRecord>(table, rowId);
+      const grant = this.#rows.peek(grantTable, grantRowId(key, key.id, id));
       if (grant === undefined) return this.#loadGrantee(key, grantee);
       if (!grant.value.revoked) grants.push(grant.value);
     }
@@ -95,8 +93,7 @@ export class Grants {
   }
 
   async #loadGrantee(key: KeyRecord, grantee: string): Promise<readonly GrantRecord[]> {
-    const row = granteeRow(key, grantee);
-    const stored = await this.#rows.get<GranteeRecord>(row.table, row.id);
+    const stored = await this.#rows.get(granteeTable, granteeRowId(key, grantee));
     if (stored === undefined) {
       this.#cacheNoGrants(key, grantee);
       return [];
@@ -110,8 +107,7 @@ export class Grants {
   }
 
   #get(key: AccountRegion, keyId: KeyId, id: string): Promise<StoredGrant | undefined> {
-    const row = grantRow(key, keyId, id);
-    return this.#rows.get<GrantRecord>(row.table, row.id);
+    return this.#rows.get(grantTable, grantRowId(key, keyId, id));
   }
 
   /** Lists grants in the order of their ids, starting after `after`. */
@@ -125,7 +121,7 @@ export class Grants {
     const size = Math.min(Math.max(limit, MIN_PAGE), MAX_PAGE);
     const found: GrantRecord[] = [];
     for (let from = after === undefined ? undefined : prefix + after; ; ) {
-      const page = await this.#rows.scan<GrantRecord>('grant', prefix, {
+      const page = await this.#rows.scan(grantTable, prefix, {
         ...(from !== undefined && { after: from }),
         limit: size,
       });
@@ -144,14 +140,10 @@ export class Grants {
     limit: number,
   ): Promise<readonly GrantRecord[]> {
     const all = `${region}/${retirer}/`;
-    const rows = await this.#rows.scan<object>(
-      'grant-by-retirer',
-      owner === undefined ? all : `${all}${owner}/`,
-      {
-        ...(after !== undefined && { after: all + after }),
-        limit,
-      },
-    );
+    const rows = await this.#rows.scan(grantsByRetirer, owner === undefined ? all : `${all}${owner}/`, {
+      ...(after !== undefined && { after: all + after }),
+      limit,
+    });
     const found = await Promise.all(
       rows.map(({ id }) => {
         const [account, keyId, grant] = id.slice(all.length).split('/') as [AccountId, KeyId, string];
@@ -167,40 +159,35 @@ export class Grants {
    */
   async create(key: StoredKey, value: GrantRecord): Promise<RowsChange> {
     const { grants: count = 0 } = key.value;
-    const grantee = granteeRow(key.value, value.grantee);
+    const grantee = granteeRowId(key.value, value.grantee);
     const [before, listed] = await Promise.all([
       this.#get(value, value.keyId, value.id),
-      this.#rows.get<GranteeRecord>(grantee.table, grantee.id),
+      this.#rows.get(granteeTable, grantee),
     ]);
     const grants = listed?.value.grants ?? [];
     if (count >= MAX_PER_KEY)
       throw limitExceeded(`The key ${arnOf(key.value)} has ${MAX_PER_KEY} grants, which is the limit.`);
     if (grants.length >= MAX_PER_GRANTEE)
       throw limitExceeded(`The principal has ${MAX_PER_GRANTEE} grants of this key, which is the limit.`);
-    const put = [
-      { ...grantRow(value, value.keyId, value.id), version: (before?.version ?? 0) + 1, value },
-      { ...grantee, version: (listed?.version ?? 0) + 1, value: { grants: [...grants, value.id] } },
-      ...(value.retirer === undefined
-        ? []
-        : [{ ...retirerRow(value, value.retirer), version: 1, value: {} }]),
-    ];
-    return joinChanges({ put }, putKey(key, { grants: count + 1 }));
+    return joinChanges(
+      grantTable.upsert(grantRowId(value, value.keyId, value.id), before, value),
+      granteeTable.upsert(grantee, listed, { grants: [...grants, value.id] }),
+      value.retirer === undefined ? {} : grantsByRetirer.insert(retirerRowId(value, value.retirer), {}),
+      putKey(key, { grants: count + 1 }),
+    );
   }
 
   /** Returns the change that removes a revoked or retired grant. */
-  async drop(key: StoredKey, { value, version }: StoredGrant): Promise<RowsChange> {
-    const row = grantRow(value, value.keyId, value.id);
-    const grantee = granteeRow(key.value, value.grantee);
-    const listed = await this.#rows.get<GranteeRecord>(grantee.table, grantee.id);
+  async drop(key: StoredKey, grant: StoredGrant): Promise<RowsChange> {
+    const { value } = grant;
+    const grantee = granteeRowId(key.value, value.grantee);
+    const listed = await this.#rows.get(granteeTable, grantee);
     const grants = (listed?.value.grants ?? []).filter((id) => id !== value.id);
-    const gone: RowsChange =
-      value.name === ''
-        ? { delete: [{ ...row, version }] }
-        : { put: [{ ...row, version: version + 1, value: { ...value, revoked: true } }] };
+    const gone =
+      value.name === '' ? grantTable.delete(grant) : grantTable.update(grant, { ...value, revoked: true });
     return joinChanges(
-      gone,
-      { put: [{ ...grantee, version: (listed?.version ?? 0) + 1, value: { grants } }] },
-      value.retirer === undefined ? {} : { delete: [{ ...retirerRow(value, value.retirer), version: 1 }] },
+      withoutRetirer(gone, value),
+      granteeTable.upsert(grantee, listed, { grants }),
       putKey(key, { grants: (key.value.grants ?? 1) - 1 }),
     );
   }
@@ -208,15 +195,12 @@ export class Grants {
   /** Returns the change that deletes all grants of a key and their index rows, when the key is destroyed. */
   async dropAll(key: KeyRecord): Promise<RowsChange> {
     const prefix = keyPrefix(key, key.id);
-    const gone: (RowRef & { readonly version: number })[] = [];
-    for await (const { id, version, value } of scanAll<StoredGrant>(this.#rows, 'grant', prefix)) {
-      gone.push({ table: 'grant', id, version });
-      if (value.retirer !== undefined && !value.revoked)
-        gone.push({ ...retirerRow(value, value.retirer), version: 1 });
-    }
-    for await (const { id, version } of scanAll<Stored<object>>(this.#rows, 'grant-by-grantee', prefix))
-      gone.push({ table: 'grant-by-grantee', id, version });
-    return { delete: gone };
+    return joinChanges(
+      await Array.fromAsync(scanAll(this.#rows, grantTable, prefix), (grant) =>
+        withoutRetirer(grantTable.delete(grant), grant.value),
+      ),
+      await Array.fromAsync(scanAll(this.#rows, granteeTable, prefix), granteeTable.delete),
+    );
   }
 }
 

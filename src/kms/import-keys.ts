@@ -2,14 +2,15 @@
  * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. They are rows of
  * table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are excluded from backups.
  */
+
 import { DAY_MS } from '../core/clock.ts';
-import type { RowRef } from '../store/contract.ts';
-import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
+import { defineTable, joinChanges } from '../store/table.ts';
 import type { ImportBackend, ImportKey, Wrapping } from './backend.ts';
 import { expiredImportToken, foreignImportToken, invalidImportToken, throttled } from './errors.ts';
 import { encodeImportToken, parseImportToken } from './import-token.ts';
-import { type KeyRecord, keyRow } from './key.ts';
+import { type KeyRecord, keyRowId, keyTable } from './key.ts';
 import type { StoredKey } from './kms.ts';
 import type { Timers } from './timers.ts';
 
@@ -24,16 +25,15 @@ export interface ImportKeyRow extends Wrapping {
   /** Milliseconds since the epoch. */
   readonly validTo: number;
 }
+export const importKeyTable = defineTable<ImportKeyRow>({ name: 'import-key' });
 export interface FoundImportKey {
   readonly importKey: ImportKey;
   /** The change that deletes the import key, to be committed with the import. */
   readonly spend: RowsChange;
 }
 
-const importKeyRow = (key: Pick<KeyRecord, 'account' | 'region' | 'id'>, publicKeyHash: string): RowRef => ({
-  table: 'import-key',
-  id: `${keyRow(key, key.id).id}/${publicKeyHash}`,
-});
+const importKeyRowId = (key: Pick<KeyRecord, 'account' | 'region' | 'id'>, publicKeyHash: string): string =>
+  `${keyRowId(key, key.id)}/${publicKeyHash}`;
 
 /** Issues import keys with their import tokens, and verifies the tokens that clients present. */
 export class ImportKeys {
@@ -49,20 +49,19 @@ export class ImportKeys {
   }
 
   /** Generates an import key and its token. The returned change conflicts if the KMS key was modified meanwhile. */
-  async create({ value: key, version }: StoredKey, wrapping: Wrapping, time: number) {
+  async create(stored: StoredKey, wrapping: Wrapping, time: number) {
+    const key = stored.value;
     const { publicKey, publicKeyHash, token } = await this.#generate(key, wrapping);
     const validTo = time + VALID_MS;
-    const ref = importKeyRow(key, publicKeyHash);
+    const id = importKeyRowId(key, publicKeyHash);
     const content = encodeImportToken({ ...wrapping, validTo, publicKeyHash });
-    const mac = await this.#backend.authenticate(ref.id, content);
+    const mac = await this.#backend.authenticate(id, content);
     const value: ImportKeyRow = { ...wrapping, token: Buffer.from(token).toString('base64'), validTo };
-    const change: RowsChange = {
-      expect: [{ ...keyRow(key, key.id), version }],
-      put: [
-        { ...ref, version: 1, value },
-        ...(this.#timers.dropImportKeyAt(key, publicKeyHash, validTo).put ?? []),
-      ],
-    };
+    const change = joinChanges(
+      keyTable.expect(stored),
+      importKeyTable.insert(id, value),
+      this.#timers.dropImportKeyAt(key, publicKeyHash, validTo),
+    );
     return { publicKey, publicKeyHash, importToken: Buffer.concat([content, mac]), validTo, change };
   }
 
@@ -74,10 +73,10 @@ export class ImportKeys {
     const parsed = parseImportToken(token);
     if (parsed === undefined) throw foreignImportToken();
     const { facts, content, mac } = parsed;
-    const ref = importKeyRow(key, facts.publicKeyHash);
-    if (!(await this.#backend.isAuthentic(ref.id, content, mac))) throw foreignImportToken();
+    const id = importKeyRowId(key, facts.publicKeyHash);
+    if (!(await this.#backend.isAuthentic(id, content, mac))) throw foreignImportToken();
     if (facts.validTo <= time) throw expiredImportToken('The import token is expired.');
-    const stored = await this.#rows.get<ImportKeyRow>(ref.table, ref.id);
+    const stored = await this.#rows.get(importKeyTable, id);
     if (stored === undefined)
       throw invalidImportToken(
         'The import token was used already, or was issued before a backup was restored.',
@@ -92,7 +91,7 @@ export class ImportKeys {
         publicKeyHash: facts.publicKeyHash,
         token: Buffer.from(stored.value.token, 'base64'),
       },
-      spend: { delete: [{ ...ref, version: stored.version }] },
+      spend: importKeyTable.delete(stored),
     };
   }
 
@@ -101,17 +100,15 @@ export class ImportKeys {
     key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
     publicKeyHash: string,
   ): Promise<RowsChange | undefined> {
-    const ref = importKeyRow(key, publicKeyHash);
-    const stored = await this.#rows.get(ref.table, ref.id);
-    return stored && { delete: [{ ...ref, version: stored.version }] };
+    const id = importKeyRowId(key, publicKeyHash);
+    const stored = await this.#rows.get(importKeyTable, id);
+    return stored && importKeyTable.delete(stored);
   }
 
   /** Returns the change that deletes all import keys of a KMS key. */
   async dropAll(key: KeyRecord): Promise<RowsChange> {
-    const found = scanAll<Stored<ImportKeyRow>>(this.#rows, 'import-key', `${keyRow(key, key.id).id}/`);
-    return {
-      delete: await Array.fromAsync(found, ({ id, version }) => ({ table: 'import-key', id, version })),
-    };
+    const found = scanAll(this.#rows, importKeyTable, `${keyRowId(key, key.id)}/`);
+    return joinChanges(await Array.fromAsync(found, importKeyTable.delete));
   }
 
   async #generate(key: KeyRecord, wrapping: Wrapping) {

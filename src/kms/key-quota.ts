@@ -6,12 +6,13 @@
  * periodically to pick up destroyed keys and the keys of other nodes. The limit can therefore be exceeded by keys that
  * other nodes created since the last reload, and by calls that were in flight during it.
  */
+
 import type { AccountRegion } from '../core/ids.ts';
 import { LruCache, MIB, smallValue } from '../core/lru-cache.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { limitExceeded } from './errors.ts';
-import { accountRegionPrefix } from './key.ts';
+import { accountRegionPrefix, keyTable } from './key.ts';
 
 interface Count {
   readonly asOf: number;
@@ -65,7 +66,7 @@ export class KeyQuota {
 
   async #load(accountRegion: AccountRegion, prefix: string): Promise<{ keys: number }> {
     const [all, aliases] = await Promise.all([
-      this.#rows.count('key', prefix),
+      this.#rows.count(keyTable, prefix),
       this.#aliases.list(accountRegion, MANAGED, MAX_MANAGED),
     ]);
     return { keys: all - aliases.filter(({ value }) => value.name.startsWith(MANAGED)).length };

@@ -2,12 +2,13 @@
  * A custom key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The password of
  * `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the engine opens.
  */
+
 import { createHash, randomUUID } from 'node:crypto';
 import { type AccountRegion, PARTITION } from '../core/ids.ts';
 import type { ConnectionErrorCodeType, ConnectionStateType } from '../core/shapes/kms.ts';
 import { type Binding, encodeBinding } from '../engine/protocol/binding.ts';
-import type { RowRef } from '../store/contract.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import { defineTable, joinChanges } from '../store/table.ts';
 import { accountRegionPrefix } from './key.ts';
 
 /** The crypto user that Lockholm logs in as. It is reserved for Lockholm. */
@@ -60,22 +61,20 @@ export interface KeyStoreRecord extends AccountRegion {
   readonly attempt: string;
   readonly credential: Credential;
 }
+export const keyStoreTable = defineTable<KeyStoreRecord>({ name: 'key-store' });
 export type StoredKeyStore = Stored<KeyStoreRecord>;
 
 /** Returns the table and id of a key store's row. */
-export const keyStoreRow = (accountRegion: AccountRegion, id: string): RowRef => ({
-  table: 'key-store',
-  id: accountRegionPrefix(accountRegion) + id,
-});
+export const keyStoreRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
 
 /** Like `replaceKeyStore`, but changes only the given members. */
 export const putKeyStore = (stored: StoredKeyStore, change: Partial<KeyStoreRecord>): RowsChange =>
   replaceKeyStore(stored, { ...stored.value, ...change });
 
 /** Returns the change that replaces a key store. It conflicts if the row was modified since it was read. */
-export const replaceKeyStore = (stored: StoredKeyStore, value: KeyStoreRecord): RowsChange => ({
-  put: [{ ...keyStoreRow(value, value.id), version: stored.version + 1, value }],
-});
+export const replaceKeyStore = (stored: StoredKeyStore, value: KeyStoreRecord): RowsChange =>
+  keyStoreTable.update(stored, value);
 
 /** Generates a random id in AWS's format: `cks-` and 17 hexadecimal digits. */
 export const newKeyStoreId = (): string =>
@@ -89,15 +88,13 @@ export interface CredentialRow {
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
+export const credentialTable = defineTable<CredentialRow>({ name: 'store-credential' });
 
 /** Returns the table and id of the row that holds one of a store's passwords. */
-export const credentialRow = (
+export const credentialRowId = (
   store: AccountRegion & { readonly id: string },
   name: CredentialName,
-): RowRef => ({
-  table: 'store-credential',
-  id: `${accountRegionPrefix(store)}${store.id}/${name}`,
-});
+): string => `${accountRegionPrefix(store)}${store.id}/${name}`;
 
 /** Returns the change that inserts or replaces a password. */
 export async function putCredential(
@@ -106,9 +103,8 @@ export async function putCredential(
   name: CredentialName,
   value: CredentialRow,
 ): Promise<RowsChange> {
-  const row = credentialRow(store, name);
-  const version = (await rows.get(row.table, row.id))?.version ?? 0;
-  return { put: [{ ...row, version: version + 1, value }] };
+  const id = credentialRowId(store, name);
+  return credentialTable.upsert(id, await rows.get(credentialTable, id), value);
 }
 
 /** Returns the change that deletes the named passwords. After the commit, the caller must erase the deleted rows. */
@@ -118,11 +114,10 @@ export async function dropCredentials(
   names: readonly CredentialName[],
 ): Promise<RowsChange> {
   const found = names.map(async (name) => {
-    const row = credentialRow(store, name);
-    const stored = await rows.get(row.table, row.id);
-    return stored === undefined ? [] : [{ ...row, version: stored.version }];
+    const stored = await rows.get(credentialTable, credentialRowId(store, name));
+    return stored === undefined ? {} : credentialTable.delete(stored);
   });
-  return { delete: (await Promise.all(found)).flat() };
+  return joinChanges(await Promise.all(found));
 }
 
 /** Returns the binding that ties a password's token to one key store. */

@@ -1,11 +1,15 @@
 /** Finds custom key stores. An account has only a few per Region, so they are listed without paging. */
+
 import type { AccountRegion } from '../core/ids.ts';
 import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
+import { defineTable } from '../store/table.ts';
 import { storeNotFound } from './errors.ts';
-import { accountRegionPrefix } from './key.ts';
-import { type KeyStoreRecord, keyStoreRow, type StoredKeyStore } from './key-store.ts';
-import type { MaybePromise, StoredKey } from './kms.ts';
+import { accountRegionPrefix, keyTable } from './key.ts';
+import { type KeyStoreRecord, keyStoreRowId, keyStoreTable, type StoredKeyStore } from './key-store.ts';
+import type { MaybePromise } from './kms.ts';
+
+const limitTable = defineTable<Record<string, never>>({ name: 'key-store-limit' });
 
 /** Reads key stores from their rows. `require` rejects with CustomKeyStoreNotFoundException for a missing one. */
 export class KeyStores {
@@ -15,10 +19,8 @@ export class KeyStores {
   }
 
   get(accountRegion: AccountRegion, id: string): MaybePromise<StoredKeyStore | undefined> {
-    const row = keyStoreRow(accountRegion, id);
-    return (
-      this.#rows.peek<KeyStoreRecord>(row.table, row.id) ?? this.#rows.get<KeyStoreRecord>(row.table, row.id)
-    );
+    const rowId = keyStoreRowId(accountRegion, id);
+    return this.#rows.peek(keyStoreTable, rowId) ?? this.#rows.get(keyStoreTable, rowId);
   }
 
   async require(accountRegion: AccountRegion, id: string): Promise<StoredKeyStore> {
@@ -29,14 +31,12 @@ export class KeyStores {
 
   /** Returns the stores of an account and Region, in byte order of their ids. */
   all(accountRegion: AccountRegion): Promise<readonly StoredKeyStore[]> {
-    return Array.fromAsync(
-      scanAll<StoredKeyStore>(this.#rows, 'key-store', accountRegionPrefix(accountRegion)),
-    );
+    return Array.fromAsync(scanAll(this.#rows, keyStoreTable, accountRegionPrefix(accountRegion)));
   }
 
   /** Returns the stores of all accounts and Regions. */
   everywhere(): AsyncIterable<StoredKeyStore> {
-    return scanAll<StoredKeyStore>(this.#rows, 'key-store', '');
+    return scanAll(this.#rows, keyStoreTable, '');
   }
 
   /**
@@ -48,15 +48,15 @@ export class KeyStores {
     readonly change: RowsChange;
   }> {
     const id = `${account}/${region}`;
-    // Read the version before the stores, so that a commit between the two reads causes a conflict.
-    const version = (await this.#rows.get('key-store-limit', id))?.version ?? 0;
+    // Read this row before the stores, so that a commit between the two reads causes a conflict.
+    const limit = await this.#rows.get(limitTable, id);
     const stores = await this.all({ account, region });
-    return { stores, change: { put: [{ table: 'key-store-limit', id, version: version + 1, value: {} }] } };
+    return { stores, change: limitTable.upsert(id, limit, {}) };
   }
 
   /** Returns whether the store contains any key, including keys that are pending deletion. */
   async hasKeys(store: KeyStoreRecord): Promise<boolean> {
-    for await (const { value } of scanAll<StoredKey>(this.#rows, 'key', accountRegionPrefix(store)))
+    for await (const { value } of scanAll(this.#rows, keyTable, accountRegionPrefix(store)))
       if (value.inStore?.id === store.id) return true;
     return false;
   }

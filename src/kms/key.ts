@@ -2,6 +2,7 @@
  * A KMS key is stored as one authenticated row of table `key`, `<account>/<region>/<key id>`. A key is a keyset:
  * versions of material with id and state, one of them current. Rotation adds a version.
  */
+
 import {
   type AccountId,
   type AccountRegion,
@@ -11,7 +12,7 @@ import {
   type Region,
 } from '../core/ids.ts';
 import type { KeyKind } from '../core/key-specs.ts';
-import type { RowRef } from '../store/contract.ts';
+import { defineTable } from '../store/table.ts';
 
 export interface Material {
   readonly id: MaterialId;
@@ -112,6 +113,7 @@ export interface KeyFacts {
 
 /** A union discriminated by key spec and usage, so that code that overlooks a family does not compile. */
 export type KeyRecord = KeyFacts & KeyKind;
+export const keyTable = defineTable<KeyRecord>({ name: 'key' });
 
 /** Returns whether deletion is scheduled, including for a primary key that still waits for its replicas. */
 export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
@@ -120,10 +122,8 @@ export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
 /** Returns the prefix of all row ids of an account in a Region. */
 export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
 /** Returns the table and id of a key's row. */
-export const keyRow = (accountRegion: AccountRegion, id: KeyId): RowRef => ({
-  table: 'key',
-  id: accountRegionPrefix(accountRegion) + id,
-});
+export const keyRowId = (accountRegion: AccountRegion, id: KeyId): string =>
+  accountRegionPrefix(accountRegion) + id;
 
 /** Caches the ARN for each version of a key's row, since every call uses it for look-ups. */
 const arns = new WeakMap<KeyRecord, string>();

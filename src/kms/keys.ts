@@ -15,7 +15,7 @@ import {
 import type { Rows } from '../store/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { invalidArn, notFound } from './errors.ts';
-import { accountRegionPrefix, type KeyRecord, keyRow } from './key.ts';
+import { accountRegionPrefix, keyRowId, keyTable } from './key.ts';
 import type { StoredKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { KmsCall, MaybePromise, StoredKey } from './kms.ts';
@@ -84,10 +84,10 @@ export class Keys {
   }
 
   get(accountRegion: AccountRegion, id: KeyId): MaybePromise<StoredKey | undefined> {
-    const row = keyRow(accountRegion, id);
-    const cached = this.#rows.peek<KeyRecord>(row.table, row.id);
+    const rowId = keyRowId(accountRegion, id);
+    const cached = this.#rows.peek(keyTable, rowId);
     if (cached !== undefined) return this.#withStore(cached);
-    return this.#rows.get<KeyRecord>(row.table, row.id).then((stored) => stored && this.#withStore(stored));
+    return this.#rows.get(keyTable, rowId).then((stored) => stored && this.#withStore(stored));
   }
 
   /** Attaches the key's custom key store, if it has one. */
@@ -114,7 +114,7 @@ export class Keys {
     limit: number,
   ): Promise<readonly StoredKey[]> {
     const prefix = accountRegionPrefix(accountRegion);
-    return this.#rows.scan<KeyRecord>('key', prefix, {
+    return this.#rows.scan(keyTable, prefix, {
       ...(after === undefined ? {} : { after: prefix + after }),
       limit,
     });

@@ -9,11 +9,12 @@
  * `arrival/<SHA-256 of the wrapped bytes>/<account>/<region>/<key id>/<material id>` finds the keys that imported an
  * HSM's export (see export-receipts.ts).
  */
+
 import type { AccountId } from '../core/ids.ts';
-import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { scanAll } from '../store/scan-all.ts';
+import { defineTable, joinChanges, untypedTable } from '../store/table.ts';
 import type { ErasureReceipt } from './backend.ts';
-import { joinChanges } from './change.ts';
 import { accountRegionPrefix, type KeyRecord } from './key.ts';
 import type { StoredKey } from './kms.ts';
 
@@ -72,6 +73,10 @@ export interface LineageRecord {
   /** Present for `destroyed` if an HSM signed a receipt for the erasure. Base64. */
   readonly erasure?: string;
 }
+export const lineageTable = defineTable<LineageRecord>({ name: 'lineage' });
+
+/** The same table for uses in which only the ids matter, such as its indexes. */
+export const lineageIds = untypedTable('lineage');
 
 type KeyName = Pick<KeyRecord, 'account' | 'region' | 'id'>;
 
@@ -91,7 +96,7 @@ function record(key: KeyName, materialId: string, value: LineageRecord, keyVersi
   const time = sortable(value.time);
   const name = keyVersion === undefined ? value.event : `${sortable(keyVersion)}-${value.event}`;
   const id = `${lineagePrefix(key, materialId)}${time}-${name}`;
-  return { put: [{ table: 'lineage', id, version: 1, value }] };
+  return lineageTable.insert(id, value);
 }
 
 interface When {
@@ -108,7 +113,7 @@ export const recordGenerated = (
 ): RowsChange =>
   joinChanges(
     record(key, materialId, { event: 'made', time, eventId, holders: HELD_BY_ENGINE, fingerprint }),
-    { put: [{ ...fingerprintRow(key, materialId, fingerprint), version: 1, value: {} }] },
+    lineageIds.insert(fingerprintRowId(key, materialId, fingerprint), {}),
   );
 
 /**
@@ -122,21 +127,15 @@ export async function recordReplicated(
   { time, eventId }: When,
 ): Promise<RowsChange> {
   const value = { event: 'replicated', time, eventId, holders: HELD_BY_ENGINE, fingerprint } as const;
-  const row = fingerprintRow(key, materialId, fingerprint);
-  const isListed = (await rows.get(row.table, row.id)) !== undefined;
   return joinChanges(
     record(key, materialId, value),
-    isListed ? {} : { put: [{ ...row, version: 1, value: {} }] },
+    await indexOnce(rows, fingerprintRowId(key, materialId, fingerprint)),
   );
 }
 
 /** Returns the fingerprint of a material of the key. */
 export async function fingerprintOf(rows: Rows, key: KeyName, materialId: string): Promise<string> {
-  for await (const { value } of scanAll<Stored<LineageRecord>>(
-    rows,
-    'lineage',
-    lineagePrefix(key, materialId),
-  ))
+  for await (const { value } of scanAll(rows, lineageTable, lineagePrefix(key, materialId)))
     if (value.fingerprint !== '') return value.fingerprint;
   throw new Error(`no lineage has the fingerprint of key material ${materialId}`);
 }
@@ -159,8 +158,11 @@ export function recordGeneratedInHsm(
   });
 }
 
-const fingerprintRow = ({ account, region, id }: KeyName, materialId: string, fingerprint: string) =>
-  ({ table: 'lineage', id: `${account}/fingerprint/${fingerprint}/${region}/${id}/${materialId}` }) as const;
+const fingerprintRowId = ({ account, region, id }: KeyName, materialId: string, fingerprint: string) =>
+  `${account}/fingerprint/${fingerprint}/${region}/${id}/${materialId}`;
+
+const indexOnce = async (rows: Rows, id: string): Promise<RowsChange> =>
+  (await rows.get(lineageIds, id)) === undefined ? lineageIds.insert(id, {}) : {};
 
 /**
  * Returns the change that records an import. `before` lists the holders in an HSM's receipt; without one, the material
@@ -178,28 +180,22 @@ export async function recordImported(
   const others = new Map([...known, ...(before ?? OUTSIDE)].map((holder) => [holder.place, holder]));
   const holders = [...HELD_BY_ENGINE, ...others.values()];
   const value = { event: 'imported', time, eventId, holders, fingerprint, arrival } as const;
-  const row = fingerprintRow(key, materialId, fingerprint);
-  const listed = await rows.get(row.table, row.id);
-  const came = arrivalRow(arrival.wrappedHash, key, materialId);
-  const seen = await rows.get(came.table, came.id);
-  const found = [...(listed === undefined ? [row] : []), ...(seen === undefined ? [came] : [])];
-  return joinChanges(record(key, materialId, value, version + 1), {
-    put: found.map((each) => ({ ...each, version: 1, value: {} })),
-  });
+  return joinChanges(
+    record(key, materialId, value, version + 1),
+    await indexOnce(rows, fingerprintRowId(key, materialId, fingerprint)),
+    await indexOnce(rows, arrivalRowId(arrival.wrappedHash, key, materialId)),
+  );
 }
 
 const arrivalPrefix = (wrappedHash: string): string => `arrival/${wrappedHash}/`;
-const arrivalRow = (wrappedHash: string, key: KeyName, materialId: string) =>
-  ({
-    table: 'lineage',
-    id: `${arrivalPrefix(wrappedHash)}${accountRegionPrefix(key)}${key.id}/${materialId}`,
-  }) as const;
+const arrivalRowId = (wrappedHash: string, key: KeyName, materialId: string) =>
+  `${arrivalPrefix(wrappedHash)}${accountRegionPrefix(key)}${key.id}/${materialId}`;
 
 /**
  * Returns `<account>/<region>/<key id>/<material id>` of every key of this server that imported these wrapped bytes.
  */
 export const importsOf = (rows: Rows, wrappedHash: string): Promise<readonly string[]> =>
-  Array.fromAsync(scanAll<Stored<object>>(rows, 'lineage', arrivalPrefix(wrappedHash)), ({ id }) =>
+  Array.fromAsync(scanAll(rows, lineageIds, arrivalPrefix(wrappedHash)), ({ id }) =>
     id.slice(arrivalPrefix(wrappedHash).length),
   );
 
@@ -227,11 +223,7 @@ const isElsewhere = ({ place }: Holder): boolean => place !== 'engine' && place 
 /** Returns every holder ever recorded besides engine and store, since Lockholm cannot revoke their copies. */
 async function holdersElsewhere(rows: Rows, key: KeyName, materialId: string): Promise<readonly Holder[]> {
   const found = new Map<string, Holder>();
-  for await (const { value } of scanAll<Stored<LineageRecord>>(
-    rows,
-    'lineage',
-    lineagePrefix(key, materialId),
-  ))
+  for await (const { value } of scanAll(rows, lineageTable, lineagePrefix(key, materialId)))
     for (const holder of value.holders.filter(isElsewhere)) found.set(holder.place, holder);
   return [...found.values()];
 }
@@ -243,7 +235,7 @@ export async function lineageOf(
 ): Promise<ReadonlyMap<string, readonly LineageRecord[]>> {
   const prefix = `${accountRegionPrefix(key)}${key.id}/`;
   const found = new Map<string, LineageRecord[]>();
-  for await (const { id, value } of scanAll<Stored<LineageRecord>>(rows, 'lineage', prefix)) {
+  for await (const { id, value } of scanAll(rows, lineageTable, prefix)) {
     const materialId = id.slice(prefix.length).split('/')[0] ?? '';
     const records = found.get(materialId) ?? [];
     found.set(materialId, [...records, value]);
@@ -258,7 +250,5 @@ export async function sameMaterial(
   fingerprint: string,
 ): Promise<readonly string[]> {
   const prefix = `${account}/fingerprint/${fingerprint}/`;
-  return Array.fromAsync(scanAll<Stored<object>>(rows, 'lineage', prefix), ({ id }) =>
-    id.slice(prefix.length),
-  );
+  return Array.fromAsync(scanAll(rows, lineageIds, prefix), ({ id }) => id.slice(prefix.length));
 }

@@ -2,9 +2,10 @@
 
 import { assertDefined, parseKeyId } from '../core/ids.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
+import { joinChanges } from '../store/table.ts';
 import { dropAlias } from './aliases.ts';
-import { joinChanges, putKey, replaceKey } from './change.ts';
-import { arnOf, currentMaterial, type KeyRecord, keyRow } from './key.ts';
+import { putKey, replaceKey } from './change.ts';
+import { arnOf, currentMaterial, type KeyRecord, keyTable } from './key.ts';
 import type { Kms, StoredKey } from './kms.ts';
 import { isReplica, regionsOf, relatedArns, relatedKeys, withoutRegion } from './related-keys.ts';
 import { dropMaterial, removeMaterial } from './remove-material.ts';
@@ -59,7 +60,7 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
   const importKeys = await kms.importKeys.dropAll(key);
   const aliases = (await kms.aliases.allOfKey(key, key.id)).map((alias) => dropAlias(key, alias));
   const grants = await kms.grants.dropAll(key);
-  const dropKey = { delete: [{ ...keyRow(key, key.id), version: stored.version }] };
+  const dropKey = keyTable.delete(stored);
   const related = await detachFromRelatedKeys(key, event.time, kms);
   await kms.events.commit(joinChanges(dropKey, grants, importKeys, related, ...materials, ...aliases), {
     ...event,

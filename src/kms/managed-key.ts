@@ -1,8 +1,9 @@
 /** Creates AWS managed keys, one per service, account and Region. */
+
 import { type AccountRegion, assertDefined, parseAliasName } from '../core/ids.ts';
-import { StoreError } from '../store/contract.ts';
+import { ignoreConflict } from '../store/conflict.ts';
+import { joinChanges } from '../store/table.ts';
 import { putNewAlias } from './aliases.ts';
-import { joinChanges } from './change.ts';
 import { arnOf } from './key.ts';
 import type { Kms, StoredKey } from './kms.ts';
 import { newKey, SYMMETRIC } from './new-key.ts';
@@ -18,12 +19,8 @@ export async function managedKey(
   kms: Kms,
 ): Promise<StoredKey | undefined> {
   const alias = assertDefined(parseAliasName(managedAlias(service)), 'alias name');
-  try {
-    await createManagedKey(service, accountRegion, kms);
-  } catch (error) {
-    // A conflict on the alias row means that another call created the key first.
-    if (!(error instanceof StoreError && error.code === 'conflict')) throw error;
-  }
+  // A conflict on the alias row means that another call created the key first.
+  await createManagedKey(service, accountRegion, kms).catch(ignoreConflict);
   const found = await kms.aliases.find(accountRegion, alias);
   return found && kms.keys.get(accountRegion, found.value.target);
 }

@@ -6,8 +6,8 @@
 
 import { encodeBinding } from '../engine/protocol/binding.ts';
 import { encodeName, SCHEME_HSM } from '../engine/protocol/ciphertext.ts';
-import type { RowRef } from '../store/contract.ts';
 import type { Rows, Stored } from '../store/rows-contract.ts';
+import { defineTable } from '../store/table.ts';
 import type { HsmMaterial, MaterialHandle } from './backend.ts';
 import { materialBinding } from './backends/engine.ts';
 import { invalidState } from './errors.ts';
@@ -24,15 +24,13 @@ export interface MaterialRow {
   /** Base64. */
   readonly token: string;
 }
+export const materialTable = defineTable<MaterialRow>({ name: 'material' });
 
 /** Returns the table and id of the row that holds a material's token. */
-export const materialRow = (
+export const materialRowId = (
   key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
   materialId: string,
-): RowRef => ({
-  table: 'material',
-  id: `${accountRegionPrefix(key)}${key.id}/${materialId}`,
-});
+): string => `${accountRegionPrefix(key)}${key.id}/${materialId}`;
 
 /** Resolves key material to the handles that backends accept, synchronously if its row is cached. */
 export class Materials {
@@ -54,11 +52,11 @@ export class Materials {
   /** Returns undefined if the key has no such material, or it was destroyed. */
   find(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {
     if (key.inStore !== undefined) return this.#inStore(key, key.inStore, materialId);
-    const { table, id } = materialRow(key, materialId);
-    const cached = this.#rows.peek<MaterialRow>(table, id);
+    const rowId = materialRowId(key, materialId);
+    const cached = this.#rows.peek(materialTable, rowId);
     if (cached !== undefined) return this.#handle(key, materialId, cached);
     return this.#rows
-      .get<MaterialRow>(table, id)
+      .get(materialTable, rowId)
       .then((stored) => stored && this.#handle(key, materialId, stored));
   }
 

@@ -1,10 +1,12 @@
 /** Builds the rows of a new key: its own and, unless its material will be imported, its first material and lineage. */
+
 import { type AccountRegion, type KeyId, newKeyId } from '../core/ids.ts';
 import type { KeyKind } from '../core/key-specs.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
-import { joinChanges, putNewKey } from './change.ts';
+import { joinChanges } from '../store/table.ts';
+import { putNewKey } from './change.ts';
 import type { KeyRecord } from './key.ts';
-import { keyStoreRow, type StoredKeyStore } from './key-store.ts';
+import { keyStoreTable, type StoredKeyStore } from './key-store.ts';
 import type { Kms } from './kms.ts';
 import { recordGeneratedInHsm } from './lineage.ts';
 import { materialIdOf, putMaterial, type When } from './new-material.ts';
@@ -77,7 +79,7 @@ export async function newKeyInStore(
     ...unrotated(false, when),
   };
   // Fail the commit if the store has changed meanwhile, for example by a disconnect.
-  const unchanged = { expect: [{ ...keyStoreRow(store.value, store.value.id), version: store.version }] };
+  const unchanged = keyStoreTable.expect(store);
   const made = recordGeneratedInHsm(record, materialId, { clusterId: store.value.clusterId, lineage }, when);
   return { record, change: joinChanges(putNewKey(record), made, unchanged) };
 }

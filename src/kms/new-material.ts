@@ -1,11 +1,12 @@
 /** Stores key material that a backend has created, with the start of its lineage. */
+
 import { assertDefined, parseMaterialId } from '../core/ids.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
+import { joinChanges } from '../store/table.ts';
 import type { NewMaterial } from './backend.ts';
-import { joinChanges } from './change.ts';
 import type { KeyRecord } from './key.ts';
 import { recordGenerated } from './lineage.ts';
-import { type MaterialRow, materialRow } from './materials.ts';
+import { type MaterialRow, materialRowId, materialTable } from './materials.ts';
 
 export interface When {
   /** Milliseconds since the epoch. */
@@ -24,7 +25,7 @@ export const putMaterial = (
   when: When,
 ): RowsChange =>
   joinChanges(
-    { put: [{ ...materialRow(key, made.materialId), version: 1, value: storedMaterial(made) }] },
+    materialTable.insert(materialRowId(key, made.materialId), storedMaterial(made)),
     recordGenerated(key, made.materialId, made.fingerprint, when),
   );
 

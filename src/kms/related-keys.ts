@@ -3,9 +3,11 @@
  * row of their own, which repeats the shared properties: Regions, key material and rotation. A change to any of these
  * commits the rows of all related keys together, so that they never differ.
  */
+
 import { keyArn, type Region } from '../core/ids.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
-import { joinChanges, replaceKey } from './change.ts';
+import { joinChanges } from '../store/table.ts';
+import { replaceKey } from './change.ts';
 import type { KeyFacts, KeyRecord, Material, RelatedRegions } from './key.ts';
 import type { Kms, StoredKey } from './kms.ts';
 

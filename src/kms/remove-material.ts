@@ -1,11 +1,13 @@
 /** Removes key material from the engines and the store. Afterwards, `kms.erase` makes deleted rows unrecoverable. */
+
 import type { MaterialId } from '../core/ids.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
-import { joinChanges, replaceKey } from './change.ts';
+import { joinChanges } from '../store/table.ts';
+import { replaceKey } from './change.ts';
 import type { KeyRecord } from './key.ts';
 import type { Kms, StoredKey } from './kms.ts';
 import { recordDestroyed } from './lineage.ts';
-import { materialRow } from './materials.ts';
+import { materialRowId, materialTable } from './materials.ts';
 import type { When } from './new-material.ts';
 import { relatedKeys, replaceWithRelatedKeys } from './related-keys.ts';
 import { withoutMaterial } from './rules/imported-material.ts';
@@ -22,9 +24,8 @@ export async function dropMaterial(
 ): Promise<RowsChange> {
   const handle = await kms.materials.find(key.value, id);
   const erasure = handle && (await kms.backend.destroy(handle));
-  const row = materialRow(key.value, id);
-  const stored = await kms.rows.get(row.table, row.id);
-  const deletion = stored === undefined ? {} : { delete: [{ ...row, version: stored.version }] };
+  const stored = await kms.rows.get(materialTable, materialRowId(key.value, id));
+  const deletion = stored === undefined ? {} : materialTable.delete(stored);
   return joinChanges(deletion, await recordDestroyed(kms.rows, key, id, why, when, erasure));
 }
 

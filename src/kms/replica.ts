@@ -1,12 +1,14 @@
 /** Creates the replica of a multi-Region key, and gives replicas the key material of their primary key. */
+
 import type { Region } from '../core/ids.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
+import { joinChanges } from '../store/table.ts';
 import type { NewMaterial, TokenMaterial } from './backend.ts';
-import { joinChanges, putNewKey } from './change.ts';
+import { putNewKey } from './change.ts';
 import type { KeyRecord } from './key.ts';
 import type { Kms, StoredKey } from './kms.ts';
 import { fingerprintOf, recordReplicated } from './lineage.ts';
-import { materialRow } from './materials.ts';
+import { materialRowId, materialTable } from './materials.ts';
 import { storedMaterial, type When } from './new-material.ts';
 import { regionsOf, replaceWithRelatedKeys, withReplica, withSharedFields } from './related-keys.ts';
 import { withoutDeletion } from './rules/deletion.ts';
@@ -68,6 +70,6 @@ export const putReplicated = async (
   when: When,
 ): Promise<RowsChange> =>
   joinChanges(
-    { put: [{ ...materialRow(replica, material.materialId), version: 1, value: storedMaterial(material) }] },
+    materialTable.insert(materialRowId(replica, material.materialId), storedMaterial(material)),
     await recordReplicated(kms.rows, replica, material, when),
   );

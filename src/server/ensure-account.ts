@@ -1,7 +1,7 @@
 import { type AccountId, rootArn } from '../core/ids.ts';
-import { type Account, FIRST_ACCOUNT, getAccount } from '../identity/accounts.ts';
+import { type Account, accountTable, FIRST_ACCOUNT, getAccount } from '../identity/accounts.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
-import { StoreError } from '../store/contract.ts';
+import { ignoreConflict } from '../store/conflict.ts';
 import type { Rows } from '../store/rows-contract.ts';
 
 export type EnsureAccount = (id: AccountId, name?: string) => Promise<void>;
@@ -16,12 +16,10 @@ export const ensureAccount =
     // The first start creates this one, with an access key.
     if (id === FIRST_ACCOUNT || (await getAccount(rows, id)) !== undefined) return;
     const value: Account = { id, name, created: events.clock.now() };
-    const put = [{ table: 'account', id, version: 1, value }] as const;
+    const change = accountTable.insert(id, value);
     const event = encodeServerEvent(events, 'CreateAccount', { accountId: id }, [rootArn(id)]);
-    try {
-      await commitWithEvent(events, event, (recorded) => rows.commit({ put, event: recorded }));
-    } catch (error) {
-      // Another call has just created it.
-      if (!(error instanceof StoreError && error.code === 'conflict')) throw error;
-    }
+    // A conflict means that another call has just created it.
+    await commitWithEvent(events, event, (recorded) => rows.commit({ ...change, event: recorded })).catch(
+      ignoreConflict,
+    );
   };

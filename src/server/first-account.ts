@@ -3,17 +3,19 @@
  * only in a reply of an engine and in that file. If the server ends between the two, the next start creates another
  * key. Files that the user removes are not created again.
  */
+
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Region, rootArn } from '../core/ids.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
-import { type AccessKey, type NewAccessKey, newRootAccessKey } from '../identity/access-keys.ts';
+import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../identity/access-keys.ts';
 import { FIRST_ACCOUNT, newAccount } from '../identity/accounts.ts';
 import { enforcementFrom } from '../identity/enforcement.ts';
 import { credentialsSection } from '../operator/aws-files.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
 import { readFileIfExists, replaceFileDurably } from '../store/durable-file.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
+import { defineTable, joinChanges } from '../store/table.ts';
 import type { Log } from '../wire/log.ts';
 import { keepClientConfig, writeClientConfig } from './client-config.ts';
 
@@ -36,14 +38,15 @@ interface FirstKey {
   /** The files were written. From then on they belong to the user. */
   readonly written: boolean;
 }
+const firstKeyTable = defineTable<FirstKey>({ name: 'setting' });
 
 const ACCOUNT_NAME = 'default';
-const place = { table: 'setting', id: 'first-access-key' } as const;
+const ROW_ID = 'first-access-key';
 
 /** Creates the first account if needed, and updates the files for AWS clients. Call it once the server listens. */
 export async function prepareClients(parts: FirstStartParts): Promise<void> {
   const { rows, data } = parts;
-  const first = await rows.get<FirstKey>(place.table, place.id);
+  const first = await rows.get(firstKeyTable, ROW_ID);
   if (first?.value.written) return keepClientConfig(parts);
   if (first === undefined) await createFirstAccount(parts);
   else if (!(await holdsKey(data, first.value.accessKeyId))) await replaceFirstKey(parts, first);
@@ -60,38 +63,32 @@ async function createFirstAccount(parts: FirstStartParts): Promise<void> {
     FIRST_ACCOUNT,
     ACCOUNT_NAME,
   );
-  const put = [...(change.put ?? []), enforcementFrom(parts.events.clock.now())];
-  await commit(parts, 'CreateAccount', accessKey, 1, { ...change, put });
+  const enforcement = enforcementFrom(parts.events.clock.now());
+  await commit(parts, 'CreateAccount', accessKey, undefined, joinChanges(change, enforcement));
 }
 
 /** Replaces a key whose secret was lost before it was written. */
 async function replaceFirstKey(parts: FirstStartParts, first: Stored<FirstKey>): Promise<void> {
   const { rows, engine, events } = parts;
   const accessKey = await newRootAccessKey(engine, events.clock, FIRST_ACCOUNT);
-  const lost = await rows.get<AccessKey>('access-key', first.value.accessKeyId);
-  const deactivated = lost && {
-    table: 'access-key' as const,
-    id: lost.id,
-    version: lost.version + 1,
-    value: { ...lost.value, status: 'Inactive' as const },
-  };
-  const put = [accessKey.row, ...(deactivated === undefined ? [] : [deactivated])];
-  await commit(parts, 'CreateAccessKey', accessKey, first.version + 1, { put });
+  const lost = await rows.get(accessKeyTable, first.value.accessKeyId);
+  const deactivation = lost ? accessKeyTable.update(lost, { ...lost.value, status: 'Inactive' }) : {};
+  await commit(parts, 'CreateAccessKey', accessKey, first, joinChanges(accessKey.change, deactivation));
 }
 
 async function commit(
   { rows, events, data, log }: FirstStartParts,
   name: 'CreateAccount' | 'CreateAccessKey',
   accessKey: NewAccessKey,
-  version: number,
+  previous: Stored<FirstKey> | undefined,
   change: RowsChange,
 ): Promise<void> {
   const { accessKeyId, secret } = accessKey;
   const facts = { accountId: FIRST_ACCOUNT, accessKeyId };
-  const marker = { ...place, version, value: { accessKeyId, written: false } satisfies FirstKey };
+  const marker = firstKeyTable.upsert(ROW_ID, previous, { accessKeyId, written: false });
   await setAside(data, log);
   await commitWithEvent(events, encodeServerEvent(events, name, facts, [rootArn(FIRST_ACCOUNT)]), (event) =>
-    rows.commit({ ...change, put: [...(change.put ?? []), marker], event }),
+    rows.commit({ ...joinChanges(change, marker), event }),
   );
   const section = credentialsSection('default', { accessKeyId, secretAccessKey: secret });
   await replaceFileDurably(credentialsPath(data), section, 0o600);
@@ -114,8 +111,8 @@ async function holdsKey(data: string, accessKeyId: string): Promise<boolean> {
 }
 
 async function markWritten(rows: Rows): Promise<void> {
-  const first = await rows.get<FirstKey>(place.table, place.id);
+  const first = await rows.get(firstKeyTable, ROW_ID);
   if (first === undefined) throw new Error('the row of the first access key is gone');
   const value: FirstKey = { ...first.value, written: true };
-  await rows.commit({ put: [{ ...place, version: first.version + 1, value }] });
+  await rows.commit(firstKeyTable.update(first, value));
 }

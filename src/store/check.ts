@@ -2,7 +2,7 @@
  * Checks that every store makes before it reads or writes. A malformed change is a programming error, so these
  * functions throw RangeError, not StoreError.
  */
-import { eventsOf, type RowRef, type StoreChange, type Table, tables } from './contract.ts';
+import { eventsOf, type RowRef, type StoreChange, type TableName, tables } from './contract.ts';
 
 /**
  * Enough for a bucket name, the longest S3 key as encoded in version rows, and a version. PostgreSQL limits an index
@@ -12,7 +12,7 @@ const ID_BYTES = 2304;
 const known: ReadonlySet<string> = new Set(tables);
 
 /** Throws unless the table is listed in `tables`. */
-export function checkTable(table: Table): void {
+export function checkTable(table: TableName): void {
   if (!known.has(table)) throw new RangeError(`unknown table ${table}`);
 }
 
@@ -63,6 +63,10 @@ export function checkChange(change: StoreChange): void {
     checkTable(table);
     checkId(id);
     checkVersion(version, 0);
+  }
+  for (const { table, prefix } of change.expectEmpty ?? []) {
+    checkTable(table);
+    checkPrefix(prefix);
   }
   for (const { id } of eventsOf(change)) checkId(id);
 }

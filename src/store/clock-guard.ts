@@ -7,10 +7,11 @@
  * The last known time is the later of the journal's last entry and the time in the row, so removing the journal does
  * not help. If both are missing, the clock is trusted only in a new store, which has no keys.
  */
+
 import { DAY_MS } from '../core/clock.ts';
-import type { RowRef } from './contract.ts';
-import { StoreError } from './contract.ts';
+import { ignoreConflict } from './conflict.ts';
 import type { Rows, RowsChange, Stored } from './rows-contract.ts';
+import { defineTable, untypedTable } from './table.ts';
 
 /** Milliseconds since the epoch. */
 export interface ClockDoubt {
@@ -26,7 +27,8 @@ interface GuardRow {
   readonly known: number;
 }
 
-const place: RowRef = { table: 'setting', id: 'clock-guard' };
+const guardTable = defineTable<GuardRow>({ name: 'setting' });
+const ROW_ID = 'clock-guard';
 /** The row is updated at this interval, not with every reading of the clock. */
 const MARK_MS = 3_600_000;
 
@@ -52,7 +54,7 @@ export class ClockGuard {
    * Call it often, because each trusted reading is what the next one is compared with.
    */
   async check(now: number): Promise<ClockDoubt | undefined> {
-    const row = await this.#rows.get<GuardRow>(place.table, place.id);
+    const row = await this.#rows.get(guardTable, ROW_ID);
     const { doubt = null, known: marked = 0 } = row?.value ?? {};
     if (doubt && now - doubt.known > DAY_MS) return doubt;
     const known = Math.max(this.#known, marked);
@@ -79,31 +81,23 @@ export class ClockGuard {
     now: number,
     commit: (change: RowsChange) => Promise<void> = (change) => this.#rows.commit(change),
   ): Promise<void> {
-    const row = await this.#rows.get<GuardRow>(place.table, place.id);
-    await commit(writing(row, { doubt: null, known: now }));
+    const row = await this.#rows.get(guardTable, ROW_ID);
+    await commit(guardTable.upsert(ROW_ID, row, { doubt: null, known: now }));
   }
 
   /** Whether the store has neither keys nor buckets, so that nothing can be destroyed yet. */
   async #isNew(): Promise<boolean> {
     const found = await Promise.all(
-      (['key', 'bucket'] as const).map((table) => this.#rows.scan(table, '', { limit: 1 })),
+      (['key', 'bucket'] as const).map((table) => this.#rows.scan(untypedTable(table), '', { limit: 1 })),
     );
     return found.every((rows) => rows.length === 0);
   }
 
   /** A conflict means that another front wrote the row first: its value counts, and is read next time. */
   async #write(row: Stored<GuardRow> | undefined, value: GuardRow): Promise<void> {
-    try {
-      await this.#rows.commit(writing(row, value));
-    } catch (error) {
-      if (!(error instanceof StoreError && error.code === 'conflict')) throw error;
-    }
+    await this.#rows.commit(guardTable.upsert(ROW_ID, row, value)).catch(ignoreConflict);
   }
 }
-
-const writing = (row: Stored<GuardRow> | undefined, value: GuardRow): RowsChange => ({
-  put: [{ ...place, version: (row?.version ?? 0) + 1, value }],
-});
 
 /** Describes the doubt to an operator: what was observed, what it may mean, what to do. */
 export function explainDoubt({ known, seen }: ClockDoubt): string {

@@ -76,19 +76,19 @@ export const tables = [
   'backup',
   'setting',
 ] as const;
-export type Table = (typeof tables)[number];
+export type TableName = (typeof tables)[number];
 
 /**
  * Tables whose rows refer to object content. Content that no row refers to is removed; parts of unfinished uploads are
  * tracked in `upload-part`. Current objects MUST come first (`ContentRows`).
  */
-export const contentTables = ['object', 'object-version'] as const satisfies readonly Table[];
+export const contentTableNames = ['object', 'object-version'] as const satisfies readonly TableName[];
 
 /** Tables excluded from backups. Clients can recreate their rows, and no copy may survive a row's deletion. */
-export const tablesWithoutBackup: readonly Table[] = ['import-key'];
+export const tablesWithoutBackup: readonly TableName[] = ['import-key'];
 
 export interface RowRef {
-  readonly table: Table;
+  readonly table: TableName;
   readonly id: string;
 }
 export interface Row extends RowRef {
@@ -111,17 +111,55 @@ export interface OutboxRow extends Omit<OutboxEvent, 'copies'> {
   readonly mac: Uint8Array;
 }
 
+/** The state in which a commit must find a row. */
+export interface RowState extends RowRef {
+  /** 0 if the row must not exist. */
+  readonly version: number;
+  /** The row's MAC in base64. Versions restart after a deletion, so only the MAC identifies the row that was read. */
+  readonly mac?: string | undefined;
+}
+
+/** The ids that begin with `prefix`. Both bounds are exclusive, and begin with `prefix` too. */
+export interface IdRange {
+  readonly prefix: string;
+  readonly after?: string | undefined;
+  readonly before?: string | undefined;
+}
+export interface RowRange extends IdRange {
+  readonly table: TableName;
+}
+
 export interface StoreChange {
-  /**
-   * Row versions that must match for the change to apply; 0 means that the row must not exist. A `put` of version n
-   * implicitly expects n - 1, and a `delete` expects the given version.
-   */
-  readonly expect?: readonly (RowRef & { readonly version: number })[];
-  readonly put?: readonly Row[];
-  readonly delete?: readonly (RowRef & { readonly version: number })[];
+  /** Conditions on rows that the change does not write. */
+  readonly expect?: readonly RowState[];
+  /** Ranges that must have no rows before the change, except those that it deletes. */
+  readonly expectEmpty?: readonly RowRange[];
+  /** A row of version n expects version n - 1, with the MAC `replaces`. */
+  readonly put?: readonly (Row & { readonly replaces?: string | undefined })[];
+  readonly delete?: readonly RowState[];
   readonly event?: OutboxRow;
   /** Further events, written like `event`. */
   readonly copies?: readonly OutboxRow[];
+}
+
+/** Returns the states that a change requires of the rows that it names. */
+export const expectedStates = ({
+  expect = [],
+  put = [],
+  delete: deleted = [],
+}: StoreChange): readonly RowState[] => [
+  ...expect,
+  ...put.map(({ table, id, version, replaces }) => ({ table, id, version: version - 1, mac: replaces })),
+  ...deleted,
+];
+
+/** Whether a stored row, or its absence, is what a change expects. */
+export function isInState(
+  row: Pick<Row, 'version' | 'mac'> | undefined,
+  { version, mac }: RowState,
+): boolean {
+  if (row === undefined) return version === 0;
+  return row.version === version && (mac === undefined || Buffer.from(mac, 'base64').equals(row.mac));
 }
 
 /** All events of a change, in the order in which they are written. */
@@ -146,12 +184,12 @@ export interface ScanOptions {
 }
 
 export interface Store {
-  get(table: Table, id: string): Promise<Row | undefined>;
+  get(table: TableName, id: string): Promise<Row | undefined>;
   /** Rows whose id begins with `prefix`, in byte order. */
-  scan(table: Table, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
+  scan(table: TableName, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
   /** Returns how many rows a scan without limit would find. */
-  count(table: Table, prefix: string): Promise<number>;
-  /** Applies a change atomically and durably. Rejects with StoreError `conflict` if a row version does not match. */
+  count(table: TableName, prefix: string): Promise<number>;
+  /** Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold. */
   commit(change: StoreChange): Promise<CommitResult>;
   /**
    * Returns the change feed after `position` ('0' for the beginning), in commit order. The entries of a commit share
@@ -179,7 +217,7 @@ export interface Store {
 }
 
 /**
- * `conflict`: a row version does not match. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
+ * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
  * `newer-schema`: a newer Lockholm wrote the store. `pruned`: see `changes`. `unavailable`: anything else; the change
  * may or may not have been applied, so reread the outbox and the rows.
  */

@@ -2,12 +2,15 @@
  * The lease of one runner on one job. It writes the job's row one change at a time. On a version conflict, another
  * runner has taken the job: the lease is lost, and `signal` aborts the handler.
  */
+
+import { canonicalJson } from '../core/canonical-json.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Json } from '../core/json.ts';
 import { TaskQueue } from '../core/task-queue.ts';
-import { type RowRef, StoreError } from './contract.ts';
-import { type JobRecord, putJob } from './job-record.ts';
+import { isConflict } from './conflict.ts';
+import { type JobRecord, jobTable, putJob } from './job-record.ts';
 import type { Rows, RowsChange, Stored } from './rows-contract.ts';
+import { joinChanges } from './table.ts';
 
 export interface LeaseOptions {
   readonly rows: Rows;
@@ -19,17 +22,13 @@ export interface LeaseOptions {
 /** Constructing a lease writes nothing. `hold` acquires it, and must be called again within `leaseMs`. */
 export class JobLease {
   readonly #options: LeaseOptions;
-  readonly #place: RowRef;
   readonly #abort = new AbortController();
-  #version: number;
-  #record: JobRecord;
+  #stored: Stored<JobRecord>;
   readonly #commits = new TaskQueue();
 
   constructor(stored: Stored<JobRecord>, options: LeaseOptions) {
     this.#options = options;
-    this.#place = { table: 'job', id: stored.id };
-    this.#version = stored.version;
-    this.#record = stored.value;
+    this.#stored = stored;
   }
 
   /** Aborts when the lease is lost or the runner stops. */
@@ -38,7 +37,7 @@ export class JobLease {
   }
 
   get record(): JobRecord {
-    return this.#record;
+    return this.#stored.value;
   }
 
   stop(reason: string): void {
@@ -61,15 +60,17 @@ export class JobLease {
   }
 
   done(): Promise<void> {
-    return this.#commit(() => ({ delete: [{ ...this.#place, version: this.#version }] }));
+    return this.#commit(() => jobTable.delete(this.#stored));
   }
 
   /** Records that the run failed, and schedules the next one at `at`. */
   retry(at: number): Promise<void> {
-    return this.#commit(() => ({
-      ...putJob(at, { ...this.#record, failures: this.#record.failures + 1, lease: null }),
-      delete: [{ ...this.#place, version: this.#version }],
-    }));
+    return this.#commit(() =>
+      joinChanges(
+        putJob(at, { ...this.record, failures: this.record.failures + 1, lease: null }),
+        jobTable.delete(this.#stored),
+      ),
+    );
   }
 
   #held(record: JobRecord): JobRecord {
@@ -77,10 +78,13 @@ export class JobLease {
     return { ...record, lease: { owner, until: clock.now() + leaseMs } };
   }
 
-  async #write(change: (record: JobRecord) => JobRecord): Promise<void> {
-    await this.#commit(() => {
-      const value = change(this.#record);
-      return { put: [{ ...this.#place, version: this.#version + 1, value }] };
+  #write(change: (record: JobRecord) => JobRecord): Promise<void> {
+    return this.#commits.run(async () => {
+      const value = change(this.record);
+      await this.#commitNow(jobTable.update(this.#stored, value));
+      const written = await this.#options.rows.get(jobTable, this.#stored.id);
+      // If another runner has replaced the row already, keep the old one, so that the next commit conflicts.
+      if (written && canonicalJson(written.value) === canonicalJson(value)) this.#stored = written;
     });
   }
 
@@ -92,12 +96,8 @@ export class JobLease {
     try {
       await this.#options.rows.commit(change);
     } catch (error) {
-      if (error instanceof StoreError && error.code === 'conflict') this.stop('another runner took the job');
+      if (isConflict(error)) this.stop('another runner took the job');
       throw error;
     }
-    const written = change.put?.find(({ id }) => id === this.#place.id);
-    if (!written) return;
-    this.#version = written.version;
-    this.#record = written.value as JobRecord;
   }
 }

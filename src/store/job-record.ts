@@ -2,9 +2,11 @@
  * Durable jobs and timers are rows of table `job`. Their ids sort by kind and due time, so that due jobs come first in
  * a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Json, JsonObject } from '../core/json.ts';
 import type { RowsChange } from './rows-contract.ts';
+import { defineTable } from './table.ts';
 
 export interface JobRequest {
   /** Identifies the job's subject. The same id may be scheduled many times. */
@@ -23,6 +25,7 @@ export interface JobRecord extends JobRequest {
   readonly failures: number;
   readonly lease: { readonly owner: string; readonly until: number } | null;
 }
+export const jobTable = defineTable<JobRecord>({ name: 'job' });
 
 const KIND = /^[a-z][a-z0-9-]{0,62}$/;
 const DUE_DIGITS = 15;
@@ -37,16 +40,7 @@ export function schedule({ id, kind, due, payload }: JobRequest): RowsChange {
 /** Returns the change that inserts a job due at `at`. Throws RangeError for an invalid kind or time. */
 export function putJob(at: number, value: JobRecord): RowsChange {
   if (!KIND.test(value.kind)) throw new RangeError('a job kind is lower-case letters, digits and hyphens');
-  return {
-    put: [
-      {
-        table: 'job',
-        id: `${kindPrefix(value.kind)}${sortable(at)}/${value.id}/${randomUUID()}`,
-        version: 1,
-        value,
-      },
-    ],
-  };
+  return jobTable.insert(`${kindPrefix(value.kind)}${sortable(at)}/${value.id}/${randomUUID()}`, value);
 }
 
 /** Returns the prefix for scanning the jobs of one kind, earliest first. */

@@ -2,12 +2,13 @@
  * Runs durable jobs when they are due: at least once, one run of a job at a time, and again after a failure or a
  * restart. Handlers MUST be idempotent, and MUST check whether their work is still wanted.
  */
+
 import type { Clock } from '../core/clock.ts';
 import type { Json } from '../core/json.ts';
 import { errorOrigin, type Log } from '../engine/protocol/log.ts';
 import { type ClockDoubt, type ClockGuard, explainDoubt } from './clock-guard.ts';
 import { JobLease } from './job-lease.ts';
-import { dueTimeOf, type JobRecord, type JobRequest, kindPrefix } from './job-record.ts';
+import { dueTimeOf, type JobRecord, type JobRequest, jobTable, kindPrefix } from './job-record.ts';
 import type { Rows, Stored } from './rows-contract.ts';
 
 export { type JobRequest, schedule } from './job-record.ts';
@@ -147,7 +148,7 @@ export class JobRunner {
     limit: number,
   ): Promise<readonly Stored<JobRecord>[]> {
     const page = { limit, ...(after !== undefined && { after }) };
-    const found = await this.#options.rows.scan<JobRecord>('job', kindPrefix(kind), page);
+    const found = await this.#options.rows.scan(jobTable, kindPrefix(kind), page);
     const end = found.findIndex(({ id }) => dueTimeOf(id) > now);
     return end === -1 ? found : found.slice(0, end);
   }

@@ -6,15 +6,19 @@ import { type MacFacts, RowError, type Stored } from './rows-contract.ts';
 /** Returns the bytes that are stored, and that the row MAC covers. */
 export const encodeContent = (value: object): Uint8Array => Buffer.from(canonicalJson(value));
 
+/** Returns the MAC in the form of `Stored.mac`. */
+export const macText = ({ mac }: Row): string => Buffer.from(mac).toString('base64');
+
 /** Parses and freezes a row without checking its MAC. Throws RowError, which never quotes the content. */
-export function decodeRow<T>({ table, id, version, content }: Omit<Row, 'mac'>): Stored<T> {
+export function decodeRow<T>(row: Row): Stored<T> {
+  const { table, id, version, content } = row;
   let value: unknown;
   try {
     value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(content));
   } catch {
     throw new RowError(`row ${table} ${id} does not hold JSON`);
   }
-  return Object.freeze({ id, version, value: deepFreeze(value) as T });
+  return Object.freeze({ id, version, mac: macText(row), value: deepFreeze(value) as T });
 }
 
 /** An entry of the row cache. */
@@ -25,7 +29,7 @@ export interface SizedRow {
 }
 
 /** Decodes a row for the cache, which is bounded by content size. */
-export const sizedRow = (row: Omit<Row, 'mac'>): SizedRow => ({
+export const sizedRow = (row: Row): SizedRow => ({
   row: decodeRow(row),
   size: row.content.length,
 });

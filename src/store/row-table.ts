@@ -64,7 +64,10 @@ export class RowTable {
     for (const id of [...this.#loads.keys(), ...this.#writing.keys()]) this.forget(id);
   }
 
-  /** Handles an entry of the change feed: the row has reached `version` (0: deleted), or already a later one. */
+  /**
+   * Handles an entry of the change feed: the row has reached `version` (0: deleted), or already a later one. Versions
+   * suffice here, because the feed reports the deletion before they restart.
+   */
   changed(id: string, version: number): void {
     const cached = this.peek(id);
     if (cached && version !== 0 && cached.version >= version) return;

@@ -3,22 +3,28 @@
  * engine MAC, which is checked when the row is loaded. A row whose MAC does not verify causes RowError and is never
  * skipped.
  */
-import type { OutboxEvent, Row, RowRef, ScanOptions, Table } from './contract.ts';
+
+import type { OutboxEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
+import type { Table } from './table.ts';
 
 export interface Stored<T> {
   readonly id: string;
   readonly version: number;
+  /** The row's MAC in base64. Compare it to detect a change: `version` restarts at 1 after a deletion. */
+  readonly mac: string;
   /** Deeply frozen. */
   readonly value: T;
 }
 
+/** Identifies a row as it was read. */
+export type ReadRow = Pick<Stored<unknown>, 'version' | 'mac'>;
+
+/** Built by the methods of a `Table`, and merged by `joinChanges`. `read` is undefined if the row must not exist. */
 export interface RowsChange {
-  /** Additional rows that must be at the given version (0 = absent), besides those written or deleted. */
-  readonly expect?: readonly (RowRef & { readonly version: number })[];
-  /** `version` is the new one: 1 to create, the read version + 1 to change. */
-  readonly put?: readonly (RowRef & { readonly version: number; readonly value: object })[];
-  /** `version` is the one read. */
-  readonly delete?: readonly (RowRef & { readonly version: number })[];
+  readonly expect?: readonly (RowRef & { readonly read: ReadRow | undefined })[];
+  readonly expectEmpty?: readonly RowRange[];
+  readonly put?: readonly (RowRef & { readonly read: ReadRow | undefined; readonly value: object })[];
+  readonly delete?: readonly (RowRef & { readonly read: ReadRow | 'index-entry' })[];
   readonly event?: OutboxEvent;
   /** Work that must succeed before the commit, such as writing a file that a row refers to. */
   readonly after?: Promise<void>;
@@ -26,18 +32,18 @@ export interface RowsChange {
 
 export interface Rows {
   /** Returns the row if it is cached. This is for the hot path, which must not wait. */
-  peek<T>(table: Table, id: string): Stored<T> | undefined;
-  get<T>(table: Table, id: string): Promise<Stored<T> | undefined>;
-  scan<T>(table: Table, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
+  peek<T>(table: Table<T>, id: string): Stored<T> | undefined;
+  get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined>;
+  scan<T>(table: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
   /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
-  count(table: Table, prefix: string): Promise<number>;
-  /** Commits atomically. Rejects with StoreError `conflict` if a row version does not match; reread before retrying. */
+  count(table: Table<object>, prefix: string): Promise<number>;
+  /** Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before retrying. */
   commit(change: RowsChange): Promise<void>;
 }
 
 /** The input of a row's MAC: docs/formats/row-mac.md. */
 export interface MacFacts extends Omit<Row, 'table' | 'mac'> {
-  readonly table: Table | 'outbox';
+  readonly table: TableName | 'outbox';
 }
 
 /** Computes and checks row MACs. A rejection means that the engine failed, not that a row is forged. */

@@ -4,16 +4,18 @@ import { isId } from './check.ts';
 import {
   type Row,
   type RowRef,
+  type RowState,
   type ScanOptions,
   type Store,
   StoreError,
-  type Table,
+  type TableName,
   tables,
 } from './contract.ts';
 import { outboxRow } from './outbox-row.ts';
-import { decodeRow, encodeContent, notAuthentic, sizedRow } from './row-content.ts';
+import { decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
 import { type CacheLimits, RowTable } from './row-table.ts';
-import type { FrontRows, RowAuthenticator, RowsChange, Stored } from './rows-contract.ts';
+import type { FrontRows, ReadRow, RowAuthenticator, RowsChange, Stored } from './rows-contract.ts';
+import type { Table } from './table.ts';
 
 export interface RowsOptions {
   /** Rows cached for each table. */
@@ -41,7 +43,7 @@ export async function openRows(
 class AuthenticatedRows implements FrontRows {
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;
-  readonly #tables: ReadonlyMap<Table, RowTable>;
+  readonly #tables: ReadonlyMap<TableName, RowTable>;
   #position: string;
   #refreshing: Promise<string> | undefined;
 
@@ -54,11 +56,11 @@ class AuthenticatedRows implements FrontRows {
     );
   }
 
-  peek<T>(table: Table, id: string): Stored<T> | undefined {
+  peek<T>({ name: table }: Table<T>, id: string): Stored<T> | undefined {
     return this.#table(table).peek(id) as Stored<T> | undefined;
   }
 
-  async get<T>(table: Table, id: string): Promise<Stored<T> | undefined> {
+  async get<T>({ name: table }: Table<T>, id: string): Promise<Stored<T> | undefined> {
     const found = await this.#table(table).get(id, async () => {
       // Ids may contain names that a client chose, so treat an invalid id as not found.
       if (!isId(id)) return undefined;
@@ -71,24 +73,30 @@ class AuthenticatedRows implements FrontRows {
   }
 
   /** Does not cache what it reads: a long listing would evict the rows in use. */
-  async scan<T>(table: Table, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]> {
+  async scan<T>(
+    { name: table }: Table<T>,
+    prefix: string,
+    options: ScanOptions,
+  ): Promise<readonly Stored<T>[]> {
     const cache = this.#table(table);
     const rows = await this.#store.scan(table, prefix, options);
-    const cached = rows.map(({ id, version }) => {
-      const found = cache.peek(id);
-      return found?.version === version ? found : undefined;
+    const cached = rows.map((row) => {
+      const found = cache.peek(row.id);
+      return found?.version === row.version && found.mac === macText(row) ? found : undefined;
     });
     await this.#verify(rows.filter((_, i) => cached[i] === undefined));
     return rows.map((row, i) => (cached[i] ?? decodeRow(row)) as Stored<T>);
   }
 
-  count(table: Table, prefix: string): Promise<number> {
+  count({ name: table }: Table<object>, prefix: string): Promise<number> {
     return this.#store.count(table, prefix);
   }
 
   async commit(change: RowsChange): Promise<void> {
-    const unsigned = (change.put ?? []).map(({ value, ...ref }) => ({
-      ...ref,
+    const unsigned = (change.put ?? []).map(({ table, id, read, value }) => ({
+      table,
+      id,
+      version: (read?.version ?? 0) + 1,
       content: encodeContent(value),
     }));
     for (const { table } of [...unsigned, ...(change.delete ?? []), ...(change.expect ?? [])])
@@ -100,13 +108,18 @@ class AuthenticatedRows implements FrontRows {
       Promise.all(events.map((each) => outboxRow(each, this.#authenticator))),
       change.after,
     ]);
-    const put = unsigned.map((row, i): Row => ({ ...row, mac: macs[i] ?? missing(row) }));
+    const put = unsigned.map((row, i) => ({
+      ...row,
+      mac: macs[i] ?? missing(row),
+      replaces: change.put?.[i]?.read?.mac,
+    }));
     const written: readonly RowRef[] = [...put, ...(change.delete ?? [])];
     for (const { table, id } of written) this.#table(table).commitBegins(id);
     try {
       await this.#store.commit({
-        ...(change.expect && { expect: change.expect }),
-        ...(change.delete && { delete: change.delete }),
+        ...(change.expect && { expect: change.expect.map(stateOf) }),
+        ...(change.expectEmpty && { expectEmpty: change.expectEmpty }),
+        ...(change.delete && { delete: change.delete.map(stateOf) }),
         put,
         ...(event && { event }),
         ...(copies.length > 0 && { copies }),
@@ -169,11 +182,20 @@ class AuthenticatedRows implements FrontRows {
     if (refused !== undefined) throw notAuthentic(refused, more);
   }
 
-  #table(table: Table): RowTable {
+  #table(table: TableName): RowTable {
     const found = this.#tables.get(table);
     if (!found) throw new RangeError(`table ${table} has no authenticated rows`);
     return found;
   }
+}
+
+function stateOf({
+  table,
+  id,
+  read,
+}: RowRef & { readonly read: ReadRow | 'index-entry' | undefined }): RowState {
+  if (read === 'index-entry') return { table, id, version: 1 };
+  return { table, id, version: read?.version ?? 0, mac: read?.mac };
 }
 
 function missing(row: RowRef): never {

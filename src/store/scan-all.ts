@@ -1,21 +1,23 @@
-import type { ScanOptions, Table } from './contract.ts';
+import type { ScanOptions } from './contract.ts';
+import type { Rows, Stored } from './rows-contract.ts';
+import type { Table } from './table.ts';
 
 const PAGE = 500;
 
-/** Rows or a store. */
-interface Scanned<Row> {
-  scan(table: Table, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
-}
-
 /** Yields every row whose id begins with `prefix`, in byte order. It reads page by page, not from a snapshot. */
-export async function* scanAll<Row extends { readonly id: string }>(
-  source: Scanned<Row>,
-  table: Table,
+export const scanAll = <T>(
+  rows: Pick<Rows, 'scan'>,
+  table: Table<T>,
   prefix: string,
+): AsyncGenerator<Stored<T>> => scanPages((options) => rows.scan(table, prefix, options));
+
+/** Yields the rows of every page that `scan` returns. */
+export async function* scanPages<Row extends { readonly id: string }>(
+  scan: (options: ScanOptions) => Promise<readonly Row[]>,
 ): AsyncGenerator<Row> {
   let after: string | undefined;
   for (;;) {
-    const page = await source.scan(table, prefix, {
+    const page = await scan({
       limit: PAGE,
       ...(after === undefined ? {} : { after }),
     });

@@ -1,9 +1,10 @@
 /** S3 buckets as resources of the tagging API. */
+
 import type { Call } from '../core/call.ts';
 import type { AccountRegion } from '../core/ids.ts';
 import type { TagChange } from '../storage/objects/operations/change-bucket-tags.ts';
 import { bucketArn } from '../storage/objects/requests/names.ts';
-import { getBucket, type StoredBucket } from '../storage/objects/rows.ts';
+import { bucketsByAccount, getBucket, type StoredBucket } from '../storage/objects/rows.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import type { ResourceSource } from './tagging.ts';
 
@@ -21,7 +22,7 @@ export const bucketSource = (rows: Rows, change: ChangeBucketTags): ResourceSour
   async list(accountRegion, after, limit) {
     const prefix = `${accountRegion.account}/`;
     const options = { limit, ...(after !== undefined && { after: prefix + after }) };
-    const page = await rows.scan('bucket-by-account', prefix, options);
+    const page = await rows.scan(bucketsByAccount, prefix, options);
     return Promise.all(
       page.map(async ({ id: row }) => {
         const id = row.slice(prefix.length);

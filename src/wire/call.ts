@@ -1,10 +1,11 @@
 /** The state of one call in the pipeline. */
+
 import { randomUUID } from 'node:crypto';
 import type { Call, Caller, CallRecord } from '../core/call.ts';
 import type { AccountId, Region } from '../core/ids.ts';
+import { isConflict } from '../store/conflict.ts';
 import type { OutboxEvent } from '../store/contract.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
-import { isConflict } from './errors.ts';
 import type { RequestBody } from './http/body-stream.ts';
 import type { HeldRows } from './row-queues.ts';
 import type { BoundOperation, Fields } from './services.ts';

@@ -1,9 +1,10 @@
 /**
  * Converts what an operation throws to the error that the client sees. Details of internal errors stay in its `cause`.
  */
+
 import { ServiceError } from '../core/errors.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
-import { StoreError } from '../store/contract.ts';
+import { isConflict } from '../store/conflict.ts';
 
 /** A service's error codes for server faults. */
 export interface FaultNames {
@@ -51,10 +52,6 @@ const statuses: ReadonlyMap<string, number> = new Map([
 /** Returns the HTTP status for the JSON protocols. Every client fault is 400, except for an oversized body. */
 export const statusOf = (error: ServiceError): number =>
   statuses.get(error.code) ?? (error.fault === 'client' ? 400 : 500);
-
-/** Whether another change of the same rows was committed first. */
-export const isConflict = (error: unknown): boolean =>
-  error instanceof StoreError && error.code === 'conflict';
 
 /** Returns the error for contention on a resource. SDKs retry it. The message is AWS's. */
 export const tooManyChanges = (cause?: unknown): ServiceError =>

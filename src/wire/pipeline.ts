@@ -2,8 +2,8 @@
  * Every call takes the same steps, regardless of protocol: `#answer` authenticates it, and `#perform` lists the rest. A
  * request that fails before authentication is counted but not journalled, so that it cannot be used to fill the disk.
  */
-import { randomInt, randomUUID } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
+
+import { randomUUID } from 'node:crypto';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Caller, Target } from '../core/call.ts';
 import type { Clock } from '../core/clock.ts';
@@ -12,10 +12,11 @@ import type { HttpHead } from '../core/http-head.ts';
 import type { Region } from '../core/ids.ts';
 import type { Authenticated } from '../identity/authenticator.ts';
 import type { Authorizer } from '../identity/authorizer.ts';
+import { isConflict, retryConflicts } from '../store/conflict.ts';
 import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { PipelineCall } from './call.ts';
 import { Counters } from './counters.ts';
-import { isConflict, toServiceError } from './errors.ts';
+import { toServiceError } from './errors.ts';
 import { eventFacts } from './event-facts.ts';
 import { EventLoopBatch } from './event-loop-batch.ts';
 import type { RequestBody } from './http/body-stream.ts';
@@ -64,9 +65,6 @@ export interface InternalRequest {
   readonly chosenId?: string;
 }
 
-/** The maximum number of attempts for a call that conflicts with other nodes or with background work. */
-const MAX_RUNS = 10;
-const BACKOFF_MS = 4;
 /** The maximum number of changes queued for one row, which is a few seconds of work for the store. */
 const MAX_WAITING = 1000;
 const NEWEST_TLS = '1.3';
@@ -205,17 +203,19 @@ export class Pipeline {
 
   /** After a conflict with another change, the call runs again while it holds the rows that it changes. */
   async #retryConflicts(call: PipelineCall, attempt: () => Promise<unknown>): Promise<unknown> {
-    try {
-      for (let conflicts = 0; ; ) {
+    let runs = 0;
+    const run = async (): Promise<unknown> => {
+      for (;;) {
+        if (runs++ > 0) call.restart();
         try {
           return await attempt();
         } catch (error) {
-          const waited = error instanceof Waited;
-          if (!waited && !(isConflict(error) && call.repeatable && ++conflicts < MAX_RUNS)) throw error;
-          call.restart();
-          if (!waited) await delay(randomInt(conflicts * BACKOFF_MS));
+          if (!(error instanceof Waited)) throw error;
         }
       }
+    };
+    try {
+      return await retryConflicts(run, () => call.repeatable);
     } finally {
       if (call.held !== undefined) this.#queues.release(call.held);
     }

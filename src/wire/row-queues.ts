@@ -69,5 +69,7 @@ export class RowQueues {
 const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
 
 function rowsOf({ put = [], delete: gone = [], expect = [] }: RowsChange): readonly string[] {
-  return [...put, ...gone, ...expect].filter(isQueued).map(({ table, id }: RowRef) => `${table}/${id}`);
+  // Every change of an object expects its bucket. Locking that row would serialise all writes to the bucket.
+  const expected = expect.filter(({ table }) => table !== 'bucket');
+  return [...put, ...gone, ...expected].filter(isQueued).map(({ table, id }: RowRef) => `${table}/${id}`);
 }

@@ -1,9 +1,10 @@
 /** The list of changed declarations is complete, whatever happens to the row that stores it. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DECLARATIONS_CHANGED, DeclarationEntries } from '../../src/audit/declaration-entries.ts';
 import { createEncoder } from '../../src/audit/event.ts';
-import type { RowsChange } from '../../src/store/rows-contract.ts';
+import type { RowsChange, Stored } from '../../src/store/rows-contract.ts';
 import { facts, NODE } from './sample.ts';
 
 const encode = createEncoder(NODE);
@@ -30,7 +31,7 @@ async function listed(first: number, size: number, stored?: object) {
       },
     },
     rows: {
-      get: async <T>() => row as { id: string; version: number; value: T } | undefined,
+      get: async <T>() => row as Stored<T> | undefined,
       commit: async ({ put }: RowsChange) => {
         kept = put?.[0]?.value;
       },

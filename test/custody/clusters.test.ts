@@ -1,17 +1,19 @@
 /** Tests the facts of the custody report about clusters, their backups and key stores. */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type BackupContent, backupRow, newBackup } from '../../src/cloudhsm/backup.ts';
+import { type BackupContent, backupRowId, newBackup } from '../../src/cloudhsm/backup.ts';
 import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
 import { recordLastExports } from '../../src/cloudhsm/cluster/exports.ts';
-import { type ClusterRecord, clusterRow } from '../../src/cloudhsm/cluster.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../../src/cloudhsm/cluster.ts';
 import { type AccountRegion, assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { type ClusterParts, Clusters } from '../../src/custody/collect/clusters.ts';
 import { hsmCosts } from '../../src/custody/cost/cost.ts';
-import { type Credential, type KeyStoreRecord, keyStoreRow } from '../../src/kms/key-store.ts';
-import type { RowRef } from '../../src/store/contract.ts';
+import { type Credential, type KeyStoreRecord, keyStoreRowId } from '../../src/kms/key-store.ts';
+import type { TableName } from '../../src/store/contract.ts';
 import type { RowsChange } from '../../src/store/rows-contract.ts';
 import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
 import { machine, reporterOf } from './collected.ts';
 import { reportedCells } from './running.ts';
 
@@ -40,10 +42,7 @@ before(async () => {
 });
 after(() => kms.stop());
 
-async function put(row: RowRef, value: object): Promise<void> {
-  const version = ((await kms.rows.get(row.table, row.id))?.version ?? 0) + 1;
-  await kms.rows.commit({ put: [{ ...row, version, value }] });
-}
+const put = (table: TableName, id: string, value: object) => overwriteRow(kms.rows, table, id, value);
 
 const clustersNow = (parts: Partial<ClusterParts> = {}) =>
   new Clusters({
@@ -71,10 +70,10 @@ const material = {
 const held = async () => (await clustersNow().clustersWithMaterial(material))?.[0] ?? assert.fail();
 
 test('a backup made in unattended mode stays under the seal after the mode changes', async () => {
-  await put(clusterRow(place, cluster.id), cluster);
+  await put('hsm-cluster', clusterRowId(place, cluster.id), cluster);
   const opened = async (made: BackupContent | undefined) => {
     const { content: _, ...backup } = { ...newBackup(cluster, 'backup-1', 2), content: undefined };
-    await put(backupRow(place, 'backup-1'), { ...backup, ...(made && { content: made }) });
+    await put('hsm-backup', backupRowId(place, 'backup-1'), { ...backup, ...(made && { content: made }) });
     return (await held()).backups.map(({ sealOpens }) => sealOpens);
   };
   assert.deepEqual(await opened({ ...content, hostOpens: true }), [true]);
@@ -85,7 +84,7 @@ test('a backup made in unattended mode stays under the seal after the mode chang
 
 test('a deleted cluster backup still counts if a server backup has a copy', async () => {
   const made = { ...newBackup(cluster, 'backup-1', 2), state: 'DELETED' } as const;
-  await put(backupRow(place, 'backup-1'), made);
+  await put('hsm-backup', backupRowId(place, 'backup-1'), made);
   const left = async (...copies: readonly string[]) => {
     const found = await clustersNow({ copied: async () => new Set(copies) }).clustersWithMaterial(material);
     return found?.flatMap(({ backups }) => backups.map(({ id }) => id));
@@ -94,7 +93,7 @@ test('a deleted cluster backup still counts if a server backup has a copy', asyn
 });
 
 test('a password counts as discarded only if every HSM was notified', async () => {
-  await put(backupRow(place, 'backup-1'), newBackup(cluster, 'backup-1', 2));
+  await put('hsm-backup', backupRowId(place, 'backup-1'), newBackup(cluster, 'backup-1', 2));
   const discarded = async (credential: Credential) => {
     const store: KeyStoreRecord = {
       ...place,
@@ -109,7 +108,7 @@ test('a password counts as discarded only if every HSM was notified', async () =
       attempt: 'a',
       credential,
     };
-    await put(keyStoreRow(place, 'cks-1'), store);
+    await put('key-store', keyStoreRowId(place, 'cks-1'), store);
     return (await held()).store?.passwordDiscarded;
   };
   assert.equal(await discarded({ ...receipt, state: 'discarded', notReached: [] }), true);
@@ -120,7 +119,10 @@ test('a password counts as discarded only if every HSM was notified', async () =
 
 test('the report counts the cost of an HSM in any state until it is deleted', async () => {
   const hsm = { id: 'hsm-1', zone: '', eniId: '', address: '', beginning: 'first', created: 0 } as const;
-  await put(clusterRow(place, cluster.id), { ...cluster, hsms: [{ ...hsm, state: 'ACTIVE' }] });
+  await put('hsm-cluster', clusterRowId(place, cluster.id), {
+    ...cluster,
+    hsms: [{ ...hsm, state: 'ACTIVE' }],
+  });
   const [, ahead] = hsmCosts(await clustersNow().hours(place));
   assert.match(ahead?.what ?? '', /not deleted, locked or not/);
   assert.match(ahead?.how ?? '', /^1 HSM, /);
@@ -130,8 +132,8 @@ test('a restored cluster has unknown exports if the source HSMs were removed bef
   const hsm = { id: 'hsm-1', zone: '', eniId: '', address: '', beginning: 'first', created: 0 } as const;
   const hsms = [{ ...hsm, state: 'ACTIVE' }] as const;
   const restored = { ...cluster, id: 'cluster-2', created: 5, hsms: [{ ...hsms[0], id: 'hsm-2' }] };
-  await put(clusterRow(place, cluster.id), { ...cluster, hsms });
-  await put(clusterRow(place, restored.id), restored);
+  await put('hsm-cluster', clusterRowId(place, cluster.id), { ...cluster, hsms });
+  await put('hsm-cluster', clusterRowId(place, restored.id), restored);
   const recordExports = async ({ id }: ClusterRecord) => id === restored.id;
   const silent = await clustersNow({ recordExports }).askExports(false);
   assert.deepEqual(silent.get(restored.id), [cluster.id], 'it can still be asked');
@@ -147,8 +149,7 @@ test('a restored cluster has unknown exports if the source HSMs were removed bef
     (await clustersNow().clustersWithMaterial(name))?.map((each) => each.mayHaveUnknownExports);
   assert.deepEqual(await unheard(), [false]);
 
-  const { table, id } = clusterRow(place, cluster.id);
-  const stored = (await kms.rows.get<ClusterRecord>(table, id)) ?? assert.fail();
+  const stored = (await kms.rows.get(clusterTable, clusterRowId(place, cluster.id))) ?? assert.fail();
   const host = { state: () => 'locked', status: () => ({}) };
   const events = { commit: (change: RowsChange) => kms.rows.commit(change) };
   await recordLastExports(stored, 'hsm-1', { host, events } as unknown as CloudHsm);
@@ -160,13 +161,16 @@ test('the keys of a restored cluster also count as held by the source cluster', 
   const first = { ...cluster, id: 'cluster-first222222', hsms: [{ ...hsm, state: 'ACTIVE' }] } as const;
   const source = { ...first, family: first.id, start: 'unattended' } as const;
   const restored = { ...source, id: 'cluster-second22222', created: 5, start: 'attended' } as const;
-  await put(clusterRow(place, source.id), source);
-  await put(clusterRow(place, restored.id), { ...restored, hsms: [{ ...restored.hsms[0], id: 'hsm-6' }] });
+  await put('hsm-cluster', clusterRowId(place, source.id), source);
+  await put('hsm-cluster', clusterRowId(place, restored.id), {
+    ...restored,
+    hsms: [{ ...restored.hsms[0], id: 'hsm-6' }],
+  });
   const thief = async () => {
     const [found] = (await reporterOf(kms, { hsm: clustersNow() }).about(restored.id)).subjects;
     return reportedCells(found, ['thief-of-disk']);
   };
   assert.deepEqual(await thief(), ['alone / alone'], 'the seal opens the first');
-  await put(clusterRow(place, source.id), { ...source, start: 'attended' });
+  await put('hsm-cluster', clusterRowId(place, source.id), { ...source, start: 'attended' });
   assert.deepEqual(await thief(), ['T / T']);
 });

@@ -1,15 +1,15 @@
 /** Collectors on real rows, with a machine, backups and HSMs that a test chooses. */
 
 import { keyArn, newKeyId, type Region } from '../../src/core/ids.ts';
-import type { HsmCluster, HsmFacts } from '../../src/custody/collect/hsm-facts.ts';
-import { noHsms } from '../../src/custody/collect/hsm-facts.ts';
+import { type HsmCluster, type HsmFacts, noHsms } from '../../src/custody/collect/hsm-facts.ts';
 import type { KnownBackup, Machine, Sources } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { Reporter } from '../../src/custody/report/reporter.ts';
-import { joinChanges } from '../../src/kms/change.ts';
-import { keyRow } from '../../src/kms/key.ts';
+import { keyRowId } from '../../src/kms/key.ts';
 import { recordGeneratedInHsm } from '../../src/kms/lineage.ts';
+import { joinChanges, untypedTable } from '../../src/store/table.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
 
 export const HOST = 'kms-1';
 export const machine: Machine = {
@@ -61,15 +61,10 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
 
 /** The account's one credential, which lies in the data folder too. */
 export const withCredential = (kms: TestKms): Promise<void> =>
-  kms.rows.commit({
-    put: [
-      {
-        table: 'access-key',
-        id: machine.accessKeysInFolder[0] ?? '',
-        version: 1,
-        value: { account: ACCOUNT, status: 'Active', created: kms.clock.time },
-      },
-    ],
+  overwriteRow(kms.rows, 'access-key', machine.accessKeysInFolder[0] ?? '', {
+    account: ACCOUNT,
+    status: 'Active',
+    created: kms.clock.time,
   });
 
 export const backupAt = (time: number, more: Partial<KnownBackup> = {}): KnownBackup => ({
@@ -98,7 +93,7 @@ export async function hsmKey({ kms, rows, clock, call }: TestKms): Promise<strin
     { clusterId: 'cluster-1', lineage: 'lineage-1' },
     when,
   );
-  await rows.commit(joinChanges({ put: [{ ...keyRow(place, id), version: 1, value }] }, lineage));
+  await rows.commit(joinChanges(untypedTable('key').insert(keyRowId(place, id), value), lineage));
   return keyArn(place, id);
 }
 

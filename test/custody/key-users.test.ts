@@ -11,7 +11,7 @@ let kms: TestKms;
 before(async () => {
   kms = await startKms();
   await withCredential(kms);
-  await kms.rows.commit({ put: [enforcementFrom(kms.clock.time)] });
+  await kms.rows.commit(enforcementFrom(kms.clock.time));
 });
 after(() => kms.stop());
 

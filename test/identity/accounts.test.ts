@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import { systemClock } from '../../src/core/clock.ts';
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
-import { newAccessKeyId } from '../../src/identity/access-keys.ts';
+import { accessKeyTable, newAccessKeyId } from '../../src/identity/access-keys.ts';
 import {
   FIRST_ACCOUNT,
   getAccount,
@@ -64,7 +64,7 @@ describe('accounts and their root access keys, with real engines', () => {
 
   test('the stored row holds no secret', async () => {
     const { accessKey } = await open();
-    const row = await rows.get('access-key', accessKey.accessKeyId);
+    const row = await rows.get(accessKeyTable, accessKey.accessKeyId);
     assert.ok(!JSON.stringify(row).includes(accessKey.secret));
   });
 

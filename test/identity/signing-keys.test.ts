@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import aws4 from 'aws4';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { SigV4Verifier } from '../../src/identity/sigv4/verifier.ts';
+import { deleteRow } from '../support/rows.ts';
 import { amzDate, headOf, signedHeaders } from './signing.ts';
 import { accessKeyId, openWorld, secret, type World } from './world.ts';
 
@@ -43,7 +44,7 @@ describe('the daily cache of signing keys', () => {
     for (let i = 0; i < 3; i++) assert.equal((await get(signed(secret))).region, region);
     assert.equal(world.engine.derived, 1);
     await assert.rejects(get(signed('wrong')), { code: 'InvalidSignatureException' });
-    await world.putAccessKey(accessKeyId, 2, 'Inactive');
+    await world.putAccessKey(accessKeyId, 'Inactive');
     await assert.rejects(get(signed(secret)), { code: 'UnrecognizedClientException' });
   });
 
@@ -116,7 +117,7 @@ describe('the daily cache of signing keys', () => {
       world.clock.ms += DAY_MS;
       await codes(madeUp(300));
       await authenticate();
-      await world.putAccessKey(accessKeyId, day + 1, 'Active');
+      await world.putAccessKey(accessKeyId, 'Active');
       await authenticate();
     }
   });
@@ -133,23 +134,23 @@ describe('the daily cache of signing keys', () => {
     );
     await verifier.authenticate(headOf(headers), 'kms', hash('sha256', '{}', 'hex'));
     assert.equal(world.engine.derived, 101);
-    await world.putAccessKey(accessKeyId, 2, 'Inactive');
+    await world.putAccessKey(accessKeyId, 'Inactive');
     assert.deepEqual(await codes(madeUp(200, 500)), { UnrecognizedClientException: 200 });
     assert.equal(world.engine.derived, 101);
   });
 
   test('refuses a deactivated access key immediately, and accepts it once reactivated', async () => {
     await authenticate();
-    await world.putAccessKey(accessKeyId, 2, 'Inactive');
+    await world.putAccessKey(accessKeyId, 'Inactive');
     await assert.rejects(authenticate(), { code: 'UnrecognizedClientException' });
-    await world.putAccessKey(accessKeyId, 3, 'Active');
+    await world.putAccessKey(accessKeyId, 'Active');
     await authenticate();
     assert.equal(world.engine.derived, 2);
   });
 
   test('refuses a deleted access key immediately', async () => {
     await authenticate();
-    await world.rows.commit({ delete: [{ table: 'access-key', id: accessKeyId, version: 1 }] });
+    await deleteRow(world.rows, 'access-key', accessKeyId);
     await assert.rejects(authenticate(), { code: 'UnrecognizedClientException' });
   });
 });

@@ -25,7 +25,7 @@ describe('incorrectly signed requests', () => {
   let world: World;
   before(async () => {
     world = await openWorld();
-    await world.putAccessKey('AKIAINACTIVE', 1, 'Inactive');
+    await world.putAccessKey('AKIAINACTIVE', 'Inactive');
     world.engine.secrets.set('AKIAINACTIVE', secret);
   });
   after(() => world.close());

@@ -1,4 +1,5 @@
 /** A verifier over real rows, with access keys whose secrets are known. */
+
 import type { Clock } from '../../src/core/clock.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../src/core/ids.ts';
 import type { AccessKey } from '../../src/identity/access-keys.ts';
@@ -8,6 +9,7 @@ import { openRows } from '../../src/store/rows.ts';
 import type { FrontRows } from '../../src/store/rows-contract.ts';
 import { HmacAuthenticator } from '../store/hmac-authenticator.ts';
 import { temporaryStore } from '../store/temporary.ts';
+import { overwriteRow } from '../support/rows.ts';
 import { KnownSecrets } from './known-secrets.ts';
 
 export const account = assertDefined(parseAccountId('111122223333'), 'account');
@@ -30,7 +32,7 @@ export interface World extends SigV4Parts {
   readonly store: Store;
   readonly engine: KnownSecrets;
   readonly clock: TestClock;
-  putAccessKey(id: string, version: number, status: AccessKey['status']): Promise<void>;
+  putAccessKey(id: string, status: AccessKey['status']): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -38,7 +40,7 @@ export async function openWorld(secrets: Record<string, string> = { [accessKeyId
   const { store, destroy } = await temporaryStore();
   const rows = await openRows(store, new HmacAuthenticator());
   const clock = new TestClock(Date.parse('2026-11-24T12:00:00Z'));
-  const putAccessKey = (id: string, version: number, status: AccessKey['status']): Promise<void> => {
+  const putAccessKey = (id: string, status: AccessKey['status']): Promise<void> => {
     const value: AccessKey = {
       account,
       principal: rootArn(account),
@@ -47,9 +49,9 @@ export async function openWorld(secrets: Record<string, string> = { [accessKeyId
       created: clock.ms,
       token: Buffer.from('token').toString('base64'),
     };
-    return rows.commit({ put: [{ table: 'access-key', id, version, value }] });
+    return overwriteRow(rows, 'access-key', id, value);
   };
-  for (const id of Object.keys(secrets)) await putAccessKey(id, 1, 'Active');
+  for (const id of Object.keys(secrets)) await putAccessKey(id, 'Active');
   return {
     rows,
     store,

@@ -6,7 +6,7 @@ import { after, before, beforeEach, test } from 'node:test';
 import { proveUnlockCode } from '../../src/hsm/client/unlock.ts';
 import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
 import { readStoreReceipt } from '../../src/keystores/cloudhsm/receipt.ts';
-import type { DiscardedCredential, KeyStoreRecord } from '../../src/kms/key-store.ts';
+import { credentialTable, type DiscardedCredential, keyStoreTable } from '../../src/kms/key-store.ts';
 import { ADMIN } from '../support/hsm-cluster.ts';
 import { PASSWORD, TestKeyStore } from '../support/key-store.ts';
 
@@ -194,7 +194,7 @@ test('a disconnect asks each HSM that was down before it drops the password', as
   await second.kill();
   await second.start();
   const credential = async () => {
-    const row = await kms.rows.get<KeyStoreRecord>('key-store', `111122223333/eu-central-1/${id}`);
+    const row = await kms.rows.get(keyStoreTable, `111122223333/eu-central-1/${id}`);
     return row?.value.credential as DiscardedCredential;
   };
   await kms.call('DisconnectCustomKeyStore', request());
@@ -205,7 +205,7 @@ test('a disconnect asks each HSM that was down before it drops the password', as
   const waiting = await credential();
   assert.deepEqual([waiting.state, waiting.notReached], ['unheard', [second.plan.hsmId]]);
   assert.equal((await store.show(id)).ConnectionState, 'DISCONNECTING');
-  assert.equal((await kms.rows.scan('store-credential', '', { limit: 2 })).length, 1);
+  assert.equal((await kms.rows.scan(credentialTable, '', { limit: 2 })).length, 1);
 
   // It is active again without the change, and still accepts the password of the store.
   await store.cluster.unlock(second);
@@ -221,7 +221,7 @@ test('a disconnect asks each HSM that was down before it drops the password', as
     trustAnchor,
   });
   assert.deepEqual([later.type, later.hsmId], ['password', second.plan.hsmId]);
-  assert.deepEqual(await kms.rows.scan('store-credential', '', { limit: 1 }), []);
+  assert.deepEqual(await kms.rows.scan(credentialTable, '', { limit: 1 }), []);
   await store.cluster.pair(first, second);
   await store.cluster.live(first, second.plan.hsmId);
 });
@@ -258,7 +258,7 @@ test('a store fails if an administrator changes its password', async () => {
   await kms.error('Encrypt', { KeyId, Plaintext: Buffer.from('x') });
   assert.equal(await failures(), tried);
   await store.disconnect(id);
-  const stored = await kms.rows.get<{ credential: object }>('key-store', `111122223333/eu-central-1/${id}`);
+  const stored = await kms.rows.get(keyStoreTable, `111122223333/eu-central-1/${id}`);
   assert.ok(stored && 'state' in stored.value.credential);
   assert.equal(stored.value.credential.state, 'destroyed');
 });

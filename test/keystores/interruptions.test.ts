@@ -1,10 +1,11 @@
 /** A kill of the front at each step of connecting and disconnecting. */
+
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { connectStore } from '../../src/keystores/cloudhsm/connect.ts';
 import { disconnectStore } from '../../src/keystores/cloudhsm/disconnect.ts';
 import type { StoreParts } from '../../src/keystores/cloudhsm/stores.ts';
-import type { KeyStoreRecord } from '../../src/kms/key-store.ts';
+import { credentialTable, type KeyStoreRecord, keyStoreTable } from '../../src/kms/key-store.ts';
 import type { AttemptTimer } from '../../src/kms/timers.ts';
 import { PASSWORD, TestKeyStore } from '../support/key-store.ts';
 
@@ -32,7 +33,7 @@ class Killed extends Error {}
 
 async function record(): Promise<KeyStoreRecord> {
   const { account, region } = { account: '111122223333', region: 'eu-central-1' };
-  const found = await store.kms.rows.get<KeyStoreRecord>('key-store', `${account}/${region}/${id}`);
+  const found = await store.kms.rows.get(keyStoreTable, `${account}/${region}/${id}`);
   assert.ok(found);
   return found.value;
 }
@@ -84,7 +85,7 @@ for (const at of [1, 2]) {
       await store.settles(id, 'CONNECTED');
       await decrypts();
       assert.equal((await record()).credential.state, 'own');
-      assert.equal((await store.kms.rows.scan('store-credential', '', { limit: 9 })).length, 1);
+      assert.equal((await store.kms.rows.scan(credentialTable, '', { limit: 9 })).length, 1);
       await store.disconnect(id);
       assert.equal((await record()).credential.state, 'discarded');
     });
@@ -97,7 +98,7 @@ for (const at of [1, 2]) {
       // If nothing was stored yet, the tenant's password is still valid.
       const untouched = at === 1 && !made;
       assert.equal(credential.state, untouched ? 'given' : 'discarded');
-      const left = await store.kms.rows.scan('store-credential', '', { limit: 9 });
+      const left = await store.kms.rows.scan(credentialTable, '', { limit: 9 });
       assert.equal(left.length, untouched ? 1 : 0);
     });
   }
@@ -125,7 +126,7 @@ test('a disconnect that loses its receipt reports that, and keeps no password', 
   assert.ok(await cut(disconnectStore, 1, false));
   await store.settles(id, 'DISCONNECTED');
   assert.equal((await record()).credential.state, 'destroyed');
-  assert.deepEqual(await store.kms.rows.scan('store-credential', '', { limit: 1 }), []);
+  assert.deepEqual(await store.kms.rows.scan(credentialTable, '', { limit: 1 }), []);
 });
 
 test('jobs left by earlier calls do nothing', async () => {

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import type { KeyRecord } from '../../src/kms/key.ts';
+import { keyTable } from '../../src/kms/key.ts';
+import { credentialTable, keyStoreTable } from '../../src/kms/key-store.ts';
+import { lineageTable } from '../../src/kms/lineage.ts';
 import { destroyWhenDue } from '../../src/kms/maintenance.ts';
 import { openEnvelope, startHypervisor } from '../support/attestation.ts';
 import { refusal } from '../support/hsm-cluster.ts';
@@ -205,13 +207,10 @@ test('after a disconnect, keys can be managed but not used', async () => {
 });
 
 test('the HSM signs a receipt for the discarded password, and no copy remains', async () => {
-  const stored = await store.kms.rows.get<{ credential: { state: string; receipt: string } }>(
-    'key-store',
-    `111122223333/eu-central-1/${id}`,
-  );
+  const stored = await store.kms.rows.get(keyStoreTable, `111122223333/eu-central-1/${id}`);
   assert.equal(stored?.value.credential.state, 'discarded');
   assert.ok((stored?.value.credential.receipt.length ?? 0) > 100);
-  assert.deepEqual(await store.kms.rows.scan('store-credential', '', { limit: 1 }), []);
+  assert.deepEqual(await store.kms.rows.scan(credentialTable, '', { limit: 1 }), []);
 });
 
 test('it connects again with a new password, and old ciphertexts decrypt', async () => {
@@ -238,11 +237,7 @@ test('destroying a key deletes it in the HSMs, and stores their receipt', async 
   await kms.guard().acknowledgeClock(kms.clock.time);
   await kms.runJobs();
   assert.equal(await keys(), before - 1);
-  const records = await kms.rows.scan<{ event: string; erasure?: string; holders: unknown[] }>(
-    'lineage',
-    `111122223333/eu-central-1/${doomed}/`,
-    { limit: 10 },
-  );
+  const records = await kms.rows.scan(lineageTable, `111122223333/eu-central-1/${doomed}/`, { limit: 10 });
   const destroyed = records.find(({ value }) => value.event === 'destroyed');
   assert.ok(destroyed?.value.erasure);
   assert.deepEqual(destroyed.value.holders, []);
@@ -252,7 +247,7 @@ test('a deletion cannot be cancelled once the HSMs may have erased the key, even
   const { kms } = store;
   const KeyId = await store.createKey(id);
   const { DeletionDate } = await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-  const [found] = await kms.rows.scan<KeyRecord>('key', `111122223333/eu-central-1/${KeyId}`, { limit: 1 });
+  const [found] = await kms.rows.scan(keyTable, `111122223333/eu-central-1/${KeyId}`, { limit: 1 });
   assert.ok(found);
   const destroy = () => destroyWhenDue({ ...found.value, keyId: KeyId }, DeletionDate, kms.kms);
   t.mock.method(kms.kms.backend, 'destroy', () => Promise.reject(new Error('interrupted')), { times: 1 });

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { credentialBinding, type KeyStoreRecord } from '../../src/kms/key-store.ts';
-import { bindingOf, type TokenRow, tokenTables } from '../../src/operator/domain/token-rows.ts';
+import { credentialBinding, credentialTable, keyStoreTable } from '../../src/kms/key-store.ts';
+import { bindingOf, tokenTables } from '../../src/operator/domain/token-rows.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { TestKeyStore } from '../support/key-store.ts';
 import { OTHER_ACCOUNT } from '../support/kms.ts';
@@ -78,8 +78,8 @@ test('a repeated request returns the same store, and a different one does not', 
 
 test('a rotation of the domain key re-encrypts the stored password', async () => {
   const { rows } = store.kms;
-  const [row] = await rows.scan<TokenRow>('store-credential', '', { limit: 1 });
-  const [found] = await rows.scan<KeyStoreRecord>('key-store', '', { limit: 1 });
+  const [row] = await rows.scan(credentialTable, '', { limit: 1 });
+  const [found] = await rows.scan(keyStoreTable, '', { limit: 1 });
   assert.ok(row && found);
   assert.ok(tokenTables.includes('store-credential'));
   assert.deepEqual(await bindingOf['store-credential'](row, rows), credentialBinding(found.value));
@@ -87,7 +87,7 @@ test('a rotation of the domain key re-encrypts the stored password', async () =>
 
 test('a replaced password is erased from the files of the database', async () => {
   const { kms } = store;
-  const [old] = await kms.rows.scan<TokenRow>('store-credential', '', { limit: 1 });
+  const [old] = await kms.rows.scan(credentialTable, '', { limit: 1 });
   assert.ok(old);
   const { KeyStorePassword } = store.request;
   await kms.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, KeyStorePassword });
@@ -210,8 +210,7 @@ test('there are at most ten stores, which are listed in pages', async () => {
   await kms.call('DeleteCustomKeyStore', { CustomKeyStoreId: ids[4] });
   assert.equal((await kms.call('DescribeCustomKeyStores')).CustomKeyStores.length, 9);
   assert.equal(
-    (await store.kms.rows.scan('store-credential', `111122223333/eu-central-1/${ids[4]}`, { limit: 1 }))
-      .length,
+    (await store.kms.rows.scan(credentialTable, `111122223333/eu-central-1/${ids[4]}`, { limit: 1 })).length,
     0,
   );
 });

@@ -1,9 +1,12 @@
 /** Keys in HSMs whose KMS key was not created. */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { newKeyId } from '../../src/core/ids.ts';
-import type { KeyStoreRecord } from '../../src/kms/key-store.ts';
+import { keyStoreTable } from '../../src/kms/key-store.ts';
+import { jobTable } from '../../src/store/job-record.ts';
 import { TestKeyStore } from '../support/key-store.ts';
+import { deleteRow } from '../support/rows.ts';
 
 const store = new TestKeyStore();
 let id = '';
@@ -21,7 +24,7 @@ test('a key of an interrupted CreateKey is deleted in the HSMs', async () => {
   const kept = await store.createKey(id);
   // The state after a kill between the reply of the HSMs and the commit.
   const { storeBackend, timers, rows } = kms.kms;
-  const [found] = await kms.rows.scan<KeyStoreRecord>('key-store', '', { limit: 1 });
+  const [found] = await kms.rows.scan(keyStoreTable, '', { limit: 1 });
   assert.ok(found);
   const orphan = newKeyId();
   await rows.commit(timers.dropOrphanAt(found.value, orphan, kms.clock.time + 600_000));
@@ -45,25 +48,21 @@ test('a key whose CreateKey succeeded is not deleted', async () => {
   kms.clock.time += 600_001;
   await kms.runJobs();
   assert.equal(await keys(), (before ?? 0) + 1);
-  assert.deepEqual(await kms.rows.scan('job', 'drop-orphan-key/', { limit: 1 }), []);
+  assert.deepEqual(await kms.rows.scan(jobTable, 'drop-orphan-key/', { limit: 1 }), []);
 });
 
 test('the deletion waits until the store is connected, and is dropped if the store is deleted', async () => {
   const { kms } = store;
-  const [found] = await kms.rows.scan<KeyStoreRecord>('key-store', '', { limit: 1 });
+  const [found] = await kms.rows.scan(keyStoreTable, '', { limit: 1 });
   assert.ok(found);
   const { timers, rows } = kms.kms;
   await store.disconnect(id);
   await rows.commit(timers.dropOrphanAt(found.value, newKeyId(), kms.clock.time));
-  const left = async () => (await rows.scan('job', 'drop-orphan-key/', { limit: 9 })).length;
+  const left = async () => (await rows.scan(jobTable, 'drop-orphan-key/', { limit: 9 })).length;
   await kms.runJobs();
   assert.equal(await left(), 1);
-  await rows.commit({ delete: [{ table: 'key-store', id: found.id, version: (await version()) ?? 0 }] });
+  await deleteRow(rows, 'key-store', found.id);
   kms.clock.time += 3_600_001;
   await kms.runJobs();
   assert.equal(await left(), 0);
-
-  async function version() {
-    return (await rows.get('key-store', found?.id ?? ''))?.version;
-  }
 });

@@ -2,11 +2,13 @@
  * For every operation, inputs that break the service model in one place each: a required member is missing, a bound, a
  * pattern or an enumeration is broken by one, a value has another type.
  */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { ServiceError } from '../../src/core/errors.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { operations } from '../../src/core/shapes/kms.ts';
+import { untypedTable } from '../../src/store/table.ts';
 import { compileDecoder } from '../../src/wire/json/decode.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { validInput, validValue } from '../support/valid-input.ts';
@@ -100,7 +102,9 @@ function outOfBounds(shape: Shape): readonly Bound[] {
 /** Everything that a call could have changed, with its version. */
 async function state(): Promise<readonly string[]> {
   const tables = ['key', 'alias', 'grant', 'material', 'import-key', 'key-store', 'job'] as const;
-  const rows = await Promise.all(tables.map((table) => kms.rows.scan(table, '', { limit: 100 })));
+  const rows = await Promise.all(
+    tables.map((table) => kms.rows.scan(untypedTable(table), '', { limit: 100 })),
+  );
   return rows.flat().map(({ id, version }) => `${id} ${version}`);
 }
 

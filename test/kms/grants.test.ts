@@ -3,6 +3,7 @@ import { after, before, test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
 import { rootArn } from '../../src/core/ids.ts';
 import { PolicyAuthorizer } from '../../src/identity/policy-authorizer.ts';
+import { untypedTable } from '../../src/store/table.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 
 let kms: TestKms;
@@ -208,7 +209,7 @@ test('grants are listed in pages, and deleted with their key', async () => {
   await kms.runJobs();
   const prefix = key.replace(/^.*:([0-9]{12}):key\//, '$1/eu-central-1/');
   for (const table of ['grant', 'grant-by-grantee'] as const)
-    assert.equal(await kms.rows.count(table, prefix), 0);
+    assert.equal(await kms.rows.count(untypedTable(table), prefix), 0);
   const retirable = await kms.call('ListRetirableGrants', { RetiringPrincipal: rootArn(ACCOUNT) });
   assert.deepEqual(retirable.Grants, []);
 });

@@ -1,8 +1,10 @@
 /** Imports of key material in tests of KMS. */
+
 import assert from 'node:assert/strict';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { type LineageRecord, lineagePrefix } from '../../src/kms/lineage.ts';
-import { dueTimeOf } from '../../src/store/job-record.ts';
+import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/kms/lineage.ts';
+import { tokenTable } from '../../src/operator/domain/token-rows.ts';
+import { dueTimeOf, jobTable } from '../../src/store/job-record.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
 import { oaep } from '../support/wrapping.ts';
 
@@ -48,7 +50,7 @@ export function importing(kms: () => TestKms) {
     for (;;) {
       const runner = await kms().runJobs();
       const { held } = runner.status();
-      const jobs = await kms().rows.scan<{ kind: string }>('job', '', { limit: 1000 });
+      const jobs = await kms().rows.scan(jobTable, '', { limit: 1000 });
       if (jobs.every(({ id, value }) => dueTimeOf(id) > kms().clock.time || held.includes(value.kind)))
         return runner;
     }
@@ -56,13 +58,13 @@ export function importing(kms: () => TestKms) {
   const lineage = async (KeyId: string, materialId: string): Promise<readonly LineageRecord[]> => {
     const key = await kms().kms.keys.get({ account: ACCOUNT, region: REGION as never }, KeyId as never);
     assert.ok(key);
-    const found = await kms().rows.scan<LineageRecord>('lineage', lineagePrefix(key.value, materialId), {
+    const found = await kms().rows.scan(lineageTable, lineagePrefix(key.value, materialId), {
       limit: 100,
     });
     return found.map(({ value }) => value);
   };
   const rowsOf = (table: 'material' | 'import-key', KeyId: string) =>
-    kms().rows.scan<{ token: string }>(table, `${ACCOUNT}/${REGION}/${KeyId}/`, { limit: 100 });
+    kms().rows.scan(tokenTable(table), `${ACCOUNT}/${REGION}/${KeyId}/`, { limit: 100 });
   return {
     emptyKey,
     describe,

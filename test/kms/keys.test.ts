@@ -3,6 +3,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { lineageTable } from '../../src/kms/lineage.ts';
+import { materialTable } from '../../src/kms/materials.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 
 let kms: TestKms;
@@ -162,7 +164,7 @@ test('after its deletion date, a key is not found and its token is erased, but i
   await kms.call('CreateAlias', { AliasName: 'alias/doomed', TargetKeyId: KeyId });
   const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: plain });
   const row = `${ACCOUNT}/eu-central-1/${KeyId}/${CurrentKeyMaterialId}`;
-  const { token } = (await kms.rows.get<{ token: string }>('material', row))?.value ?? { token: '' };
+  const { token } = (await kms.rows.get(materialTable, row))?.value ?? { token: '' };
   assert.ok(token.length > 50);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
   kms.clock.time -= 1;
@@ -174,13 +176,13 @@ test('after its deletion date, a key is not found and its token is erased, but i
   assert.equal(await code('DescribeKey', { KeyId }), 'NotFoundException');
   assert.equal(await code('DescribeKey', { KeyId: 'alias/doomed' }), 'NotFoundException');
   assert.equal(await code('Decrypt', { CiphertextBlob }), 'AccessDeniedException');
-  assert.equal(await kms.rows.get('material', row), undefined);
+  assert.equal(await kms.rows.get(materialTable, row), undefined);
   for (const name of await readdir(kms.folder, { recursive: true, withFileTypes: true }))
     if (name.isFile()) {
       const bytes = await readFile(join(name.parentPath, name.name));
       assert.ok(!bytes.includes(token), `the token is still in ${name.name}`);
     }
-  const lineage = await kms.rows.scan<{ event: string }>('lineage', row, { limit: 10 });
+  const lineage = await kms.rows.scan(lineageTable, row, { limit: 10 });
   assert.deepEqual(
     lineage.map(({ value }) => value.event),
     ['made', 'destroyed'],

@@ -1,7 +1,9 @@
 /** Multi-Region keys: what related keys share, and what each has of its own. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { materialTable } from '../../src/kms/materials.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { FOREVER, importing, NEW, plain } from './importing.ts';
 
@@ -270,7 +272,7 @@ test('new material deleted before its rotation is removed from replicas too', as
   await call(HOME, 'DeleteImportedKeyMaterial', { KeyId, KeyMaterialId });
   const input = { KeyId, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' };
   assert.equal((await call(OTHER, 'ListKeyRotations', input)).Rotations.length, 1);
-  const stored = await kms.rows.scan('material', `111122223333/${OTHER}/${KeyId}/`, { limit: 10 });
+  const stored = await kms.rows.scan(materialTable, `111122223333/${OTHER}/${KeyId}/`, { limit: 10 });
   assert.equal(stored.length, 1);
   await decrypts(OTHER, await encrypt(HOME, KeyId));
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { encodeBinding } from '../../src/engine/protocol/binding.ts';
-import { type AccessKey, accessKeyBinding } from '../../src/identity/access-keys.ts';
+import { accessKeyBinding, accessKeyTable } from '../../src/identity/access-keys.ts';
 import { OPERATOR_ACCOUNT } from '../../src/operator/operation.ts';
 import { startOperator, type TestOperator, UID } from '../support/operator.ts';
 
@@ -30,7 +30,7 @@ const refused = (operation: string, input: object, message: RegExp) =>
 /** Whether the secret is the one in the stored token: both give the same signing key (AWS SigV4, "Signing key"). */
 async function isSecretOf({ AccessKeyId, SecretAccessKey }: Key): Promise<boolean> {
   const scope = { date: '20260115', region: 'eu-west-1', service: 'kms' };
-  const row = await operator.rows.get<AccessKey>('access-key', AccessKeyId);
+  const row = await operator.rows.get(accessKeyTable, AccessKeyId);
   assert.ok(row);
   const binding = encodeBinding(accessKeyBinding(AccessKeyId, row.value));
   const token = Buffer.from(row.value.token, 'base64');

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rootArn } from '../../src/core/ids.ts';
+import { accessKeyTable } from '../../src/identity/access-keys.ts';
 import { restoreBackup } from '../../src/operator/backup/restore.ts';
 import {
   ACCOUNT,
@@ -59,8 +60,7 @@ test('a restore replays revocations of grants and access keys made since the bac
       Grants.map(({ GrantId }) => GrantId),
       [renewed.GrantId],
     );
-    const status = async (id: string) =>
-      (await here.node.rows.get<{ status: string }>('access-key', id))?.value.status;
+    const status = async (id: string) => (await here.node.rows.get(accessKeyTable, id))?.value.status;
     assert.deepEqual([await status(inactive), await status(deleted)], ['Inactive', undefined]);
     const [done] = await journalled(here.node, 'RestoreCompleted');
     assert.equal(done?.grantsRevoked, 1);

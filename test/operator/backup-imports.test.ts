@@ -4,9 +4,12 @@ import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { assertDefined, parseKeyId } from '../../src/core/ids.ts';
+import { importKeyTable } from '../../src/kms/import-keys.ts';
 import type { KeyRecord } from '../../src/kms/key.ts';
 import { expireWhenDue } from '../../src/kms/maintenance.ts';
+import { materialTable } from '../../src/kms/materials.ts';
 import { restoreBackup } from '../../src/operator/backup/restore.ts';
+import { jobTable } from '../../src/store/job-record.ts';
 import { oaep } from '../support/wrapping.ts';
 import {
   ACCOUNT,
@@ -71,9 +74,7 @@ describe('backups and imported key material', () => {
     const material = randomBytes(32);
     const early = await parameters(id);
     const tokens = async () =>
-      (await here.node.rows.scan<{ token: string }>('import-key', '', { limit: 100 })).map(
-        ({ value }) => value.token,
-      );
+      (await here.node.rows.scan(importKeyTable, '', { limit: 100 })).map(({ value }) => value.token);
     const { ImportToken, PublicKey } = await parameters(id);
     const all = await tokens();
     assert.equal(all.length, 2);
@@ -83,7 +84,7 @@ describe('backups and imported key material', () => {
     await backUp(here.node, here.path('backup'));
     const content = await readFile(here.path('backup/store.db'));
     for (const token of all) assert.equal(content.includes(token.slice(0, 60)), false);
-    const [kept] = await here.node.rows.scan<{ token: string }>('material', '', { limit: 1 });
+    const [kept] = await here.node.rows.scan(materialTable, '', { limit: 1 });
     assert.ok(kept && content.includes(kept.value.token));
     await restoreHere();
     assert.equal((await key(id)).state, 'Enabled');
@@ -138,11 +139,11 @@ describe('backups and imported key material', () => {
       (await key(id(name))).materials[0]?.imported?.validTo;
     assert.equal(await validTo('dated'), date);
     assert.equal(await validTo('undated'), undefined);
-    const timers = await here.node.rows.scan<{ id: string }>('job', 'expire-key-material/', { limit: 100 });
+    const timers = await here.node.rows.scan(jobTable, 'expire-key-material/', { limit: 100 });
     assert.ok(timers.some(({ value }) => value.id === id('dated')));
     for (const name of ['deleted', 'expired', 'both'] as const) {
       const prefix = `${ACCOUNT}/${REGION}/${id(name)}/`;
-      assert.deepEqual(await here.node.rows.scan('material', prefix, { limit: 9 }), []);
+      assert.deepEqual(await here.node.rows.scan(materialTable, prefix, { limit: 9 }), []);
     }
     const [done] = await journalled(here.node, 'RestoreCompleted');
     assert.deepEqual([done?.materialsDeleted, done?.materialsChanged], [3, 2]);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
+import { backupTable } from '../../src/operator/backup/record.ts';
 import { createBackup } from '../../src/operator/operations/create-backup.ts';
 import type { RowsChange } from '../../src/store/rows-contract.ts';
 import { backUp, eventually, type LoneNode, startLoneNode } from './node.ts';
@@ -24,9 +25,7 @@ describe('requested backups', () => {
     );
     assert.deepEqual(refused, ['BackupInProgressException', 'BackupInProgressException']);
     await eventually(() => !node.backups.busy);
-    const records = (await node.rows.scan<{ status: string }>('backup', '', { limit: 9 })).map(
-      ({ value }) => value,
-    );
+    const records = (await node.rows.scan(backupTable, '', { limit: 9 })).map(({ value }) => value);
     assert.deepEqual(
       records.map(({ status }) => status),
       ['Complete'],

@@ -4,14 +4,17 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { parseEnvelope } from '../../src/audit/entry.ts';
 import { HEADER_SIZE } from '../../src/audit/journal/segment-file.ts';
-import { newRootAccessKey } from '../../src/identity/access-keys.ts';
-import { arnOf, type KeyRecord, keyRow } from '../../src/kms/key.ts';
+import { accessKeyTable, newRootAccessKey } from '../../src/identity/access-keys.ts';
+import { arnOf, type KeyRecord, keyRowId, keyTable } from '../../src/kms/key.ts';
 import { destroyWhenDue } from '../../src/kms/maintenance.ts';
+import { materialTable } from '../../src/kms/materials.ts';
 import { checkBackup } from '../../src/operator/backup/check.ts';
+import { backupTable } from '../../src/operator/backup/record.ts';
 import { restoreBackup } from '../../src/operator/backup/restore.ts';
 import { readRestoreMark } from '../../src/operator/backup/restore-mark.ts';
 import { inspectStore } from '../../src/store/sqlite/inspect.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { overwriteRow } from '../support/rows.ts';
 import {
   ACCOUNT,
   backUp,
@@ -106,7 +109,7 @@ describe('backups', () => {
 
   it('hold neither the seal nor the secret of an access key', async () => {
     const made = await newRootAccessKey(engines.engine, clock, ACCOUNT);
-    await node.rows.commit({ put: [made.row] });
+    await node.rows.commit(made.change);
     await backUp(node, path('backup'));
     const [, root = ''] = (await readFile(engines.sealPath, 'utf8')).split('\n');
     const key = Buffer.from(root, 'base64');
@@ -142,7 +145,7 @@ describe('backups', () => {
     await restore();
     const again = await start('restored');
     // Every effect in the store is in the journal, and what came between the two was repeated.
-    const rows = await again.rows.scan<KeyRecord>('key', '', { limit: 10_000 });
+    const rows = await again.rows.scan(keyTable, '', { limit: 10_000 });
     const said = new Map<string, string[]>();
     for await (const entry of again.journal.read(0)) {
       const { name, resources } = parseEnvelope(entry);
@@ -169,7 +172,7 @@ describe('backups', () => {
     const ciphertext = await encrypt(node, key('deleted'), 'gone');
     await call(node, 'ScheduleKeyDeletion', { KeyId: key('spared').id });
     const access = await newRootAccessKey(engines.engine, clock, ACCOUNT);
-    await node.rows.commit({ put: [access.row] });
+    await node.rows.commit(access.change);
     await backUp(node, path('backup'));
 
     await call(node, 'DisableKey', { KeyId: key('disabled').id });
@@ -194,17 +197,17 @@ describe('backups', () => {
     const state = async (name: (typeof names)[number]) =>
       (await again.kms.keys.get(key(name), key(name).id))?.value;
     assert.equal(await state('deleted'), undefined);
-    assert.equal((await again.rows.scan('material', `${ACCOUNT}/`, { limit: 100 })).length, names.length - 1);
+    assert.equal(
+      (await again.rows.scan(materialTable, `${ACCOUNT}/`, { limit: 100 })).length,
+      names.length - 1,
+    );
     await assert.rejects(decrypt(again, key('deleted'), ciphertext));
     assert.equal((await state('disabled'))?.state, 'Disabled');
     assert.equal((await state('waiting'))?.state, 'PendingDeletion');
     assert.equal((await state('waiting'))?.deletionDate, waiting);
     assert.equal((await state('spared'))?.state, 'Disabled');
     assert.equal((await state('both'))?.state, 'Enabled');
-    assert.equal(
-      (await again.rows.get<{ status: string }>('access-key', access.accessKeyId))?.value.status,
-      'Inactive',
-    );
+    assert.equal((await again.rows.get(accessKeyTable, access.accessKeyId))?.value.status, 'Inactive');
     const [done] = await journalled(again, 'RestoreCompleted');
     assert.equal(done?.keysDeleted, 1);
     assert.equal(done?.accessKeysChanged, 1);
@@ -355,7 +358,7 @@ describe('backups', () => {
     await writeFile(path(`backup.${record.id}.partial`), 'in the way');
     node.backups.begin(record);
     while (node.backups.busy) await new Promise((resolve) => setTimeout(resolve, 5));
-    const [stored] = await node.rows.scan<{ status: string }>('backup', '', { limit: 2 });
+    const [stored] = await node.rows.scan(backupTable, '', { limit: 2 });
     assert.equal(stored?.value.status, 'Failed');
     assert.equal((await journalled(node, 'BackupFailed')).length, 1);
     assert.equal((await readdir(folder.path)).includes('backup'), false);
@@ -366,14 +369,12 @@ describe('backups', () => {
     await node.rows.commit(gone.change);
     await mkdir(path(`gone.${gone.record.id}.partial`));
     const whole = await backUp(node, path('backup'));
-    const stored = await node.rows.get('backup', whole.id);
     const { holds: _, ...running } = { ...whole, status: 'Running' as const };
-    const version = (stored?.version ?? 0) + 1;
-    await node.rows.commit({ put: [{ table: 'backup', id: whole.id, version, value: running }] });
+    await overwriteRow(node.rows, 'backup', whole.id, running);
     await node.stop();
     nodes = [];
     const again = await start('data', { journal: { segmentBytes: 4096 } });
-    const rows = await again.rows.scan<{ id: string; status: string }>('backup', '', { limit: 10 });
+    const rows = await again.rows.scan(backupTable, '', { limit: 10 });
     const statuses = new Map(rows.map(({ value }) => [value.id, value.status]));
     assert.equal(statuses.get(gone.record.id), 'Failed');
     assert.equal(statuses.get(whole.id), 'Complete');
@@ -395,6 +396,6 @@ async function destroy(node: TestNode, key: KeyRecord): Promise<void> {
   const stored = await node.kms.keys.get(key, key.id);
   assert.ok(stored);
   const value = { ...stored.value, deletionDate: 1 };
-  await node.rows.commit({ put: [{ ...keyRow(key, key.id), version: stored.version + 1, value }] });
+  await overwriteRow(node.rows, 'key', keyRowId(key, key.id), value);
   await destroyWhenDue({ account: key.account, region: key.region, keyId: key.id }, clock.now(), node.kms);
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
+import { importKeyTable } from '../../src/kms/import-keys.ts';
 import { rotationStatus, scheduleRotation } from '../../src/operator/domain/rotation.ts';
 import { oaep } from '../support/wrapping.ts';
 import { call, eventually, startLoneNode } from './node.ts';
@@ -25,7 +26,7 @@ test('an import key outlives the rotation of the domain key', async () => {
     node.jobs();
     await eventually(async () => (await rotationStatus(node.rows)) === undefined);
     assert.equal(node.domain.inForce.keys.length, 1);
-    const [row] = await node.rows.scan<{ token: string }>('import-key', '', { limit: 9 });
+    const [row] = await node.rows.scan(importKeyTable, '', { limit: 9 });
     assert.equal(row && domainKeyOf(Buffer.from(row.value.token, 'base64')), 2);
     const EncryptedKeyMaterial = oaep()(PublicKey, randomBytes(32));
     const ExpirationModel = 'KEY_MATERIAL_DOES_NOT_EXPIRE';

@@ -5,12 +5,16 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { newRootAccessKey } from '../../src/identity/access-keys.ts';
-import type { KeyRecord } from '../../src/kms/key.ts';
+import { type KeyRecord, keyTable } from '../../src/kms/key.ts';
+import { materialTable } from '../../src/kms/materials.ts';
 import { rotateMaterial } from '../../src/kms/rules/rotation.ts';
 import { rotationStatus, scheduleRotation } from '../../src/operator/domain/rotation.ts';
 import { beginDueRotation } from '../../src/operator/domain/rotation-schedule.ts';
-import { type TokenRow, tokenOf, tokenTables } from '../../src/operator/domain/token-rows.ts';
+import { tokenOf, tokenTable, tokenTables } from '../../src/operator/domain/token-rows.ts';
+import { retryConflicts } from '../../src/store/conflict.ts';
+import { joinChanges } from '../../src/store/table.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { overwriteRow } from '../support/rows.ts';
 import {
   ACCOUNT,
   createKey,
@@ -25,7 +29,7 @@ import {
 async function tokensByDomainKey(node: TestNode): Promise<Record<number, number>> {
   const counts: Record<number, number> = {};
   for (const table of tokenTables) {
-    for (const { value } of await node.rows.scan<TokenRow>(table, '', { limit: 10_000 })) {
+    for (const { value } of await node.rows.scan(tokenTable(table), '', { limit: 10_000 })) {
       const id = domainKeyOf(tokenOf(value));
       counts[id] = (counts[id] ?? 0) + 1;
     }
@@ -62,7 +66,7 @@ describe('the rotation of the domain key', () => {
     Promise.all(Array.from({ length: count }, () => createKey(node)));
   const createAccessKey = async () => {
     const made = await newRootAccessKey(engines.engine, node.parts.clock, ACCOUNT);
-    await node.rows.commit({ put: [made.row] });
+    await node.rows.commit(made.change);
   };
 
   it('re-encrypts every token despite interruptions and load, and tokens stay usable throughout', async () => {
@@ -168,7 +172,7 @@ describe('the rotation of the domain key', () => {
 
   it('leaves nothing of the old state and the old tokens in the files of the store', async () => {
     const [key] = await createKeys(1);
-    const [row] = await node.rows.scan<TokenRow>('material', '', { limit: 1 });
+    const [row] = await node.rows.scan(materialTable, '', { limit: 1 });
     const old = [Buffer.from(node.domain.inForce.blob).toString('base64'), row?.value.token ?? ''];
     await begin(node);
     node.jobs();
@@ -182,13 +186,13 @@ describe('the rotation of the domain key', () => {
 
   it('keeps the old key while a token cannot be re-encrypted, and names its row', async () => {
     await createKeys(5);
-    const page = await node.rows.scan<TokenRow>('material', '', { limit: 5 });
+    const page = await node.rows.scan(materialTable, '', { limit: 5 });
     const damaged = page[3];
     assert.ok(damaged);
     const token = tokenOf(damaged.value);
     token[token.length - 1] = (token.at(-1) ?? 0) ^ 1;
     const value = { token: token.toString('base64') };
-    await node.rows.commit({ put: [{ table: 'material', id: damaged.id, version: 2, value }] });
+    await overwriteRow(node.rows, 'material', damaged.id, value);
     await begin(node);
     node.jobs();
     await eventually(async () => ((await rotationStatus(node.rows))?.failures ?? 0) > 0);
@@ -203,21 +207,12 @@ describe('the rotation of the domain key', () => {
     node.jobs();
     for (const { account, region, id, materials } of keys.slice(0, 60)) {
       const place = `${account}/${region}/${id}`;
-      for (;;) {
-        const material = await node.rows.get('material', `${place}/${materials[0]?.id}`);
-        const change = {
-          delete: [
-            { table: 'key', id: place, version: 1 } as const,
-            {
-              table: 'material',
-              id: `${place}/${materials[0]?.id}`,
-              version: material?.version ?? 0,
-            } as const,
-          ],
-        };
-        const error = await node.rows.commit(change).catch((conflict: unknown) => conflict);
-        if (error === undefined) break;
-      }
+      await retryConflicts(async () => {
+        const key = await node.rows.get(keyTable, place);
+        const material = await node.rows.get(materialTable, `${place}/${materials[0]?.id}`);
+        assert.ok(key && material);
+        await node.rows.commit(joinChanges(keyTable.delete(key), materialTable.delete(material)));
+      });
     }
     await done(node);
     assert.deepEqual(await tokensByDomainKey(node), { 2: 60 });

@@ -4,12 +4,14 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { JournalEntry } from '../../src/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../src/audit/entry.ts';
-import { newRootAccessKey } from '../../src/identity/access-keys.ts';
+import { accessKeyTable, newRootAccessKey } from '../../src/identity/access-keys.ts';
 import { encodeState, readState } from '../../src/operator/domain/state-row.ts';
 import { encodeServerEvent } from '../../src/operator/server-event.ts';
+import { isConflict } from '../../src/store/conflict.ts';
 import { StoreError } from '../../src/store/contract.ts';
 import { openSqliteStore } from '../../src/store/sqlite/store.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { overwriteRow } from '../support/rows.ts';
 import {
   ACCOUNT,
   createKey,
@@ -160,7 +162,7 @@ describe('the domain state of a server', () => {
 
   it('is recorded again in a replacement journal, with a warning', async () => {
     const first = await start();
-    await first.rows.commit({ put: [{ table: 'account', id: ACCOUNT, version: 1, value: {} }] });
+    await overwriteRow(first.rows, 'account', ACCOUNT, {});
     await nodes.pop()?.stop();
     await cp(join(folder.path, 'data', 'lockholm.db'), join(folder.path, 'moved', 'lockholm.db'));
     const moved = await startNode(join(folder.path, 'moved'), engines);
@@ -265,26 +267,24 @@ describe('the domain state of a server', () => {
     const node = await start();
     const late = await newRootAccessKey(engines.engine, node.parts.clock, ACCOUNT);
     await node.domain.rotate();
-    const conflict = (error: unknown) => error instanceof StoreError && error.code === 'conflict';
-    await assert.rejects(node.rows.commit({ put: [late.row] }), conflict);
+    const conflict = (error: unknown) => isConflict(error);
+    await assert.rejects(node.rows.commit(late.change), conflict);
     const fresh = await newRootAccessKey(engines.engine, node.parts.clock, ACCOUNT);
-    await node.rows.commit({ put: [fresh.row] });
+    await node.rows.commit(fresh.change);
     // A change of the row that keeps its token is none of a token.
     await node.domain.rotate();
-    const value = { ...fresh.row.value, status: 'Inactive' };
-    await node.rows.commit({ put: [{ ...fresh.row, version: 2, value }] });
-    const smuggled = { ...fresh.row, version: 3, value: late.row.value };
-    await assert.rejects(node.rows.commit({ put: [smuggled] }), conflict);
+    await overwriteRow(node.rows, 'access-key', fresh.accessKeyId, { ...fresh.value, status: 'Inactive' });
+    await assert.rejects(overwriteRow(node.rows, 'access-key', fresh.accessKeyId, late.value), conflict);
   });
 
   it('commits a token that was made while the domain key was being rotated', async () => {
     const node = await start();
     const rotation = node.domain.rotate();
     const late = await newRootAccessKey(engines.engine, node.parts.clock, ACCOUNT);
-    const outcome = await node.rows.commit({ put: [late.row] }).catch((error: unknown) => error);
+    const outcome = await node.rows.commit(late.change).catch((error: unknown) => error);
     await rotation;
     // Under either key it is right; what must not be is a token under the old key in the store.
-    const stored = await node.rows.get('access-key', late.accessKeyId);
+    const stored = await node.rows.get(accessKeyTable, late.accessKeyId);
     assert.equal(stored === undefined, outcome instanceof StoreError);
     await createKey(node);
   });

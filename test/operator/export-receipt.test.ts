@@ -1,11 +1,12 @@
 /** Receipts of keys that left HSMs: taken in when an HSM of a cluster of this server signed them, and only then. */
+
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { type ClusterRecord, clusterRow } from '../../src/cloudhsm/cluster.ts';
+import { type ClusterRecord, clusterRowId } from '../../src/cloudhsm/cluster.ts';
 import { Clusters } from '../../src/cloudhsm/clusters.ts';
 import { canonicalJson } from '../../src/core/canonical-json.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../../src/core/ids.ts';
@@ -17,6 +18,7 @@ import { type AddedReceipt, addExportReceipt } from '../../src/operator/operatio
 import { lockholm } from '../support/command-line.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { region, startOperator, type TestOperator } from '../support/operator.ts';
+import { overwriteRow } from '../support/rows.ts';
 
 const owner = assertDefined(parseAccountId('111122223333'), 'account');
 const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
@@ -89,7 +91,7 @@ const record = (id: string): ClusterRecord => ({
   hsms: [],
 });
 const putCluster = (value: ClusterRecord) =>
-  operator.rows.commit({ put: [{ ...clusterRow(value, value.id), version: 1, value }] });
+  overwriteRow(operator.rows, 'hsm-cluster', clusterRowId(value, value.id), value);
 
 const add = (receipt: Uint8Array, AccountId?: string) =>
   operator.call<AddedReceipt>('AddExportReceipt', {

@@ -12,8 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
-import type { AccessKey } from '../../src/identity/access-keys.ts';
+import { accessKeyTable } from '../../src/identity/access-keys.ts';
 import { prepareClients } from '../../src/server/first-account.ts';
+import { joinChanges, untypedTable } from '../../src/store/table.ts';
 import { JsonLog } from '../../src/wire/log.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { region, startOperator, type TestOperator } from '../support/operator.ts';
@@ -32,9 +33,9 @@ beforeEach(async () => {
   if (data !== undefined) rmSync(data, { recursive: true });
   data = mkdtempSync(join(tmpdir(), 'lockholm-first-'));
   logged = [];
-  for (const table of ['account', 'access-key', 'setting'] as const) {
+  for (const table of (['account', 'access-key', 'setting'] as const).map(untypedTable)) {
     const rows = await operator.rows.scan(table, '', { limit: 100 });
-    await operator.rows.commit({ delete: rows.map(({ id, version }) => ({ table, id, version })) });
+    await operator.rows.commit(joinChanges(rows.map(table.delete)));
   }
 });
 after(() => rmSync(data, { recursive: true }));
@@ -45,7 +46,7 @@ const prepare = (endpoint = ENDPOINT) => {
   return prepareClients({ rows, engine: parts.engine, events, data, endpoint, region, log });
 };
 const accessKeys = async () => {
-  const rows = await operator.rows.scan<AccessKey>('access-key', '', { limit: 100 });
+  const rows = await operator.rows.scan(accessKeyTable, '', { limit: 100 });
   return Object.fromEntries(rows.map(({ id, value }) => [id, value.status]));
 };
 const text = (name: string) => readFileSync(join(data, name), 'utf8');

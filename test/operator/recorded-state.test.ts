@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 import { RecordedStates, recordedSince } from '../../src/operator/domain/recorded-state.ts';
 import { encodeServerEvent } from '../../src/operator/server-event.ts';
 import { RowError } from '../../src/store/rows-contract.ts';
+import { overwriteRow } from '../support/rows.ts';
 import { type LoneNode, startLoneNode, type TestNode } from './node.ts';
 
 let here: LoneNode;
@@ -54,9 +55,8 @@ test('an event that only quotes the name of a state change is ignored', async ()
 });
 
 test('a mark of another journal is not used', async () => {
-  const place = { table: 'setting', id: 'domain-recorded/b' } as const;
   const value = { index: node.journal.size + 1, epoch: 77, sha256: '' };
-  await node.rows.commit({ put: [{ ...place, version: 1, value }] });
+  await overwriteRow(node.rows, 'setting', 'domain-recorded/b', value);
   assert.deepEqual(await states('b').read(), await recordedSince(node.journal));
 });
 

@@ -1,4 +1,5 @@
 /** Multipart uploads that no client completed or aborted, on real rows and files, with a clock that the test moves. */
+
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,23 +11,27 @@ import {
   type AbandonedParts,
   startUploadExpiry,
 } from '../../src/storage/objects/multipart/abandoned-uploads.ts';
-import { newUploadId, partRow, uploadRow } from '../../src/storage/objects/multipart/uploads.ts';
+import {
+  newUploadId,
+  partRowId,
+  partTable,
+  uploadRowId,
+  uploadTable,
+} from '../../src/storage/objects/multipart/uploads.ts';
 import { startKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
 
 test('uploads older than the configured age are removed with their part files', async () => {
   const { rows, folder, clock, stop } = await startKms();
   const files = await ObjectFiles.open(join(folder, 'objects'), assert.ifError);
-  await rows.commit({ put: [{ table: 'bucket', id: 'bucket', version: 1, value: {} }] });
+  await overwriteRow(rows, 'bucket', 'bucket', {});
   const begin = async (key: string): Promise<readonly string[]> => {
-    const upload = uploadRow('bucket', key, newUploadId(clock.now()));
+    const upload = uploadRowId('bucket', key, newUploadId(clock.now()));
     const parts = [files.newName(), files.newName()];
     for (const name of parts) await writeFile(files.path(name), 'sealed');
-    const ofParts = parts.map((generation, i) => ({
-      ...partRow(upload.id, i + 1),
-      version: 1,
-      value: { generation },
-    }));
-    await rows.commit({ put: [{ ...upload, version: 1, value: { created: clock.now() } }, ...ofParts] });
+    await overwriteRow(rows, 'upload', upload, { created: clock.now() });
+    for (const [i, generation] of parts.entries())
+      await overwriteRow(rows, 'upload-part', partRowId(upload, i + 1), { generation });
     return parts;
   };
   const ended: string[] = [];
@@ -58,7 +63,7 @@ test('uploads older than the configured age are removed with their part files', 
   assert.deepEqual(await look(7, async () => true), new Set(young));
   assert.equal(ended.length, 1);
   assert.match(ended[0] ?? '', /^bucket\/old/);
-  assert.equal((await rows.scan('upload', '', { limit: 9 })).length, 1);
-  assert.equal((await rows.scan('upload-part', '', { limit: 9 })).length, 2);
+  assert.equal((await rows.scan(uploadTable, '', { limit: 9 })).length, 1);
+  assert.equal((await rows.scan(partTable, '', { limit: 9 })).length, 2);
   await stop();
 });

@@ -1,9 +1,8 @@
 /** Tests what lifecycle rules end, and when, on real rows with a clock that the test sets. */
+
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import type { JsonObject } from '../../src/core/json.ts';
-import { BucketRwLocks } from '../../src/storage/objects/buckets/bucket-rw-locks.ts';
 import { StorageReclaimer } from '../../src/storage/objects/content/storage-reclaimer.ts';
 import { StorageLimits } from '../../src/storage/objects/content/usage.ts';
 import type { LifecycleRule } from '../../src/storage/objects/lifecycle/lifecycle.ts';
@@ -12,11 +11,13 @@ import {
   type LifecycleParts,
   runLifecycles,
 } from '../../src/storage/objects/lifecycle/lifecycle-runner.ts';
-import { newUploadId, partRow, uploadRow } from '../../src/storage/objects/multipart/uploads.ts';
-import type { StoredBucket } from '../../src/storage/objects/rows.ts';
+import { newUploadId, partRowId, uploadRowId } from '../../src/storage/objects/multipart/uploads.ts';
+import { bucketTable, objectTable, type StoredBucket } from '../../src/storage/objects/rows.ts';
 import type { S3 } from '../../src/storage/objects/s3.ts';
 import { commitVersions, VersionChange } from '../../src/storage/objects/versions/version-change.ts';
+import { versionTable } from '../../src/storage/objects/versions/version-rows.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
 
 const START = Date.parse('2026-03-01T12:00:00Z');
 let kms: TestKms;
@@ -32,12 +33,10 @@ before(async () => {
     files,
     failed: assert.ifError,
   } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
-  const bucketLocks = new BucketRwLocks();
   s3 = {
     rows,
     files,
     reclaimer,
-    bucketLocks,
     limits: new StorageLimits(rows),
     trustedTime: async () => clock.now(),
   } as unknown as S3;
@@ -53,8 +52,8 @@ async function makeBucket(rules: readonly Partial<LifecycleRule>[], more: object
   const id = `bucket-${buckets++}`;
   const all = rules.map((rule, i) => ({ id: `rule${i}`, isEnabled: true, filter: {}, ...rule }));
   const value = { key: id, lifecycle: { rules: all }, ...more };
-  await s3.rows.commit({ put: [{ table: 'bucket', id, version: 1, value }] });
-  const bucket = (await s3.rows.get('bucket', id)) as StoredBucket;
+  await overwriteRow(s3.rows, 'bucket', id, value);
+  const bucket = (await s3.rows.get(bucketTable, id)) as StoredBucket;
   const commit = (change: Parameters<S3['rows']['commit']>[0]) => s3.rows.commit(change);
   const write = async (key: string, put: (change: VersionChange, name: object) => void) => {
     const change = await VersionChange.begin(bucket, key, s3.rows);
@@ -75,10 +74,10 @@ async function makeBucket(rules: readonly Partial<LifecycleRule>[], more: object
     hide: (key: string) =>
       write(key, (change, name) => change.putMarker({ marker: true, modified: kms.clock.now(), ...name })),
     current: async () =>
-      (await s3.rows.scan('object', `${id}/`, { limit: 100 })).map((row) => row.id.slice(id.length + 1)),
+      (await s3.rows.scan(objectTable, `${id}/`, { limit: 100 })).map((row) => row.id.slice(id.length + 1)),
     older: async () =>
-      (await s3.rows.scan<{ generation?: string }>('object-version', `${id}/`, { limit: 100 })).map(
-        ({ value }) => value.generation ?? 'marker',
+      (await s3.rows.scan(versionTable, `${id}/`, { limit: 100 })).map(({ value }) =>
+        'generation' in value ? value.generation : 'marker',
       ),
   };
 }
@@ -126,9 +125,9 @@ test('a run stops expiring objects when the owner removes the rules', async () =
   const bucket = await makeBucket([{ expires: { days: 1 } }]);
   for (let i = 0; i < 120; i++) await bucket.put(`key-${i}`);
   await runAt(3, true, async () => {
-    const stored = (await s3.rows.get('bucket', bucket.id)) as StoredBucket;
+    const stored = (await s3.rows.get(bucketTable, bucket.id)) as StoredBucket;
     const value = { ...stored.value, lifecycle: undefined };
-    await s3.rows.commit({ put: [{ table: 'bucket', id: bucket.id, version: stored.version + 1, value }] });
+    await overwriteRow(s3.rows, 'bucket', bucket.id, value);
   });
   assert.equal(ended.length, 1);
   assert.equal((await bucket.current()).length, 70);
@@ -150,8 +149,8 @@ test('an object that changes after it was scanned, such as by new tags, is left 
   const bucket = await makeBucket([{ expires: { days: 1 } }]);
   for (let i = 10; i < 70; i++) await bucket.put(`key-${i}`);
   await runAt(3, true, async () => {
-    const row = await s3.rows.get<JsonObject>('object', `${bucket.id}/key-69`);
-    if (row) await s3.rows.commit({ put: [{ table: 'object', ...row, version: row.version + 1 }] });
+    const row = await s3.rows.get(objectTable, `${bucket.id}/key-69`);
+    if (row) await s3.rows.commit(objectTable.update(row, row.value));
   });
   assert.deepEqual(await bucket.current(), ['key-69']);
   await runAt(3);
@@ -195,9 +194,9 @@ test('a locked noncurrent version is kept until its lock expires', async () => {
 test('incomplete multipart uploads are aborted', async () => {
   const bucket = await makeBucket([{ filter: { prefix: 'a' }, abandoned: 1 }]);
   for (const key of ['a', 'b']) {
-    const upload = uploadRow(bucket.id, key, newUploadId(START));
-    const part = { ...partRow(upload.id, 1), version: 1, value: { generation: `part of ${key}` } };
-    await s3.rows.commit({ put: [{ ...upload, version: 1, value: { created: START } }, part] });
+    const upload = uploadRowId(bucket.id, key, newUploadId(START));
+    await overwriteRow(s3.rows, 'upload', upload, { created: START });
+    await overwriteRow(s3.rows, 'upload-part', partRowId(upload, 1), { generation: `part of ${key}` });
   }
   await runAt(1.5);
   assert.deepEqual(removed, ['part of a']);

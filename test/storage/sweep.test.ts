@@ -4,6 +4,7 @@ import { ContentRows } from '../../src/storage/objects/content/content-rows.ts';
 import { ObjectFiles } from '../../src/storage/objects/content/files.ts';
 import { Packs } from '../../src/storage/objects/content/packs.ts';
 import { sweep } from '../../src/storage/objects/content/sweep.ts';
+import { objectTable } from '../../src/storage/objects/rows.ts';
 import type { Rows } from '../../src/store/rows-contract.ts';
 import { temporaryFolder } from './object-file.ts';
 
@@ -15,7 +16,7 @@ test('an object deleted and recreated during the index scan is not reported as m
   const read = ['bucket/again', 'bucket/deleted', 'bucket/lost'].map((id) => rowOf(id));
   const now = [rowOf('bucket/again'), read[2]];
   const rows = {
-    scan: async (table: string) => (table === 'object' ? read : []),
+    scan: async (table: unknown) => (table === objectTable ? read : []),
     get: async (_: string, id: string) => now.find((row) => row?.id === id),
   } as unknown as Rows;
   const found = { files: await files.list(), packs: await packs.sizes() };

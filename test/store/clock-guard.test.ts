@@ -5,6 +5,8 @@ import { isLocked } from '../../src/storage/objects/lock.ts';
 import { ClockGuard } from '../../src/store/clock-guard.ts';
 import { openRows } from '../../src/store/rows.ts';
 import type { FrontRows } from '../../src/store/rows-contract.ts';
+import { defineTable } from '../../src/store/table.ts';
+import { deleteRow, overwriteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { temporaryStore } from './temporary.ts';
 
@@ -21,7 +23,7 @@ describe('the last known time in the store', () => {
   afterEach(() => opened.destroy());
 
   const guard = (lastTime = 0) => new ClockGuard({ rows, lastTime: () => lastTime });
-  const row = () => rows.get<{ readonly known: number }>('setting', 'clock-guard');
+  const row = () => rows.get(defineTable<{ readonly known: number }>({ name: 'setting' }), 'clock-guard');
 
   it('costs no more than one write an hour', async () => {
     const which = guard();
@@ -33,10 +35,10 @@ describe('the last known time in the store', () => {
     await guard().check(START);
     for (const lastTime of [0, START - 30 * DAY_MS]) {
       assert.equal(await guard(lastTime).check(START + DAY_MS), undefined);
-      await rows.commit({ put: [{ table: 'setting', id: 'clock-guard', version: 3, value: mark(START) }] });
+      await overwriteRow(rows, 'setting', 'clock-guard', mark(START));
       const doubt = await guard(lastTime).check(START + DAY_MS + 1);
       assert.deepEqual(doubt, { known: START, seen: START + DAY_MS + 1 });
-      await rows.commit({ delete: [{ table: 'setting', id: 'clock-guard', version: 4 }] });
+      await deleteRow(rows, 'setting', 'clock-guard');
       await guard().check(START);
     }
   });

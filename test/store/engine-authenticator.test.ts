@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Engine } from '../../src/engine/protocol/messages.ts';
+import { keyTable } from '../../src/kms/key.ts';
 import { engineAuthenticator } from '../../src/store/engine-authenticator.ts';
 import { openRows } from '../../src/store/rows.ts';
 import { RowError } from '../../src/store/rows-contract.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
+import { overwriteRow } from '../support/rows.ts';
 import { temporaryStore } from './temporary.ts';
 
 describe('rows authenticated by the engine', () => {
@@ -66,14 +68,14 @@ describe('rows authenticated by the engine', () => {
     const opened = await temporaryStore();
     try {
       const rows = await openRows(opened.store, engineAuthenticator(engine));
-      await rows.commit({ put: [{ table: 'key', id: 'k', version: 1, value: { state: 'Disabled' } }] });
+      await overwriteRow(rows, 'key', 'k', { state: 'Disabled' });
       const stored = await opened.store.get('key', 'k');
       assert(stored);
       await opened.store.commit({
         put: [{ ...stored, version: 2, content: Buffer.from('{"state":"Enabled"}') }],
       });
       const fresh = await openRows(opened.store, engineAuthenticator(engine));
-      await assert.rejects(fresh.get('key', 'k'), RowError);
+      await assert.rejects(fresh.get(keyTable, 'k'), RowError);
     } finally {
       await opened.destroy();
     }

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { Json } from '../../src/core/json.ts';
 import { ClockGuard } from '../../src/store/clock-guard.ts';
-import type { JobRecord } from '../../src/store/job-record.ts';
+import { jobTable } from '../../src/store/job-record.ts';
 import {
   type JobHandler,
   type JobRequest,
@@ -13,6 +13,7 @@ import {
 } from '../../src/store/job-runner.ts';
 import { openRows } from '../../src/store/rows.ts';
 import type { FrontRows } from '../../src/store/rows-contract.ts';
+import { overwriteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { isCode } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
@@ -49,7 +50,7 @@ describe('durable jobs', () => {
   };
   const plan = (id: string, due = now, kind = 'work', payload: JobRequest['payload'] = {}) =>
     rows.commit(schedule({ id, kind, due, payload }));
-  const jobs = () => rows.scan<JobRecord>('job', '', { limit: 1000 });
+  const jobs = () => rows.scan(jobTable, '', { limit: 1000 });
   /** The first poll may be one that began before the test changed the clock. */
   const settle = async (which: JobRunner) => {
     await which.poll();
@@ -372,7 +373,7 @@ describe('durable jobs', () => {
 
     it('wait for an operator if there are keys but no recorded time', async () => {
       const { ran, handler } = recorder(true);
-      await rows.commit({ put: [{ table: 'key', id: 'a/r/k', version: 1, value: {} }] });
+      await overwriteRow(rows, 'key', 'a/r/k', {});
       await plan('key', now, 'destroy');
       const lost = guard(0);
       const work = runner({ destroy: handler }, { guard: lost });

@@ -2,6 +2,7 @@
  * The contract on PostgreSQL's SQL, in-process: keeps contract and suite honest for the store to come. PGlite
  * runs one statement at a time, so it cannot show what concurrent servers would do.
  */
+
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { PGlite, type Transaction } from '@electric-sql/pglite';
@@ -17,6 +18,8 @@ import {
   type ChangeEntry,
   type CommitResult,
   eventsOf,
+  expectedStates,
+  isInState,
   type OutboxRow,
   type Row,
   type RowRef,
@@ -24,7 +27,7 @@ import {
   type Store,
   type StoreChange,
   StoreError,
-  type Table,
+  type TableName,
   tablesWithoutBackup,
 } from '../../src/store/contract.ts';
 import { prefixEnd } from '../../src/store/prefix.ts';
@@ -60,7 +63,7 @@ export class PgliteStore implements Store {
     this.#owned = owned;
   }
 
-  async get(table: Table, id: string): Promise<Row | undefined> {
+  async get(table: TableName, id: string): Promise<Row | undefined> {
     checkTable(table);
     checkId(id);
     const { rows } = await this.#open().query<Row>(
@@ -70,7 +73,7 @@ export class PgliteStore implements Store {
     return rows[0];
   }
 
-  async scan(table: Table, prefix: string, { after, limit }: ScanOptions): Promise<readonly Row[]> {
+  async scan(table: TableName, prefix: string, { after, limit }: ScanOptions): Promise<readonly Row[]> {
     checkTable(table);
     checkPrefix(prefix);
     checkLimit(limit);
@@ -83,7 +86,7 @@ export class PgliteStore implements Store {
     return rows;
   }
 
-  async count(table: Table, prefix: string): Promise<number> {
+  async count(table: TableName, prefix: string): Promise<number> {
     checkTable(table);
     checkPrefix(prefix);
     const { rows } = await this.#open().query<{ n: string | number }>(
@@ -176,7 +179,17 @@ async function apply(tx: Transaction, change: StoreChange): Promise<CommitResult
     "UPDATE counter SET value = value + 1 WHERE name = 'position' RETURNING value::text AS position",
   );
   const position = rows[0]?.position ?? '';
-  for (const ref of change.expect ?? []) if ((await version(tx, ref)) !== ref.version) throw conflict(ref);
+  for (const state of expectedStates(change))
+    if (!isInState(await stateOf(tx, state), state)) throw conflict(state);
+  for (const { table, prefix, after, before } of change.expectEmpty ?? []) {
+    const deleted = (change.delete ?? []).filter((row) => row.table === table).map(({ id }) => id);
+    const found = await tx.query(
+      `SELECT 1 FROM stored_row
+       WHERE tbl = $1 AND id >= $2 AND ($3::text IS NULL OR id < $3) AND id > $4 AND id <> ALL($5) LIMIT 1`,
+      [table, prefix, before ?? prefixEnd(prefix) ?? null, after ?? '', deleted],
+    );
+    if (found.rows.length > 0) throw conflict({ table, id: prefix });
+  }
   let n = 0;
   const record = (ref: RowRef, now: number) =>
     tx.query('INSERT INTO change VALUES ($1, $2, $3, $4, $5)', [position, n++, ref.table, ref.id, now]);
@@ -212,12 +225,12 @@ async function put(tx: Transaction, { table, id, version: next, content, mac }: 
   if (done.affectedRows !== 1) throw conflict({ table, id });
 }
 
-async function version(tx: Query, { table, id }: RowRef): Promise<number> {
-  const found = await tx.query<{ version: number }>(
-    'SELECT version FROM stored_row WHERE tbl = $1 AND id = $2 FOR SHARE',
+async function stateOf(tx: Query, { table, id }: RowRef) {
+  const found = await tx.query<Pick<Row, 'version' | 'mac'>>(
+    'SELECT version, mac FROM stored_row WHERE tbl = $1 AND id = $2 FOR SHARE',
     [table, id],
   );
-  return found.rows[0]?.version ?? 0;
+  return found.rows[0];
 }
 
 async function counter(pg: Query, name: string): Promise<bigint> {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import type { Row, Store, Table } from '../../src/store/contract.ts';
+import type { Row, Store, TableName } from '../../src/store/contract.ts';
+import { macText } from '../../src/store/row-content.ts';
 import { openRows } from '../../src/store/rows.ts';
 import { type FrontRows, RowError } from '../../src/store/rows-contract.ts';
+import { defineTable, untypedTable } from '../../src/store/table.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { isCode } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
@@ -11,12 +13,7 @@ interface Value {
   readonly name: string;
   readonly nested?: { readonly list: readonly number[] };
 }
-const put = (id: string, version: number, name: string, table: Table = 'key') => ({
-  table,
-  id,
-  version,
-  value: { name },
-});
+const values = defineTable<Value>({ name: 'key' });
 
 /** The store with reads that can be held back, and counted. */
 class HeldReads {
@@ -73,56 +70,73 @@ describe('authenticated rows', () => {
   afterEach(() => opened.destroy());
 
   const another = () => openRows(opened.store, authenticator);
-  const stored = async (id: string, table: Table = 'key') => (await opened.store.get(table, id)) as Row;
-  const name = async (id: string, from = rows) => (await from.get<Value>('key', id))?.value.name;
+  const stored = async (id: string, table: TableName = 'key') => (await opened.store.get(table, id)) as Row;
+  /** Names the stored row as if it was read at `version`. */
+  const read = async (id: string, version: number) => ({
+    table: values.name,
+    id,
+    read: { version, mac: macText(await stored(id)) },
+  });
+  const put = (id: string, name: string, table: TableName = 'key') => ({
+    table,
+    id,
+    read: undefined,
+    value: { name },
+  });
+  const replace = async (id: string, version: number, name: string) => ({
+    ...(await read(id, version - 1)),
+    value: { name },
+  });
+  const name = async (id: string, from = rows) => (await from.get(values, id))?.value.name;
 
   it('stores canonical JSON, and serves committed rows from the cache', async () => {
     const value = { z: 1, a: 'ü', nested: { list: [2, 1], gone: undefined } };
-    await rows.commit({ put: [{ table: 'key', id: 'a', version: 1, value }] });
+    await rows.commit(untypedTable('key').insert('a', value));
     const { content } = await stored('a');
     assert.equal(Buffer.from(content).toString(), '{"a":"ü","nested":{"list":[2,1]},"z":1}');
-    const cached = rows.peek<typeof value>('key', 'a');
+    const cached = rows.peek(defineTable<typeof value>({ name: 'key' }), 'a');
     assert.equal(cached?.version, 1);
     assert.deepEqual(cached?.value, JSON.parse(Buffer.from(content).toString()));
     assert(cached && Object.isFrozen(cached) && Object.isFrozen(cached.value.nested.list));
     value.nested.list.push(3);
-    assert.equal(rows.peek<typeof value>('key', 'a')?.value.nested.list.length, 2);
+    assert.equal(rows.peek(defineTable<typeof value>({ name: 'key' }), 'a')?.value.nested.list.length, 2);
     assert.equal(held.reads, 0);
   });
 
   it('refuses values that JSON cannot hold', async () => {
     for (const value of [{ a: Number.NaN }, { a: 1n }, { a: new Map() }, { a: Buffer.of(1) }])
-      await assert.rejects(rows.commit({ put: [{ table: 'key', id: 'a', version: 1, value }] }), TypeError);
+      await assert.rejects(rows.commit(untypedTable('key').insert('a', value)), TypeError);
     assert.equal(await stored('a'), undefined);
   });
 
   it("writes only after a commit's prerequisite succeeds, and not at all if it fails", async () => {
     const file = Promise.withResolvers<void>();
-    const committed = rows.commit({ put: [put('a', 1, 'one')], after: file.promise });
-    await rows.commit({ put: [put('b', 1, 'meanwhile')] });
+    const committed = rows.commit({ put: [put('a', 'one')], after: file.promise });
+    await rows.commit({ put: [put('b', 'meanwhile')] });
     assert.equal(await stored('a'), undefined);
     file.resolve();
     await committed;
     assert.equal(await name('a'), 'one');
+    const second = await replace('a', 2, 'two');
     const refused = Promise.reject(new Error('disk'));
-    await assert.rejects(rows.commit({ put: [put('a', 2, 'two')], after: refused }), /disk/);
+    await assert.rejects(rows.commit({ put: [second], after: refused }), /disk/);
     assert.equal((await stored('a')).version, 1);
     assert.equal(await name('a'), 'one');
   });
 
   it('loads and verifies a row once for concurrent readers', async () => {
-    await (await another()).commit({ put: [put('a', 1, 'one')] });
-    assert.equal(rows.peek('key', 'a'), undefined);
+    await (await another()).commit({ put: [put('a', 'one')] });
+    assert.equal(rows.peek(values, 'a'), undefined);
     const found = await Promise.all(Array.from({ length: 10 }, () => name('a')));
     assert.deepEqual(new Set(found), new Set(['one']));
     assert.equal(held.reads, 1);
     assert.equal(authenticator.verified, 1);
-    assert.equal(rows.peek<Value>('key', 'a')?.value.name, 'one');
-    assert.equal(await rows.get('key', 'absent'), undefined);
+    assert.equal(rows.peek(values, 'a')?.value.name, 'one');
+    assert.equal(await rows.get(values, 'absent'), undefined);
   });
 
   it('refuses a row that was edited, moved or copied from another store', async () => {
-    await rows.commit({ put: [put('a', 1, 'one'), put('b', 1, 'two')] });
+    await rows.commit({ put: [put('a', 'one'), put('b', 'two')] });
     const row = await stored('a');
     const forged: readonly Row[] = [
       { ...row, version: 2, content: Buffer.from('{"name":"forged"}') },
@@ -135,22 +149,22 @@ describe('authenticated rows', () => {
     const fresh = await another();
     const refusal = (id: string) => (error: unknown) =>
       error instanceof RowError && error.message.includes(`row key ${id} `) && !error.message.includes('one');
-    await assert.rejects(fresh.get('key', 'a'), refusal('a'));
-    await assert.rejects(fresh.get('key', 'c'), refusal('c'));
-    await assert.rejects(fresh.get('alias', 'a'), RowError);
-    await assert.rejects(fresh.scan('key', '', { limit: 10 }), {
+    await assert.rejects(fresh.get(values, 'a'), refusal('a'));
+    await assert.rejects(fresh.get(values, 'c'), refusal('c'));
+    await assert.rejects(fresh.get(untypedTable('alias'), 'a'), RowError);
+    await assert.rejects(fresh.scan(values, '', { limit: 10 }), {
       name: 'RowError',
       message: /^row key a is not authentic.*Neither are: key c$/,
     });
     assert.equal(await name('b', fresh), 'two');
     const foreign = await openRows(opened.store, new HmacAuthenticator());
-    await assert.rejects(foreign.get('key', 'b'), RowError);
+    await assert.rejects(foreign.get(values, 'b'), RowError);
   });
 
   it('verifies uncached rows during a scan, without caching them', async () => {
-    await (await another()).commit({ put: [put('p/1', 1, 'one'), put('p/2', 1, 'two'), put('q', 1, 'no')] });
-    await rows.get('key', 'p/1');
-    const found = await rows.scan<Value>('key', 'p/', { limit: 10 });
+    await (await another()).commit({ put: [put('p/1', 'one'), put('p/2', 'two'), put('q', 'no')] });
+    await rows.get(values, 'p/1');
+    const found = await rows.scan(values, 'p/', { limit: 10 });
     assert.deepEqual(
       found.map(({ id, version, value }) => [id, version, value.name]),
       [
@@ -159,57 +173,57 @@ describe('authenticated rows', () => {
       ],
     );
     assert.equal(authenticator.verified, 2);
-    assert.equal(rows.peek('key', 'p/2'), undefined);
+    assert.equal(rows.peek(values, 'p/2'), undefined);
   });
 
   it('refuses access to the domain table', async () => {
-    await assert.rejects(rows.get('domain', 'state'), RangeError);
-    assert.throws(() => rows.peek('domain', 'state'), RangeError);
-    await assert.rejects(rows.commit({ put: [put('state', 1, 'x', 'domain')] }), RangeError);
+    await assert.rejects(rows.get(untypedTable('domain'), 'state'), RangeError);
+    assert.throws(() => rows.peek(untypedTable('domain'), 'state'), RangeError);
+    await assert.rejects(rows.commit({ put: [put('state', 'x', 'domain')] }), RangeError);
   });
 
   it('evicts deleted rows, and rows that a conflict shows to be stale', async () => {
     const other = await another();
-    await rows.commit({ put: [put('a', 1, 'one'), put('b', 1, 'bee')] });
-    await other.commit({ put: [put('a', 2, 'two')] });
-    assert.equal(rows.peek<Value>('key', 'a')?.value.name, 'one');
-    await assert.rejects(rows.commit({ put: [put('a', 2, 'mine')] }), isCode('conflict'));
+    await rows.commit({ put: [put('a', 'one'), put('b', 'bee')] });
+    await other.commit({ put: [await replace('a', 2, 'two')] });
+    assert.equal(rows.peek(values, 'a')?.value.name, 'one');
+    await assert.rejects(rows.commit({ put: [await replace('a', 2, 'mine')] }), isCode('conflict'));
     assert.equal(await name('a'), 'two');
-    await other.commit({ put: [put('a', 3, 'three')] });
-    const expect = [{ table: 'key', id: 'a', version: 2 }] as const;
-    await assert.rejects(rows.commit({ expect, put: [put('c', 1, 'c')] }), isCode('conflict'));
+    await other.commit({ put: [await replace('a', 3, 'three')] });
+    const expect = [await read('a', 2)] as const;
+    await assert.rejects(rows.commit({ expect, put: [put('c', 'c')] }), isCode('conflict'));
     assert.equal(await name('a'), 'three');
-    await rows.commit({ delete: [{ table: 'key', id: 'b', version: 1 }] });
-    assert.equal(rows.peek('key', 'b'), undefined);
-    assert.equal(await rows.get('key', 'b'), undefined);
+    await rows.commit({ delete: [await read('b', 1)] });
+    assert.equal(rows.peek(values, 'b'), undefined);
+    assert.equal(await rows.get(values, 'b'), undefined);
   });
 
   it('never caches a stale version whose load finishes after a commit', async () => {
     const other = await another();
-    await other.commit({ put: [put('a', 1, 'one'), put('b', 1, 'bee')] });
+    await other.commit({ put: [put('a', 'one'), put('b', 'bee')] });
     const release = held.hold();
     const early = [name('a'), name('b')];
     await held.until(2);
     await rows.commit({
-      put: [put('a', 2, 'two')],
-      delete: [{ table: 'key', id: 'b', version: 1 }],
+      put: [await replace('a', 2, 'two')],
+      delete: [await read('b', 1)],
     });
     const late = [name('a'), name('b')];
     release();
     assert.deepEqual(await Promise.all(early), ['one', 'bee']);
     assert.deepEqual(await Promise.all(late), ['two', undefined]);
-    assert.equal(rows.peek<Value>('key', 'a')?.value.name, 'two');
-    assert.equal(rows.peek('key', 'b'), undefined);
+    assert.equal(rows.peek(values, 'a')?.value.name, 'two');
+    assert.equal(rows.peek(values, 'b'), undefined);
   });
 
   it('never caches a stale version whose load finishes after the change feed reported a newer one', async () => {
     const other = await another();
-    await other.commit({ put: [put('a', 1, 'one')] });
+    await other.commit({ put: [put('a', 'one')] });
     await rows.refresh();
     const release = held.hold();
     const early = name('a');
     await held.until(1);
-    await other.commit({ put: [put('a', 2, 'two')] });
+    await other.commit({ put: [await replace('a', 2, 'two')] });
     await rows.refresh();
     release();
     assert.equal(await early, 'one');
@@ -218,13 +232,13 @@ describe('authenticated rows', () => {
 
   it('picks up commits from other fronts', async () => {
     const other = await another();
-    await rows.commit({ put: [put('a', 1, 'one'), put('b', 1, 'bee'), put('c', 1, 'sea')] });
-    await other.commit({ put: [put('a', 2, 'two')], delete: [{ table: 'key', id: 'b', version: 1 }] });
+    await rows.commit({ put: [put('a', 'one'), put('b', 'bee'), put('c', 'sea')] });
+    await other.commit({ put: [await replace('a', 2, 'two')], delete: [await read('b', 1)] });
     const position = await rows.refresh();
     assert.equal(position, await opened.store.position());
-    assert.equal(rows.peek('key', 'a'), undefined);
-    assert.equal(rows.peek('key', 'b'), undefined);
-    assert.equal(rows.peek<Value>('key', 'c')?.value.name, 'sea');
+    assert.equal(rows.peek(values, 'a'), undefined);
+    assert.equal(rows.peek(values, 'b'), undefined);
+    assert.equal(rows.peek(values, 'c')?.value.name, 'sea');
     assert.equal(await name('a'), 'two');
     const event = { id: 'e', envelope: Buffer.of(1), body: Buffer.of(2) };
     await other.commit({ event });
@@ -233,63 +247,63 @@ describe('authenticated rows', () => {
 
   it('clears the cache after falling too far behind the change feed', async () => {
     const other = await another();
-    await rows.commit({ put: [put('a', 1, 'one')] });
-    await other.commit({ put: [put('a', 2, 'two')] });
+    await rows.commit({ put: [put('a', 'one')] });
+    await other.commit({ put: [await replace('a', 2, 'two')] });
     for (let i = 0; i < 3; i += 1)
       await Promise.all(
-        Array.from({ length: 500 }, (_, n) => other.commit({ put: [put(`fill/${i}/${n}`, 1, 'x')] })),
+        Array.from({ length: 500 }, (_, n) => other.commit({ put: [put(`fill/${i}/${n}`, 'x')] })),
       );
     await assert.rejects(opened.store.changes('1', 1), isCode('pruned'));
     await rows.refresh();
-    assert.equal(rows.peek('key', 'a'), undefined);
+    assert.equal(rows.peek(values, 'a'), undefined);
     assert.equal(await name('a'), 'two');
     assert.equal(await rows.refresh(), await opened.store.position());
   });
 
   it('polls the change feed automatically until stopped', async () => {
     const other = await another();
-    await rows.commit({ put: [put('a', 1, 'one')] });
+    await rows.commit({ put: [put('a', 'one')] });
     const stop = rows.followChanges(1, (error) => assert.ifError(error));
-    await other.commit({ put: [put('a', 2, 'two')] });
-    while (rows.peek('key', 'a')) await new Promise(setImmediate);
+    await other.commit({ put: [await replace('a', 2, 'two')] });
+    while (rows.peek(values, 'a')) await new Promise(setImmediate);
     stop();
     assert.equal(await name('a'), 'two');
   });
 
   it('limits the number of cached rows', async () => {
     const small = await openRows(opened.store, authenticator, { cacheRows: 10 });
-    for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, 1, `${i}`)] });
+    for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, `${i}`)] });
     const count = () =>
-      Array.from({ length: 30 }, (_, i) => small.peek('key', `k/${i}`)).filter(Boolean).length;
+      Array.from({ length: 30 }, (_, i) => small.peek(values, `k/${i}`)).filter(Boolean).length;
     assert(count() <= 10 && count() >= 5);
-    assert.equal(small.peek<Value>('key', 'k/29')?.value.name, '29');
+    assert.equal(small.peek(values, 'k/29')?.value.name, '29');
     assert.equal(await name('k/0', small), '0');
   });
 
   it('limits the size of the cache in bytes', async () => {
     const small = await openRows(opened.store, authenticator, { cacheBytes: 10_000 });
     const text = 'x'.repeat(900);
-    for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, 1, text)] });
+    for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, text)] });
     const count = () =>
-      Array.from({ length: 30 }, (_, i) => small.peek('key', `k/${i}`)).filter(Boolean).length;
+      Array.from({ length: 30 }, (_, i) => small.peek(values, `k/${i}`)).filter(Boolean).length;
     assert(count() <= 10 && count() >= 5, `${count()} rows are held`);
     assert.equal(await name('k/0', small), text);
   });
 
   it('every front sees committed data, in any order of reads and commits', async () => {
     const fronts = [rows, await another(), await another()];
-    await rows.commit({ put: [put('n', 1, '0')] });
+    await rows.commit({ put: [put('n', '0')] });
     let committed = 0;
     const work = async (front: FrontRows) => {
       for (let done = 0; done < 25; ) {
-        const found = await front.get<Value>('key', 'n');
+        const found = await front.get(values, 'n');
         assert(found);
         const next = Number(found.value.name) + 1;
         try {
-          await front.commit({ put: [put('n', found.version + 1, String(next))] });
+          await front.commit(values.update(found, { name: String(next) }));
           done += 1;
           committed += 1;
-          const cached = front.peek<Value>('key', 'n');
+          const cached = front.peek(values, 'n');
           assert(!cached || Number(cached.value.name) >= next);
         } catch (error) {
           if (!isCode('conflict')(error)) throw error;

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { openRows } from '../../src/store/rows.ts';
-import type { Stored } from '../../src/store/rows-contract.ts';
 import { scanAll } from '../../src/store/scan-all.ts';
+import { joinChanges, untypedTable } from '../../src/store/table.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { temporaryStore } from './temporary.ts';
 
@@ -16,8 +16,9 @@ test('every row with a prefix is returned once and in order, across pages', asyn
       ['none', 0],
     ] as const) {
       const ids = Array.from({ length: count }, (_, i) => `${prefix}${String(i).padStart(4, '0')}`);
-      await rows.commit({ put: ids.map((id) => ({ table: 'setting', id, version: 1, value: {} })) });
-      const found = await Array.fromAsync(scanAll<Stored<object>>(rows, 'setting', prefix), ({ id }) => id);
+      const table = untypedTable('setting');
+      await rows.commit(joinChanges(ids.map((id) => table.insert(id, {}))));
+      const found = await Array.fromAsync(scanAll(rows, table, prefix), ({ id }) => id);
       assert.deepEqual(found, ids);
     }
   } finally {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import type { OutboxRow, Row, Store, Table } from '../../src/store/contract.ts';
+import type { OutboxRow, Row, Store, TableName } from '../../src/store/contract.ts';
 import { StoreError } from '../../src/store/contract.ts';
 
 export interface OpenStore {
@@ -17,7 +17,12 @@ export interface OpenStore {
   destroy(): Promise<void>;
 }
 
-export const row = (id: string, version = 1, content = `${id} ${version}`, table: Table = 'key'): Row => ({
+export const row = (
+  id: string,
+  version = 1,
+  content = `${id} ${version}`,
+  table: TableName = 'key',
+): Row => ({
   table,
   id,
   version,
@@ -131,7 +136,7 @@ function versions(store: () => Store): void {
       store().commit({ put: [row('a', 0)] }),
       store().commit({ put: [row('a', 1.5)] }),
       store().commit({ put: [row('a'), row('a', 2)] }),
-      store().commit({ put: [row('a', 1, 'x', 'nowhere' as Table)] }),
+      store().commit({ put: [row('a', 1, 'x', 'nowhere' as TableName)] }),
       store().scan('key', '', { limit: 0 }),
       store().changes('-1', 1),
       store().changes('1e3', 1),

@@ -4,6 +4,7 @@ import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { signedHeaders } from '../identity/signing.ts';
 import { accessKeyId, secret } from '../identity/world.ts';
+import { overwriteRow } from '../support/rows.ts';
 import { startServer, type TestServer } from './server.ts';
 
 const limits = { headersMs: 400, requestMs: 800, headerBytes: 8192 };
@@ -217,7 +218,7 @@ describe('the listener', () => {
 
   test('a client that does not read its response is disconnected, however the call arrived', async () => {
     const Text = 'x'.repeat(16 * 1024 * 1024);
-    await server.world.rows.commit({ put: [{ table: 'setting', id: 'long', version: 1, value: { Text } }] });
+    await overwriteRow(server.world.rows, 'setting', 'long', { Text });
     const body = '{"Name":"long"}';
     const call = `POST / HTTP/1.1\r\n${signed('GetNote', body)}\r\n${body}`;
     for (const cut of [0, 50]) {

@@ -1,11 +1,15 @@
 /** A small service with everything that the pipeline does for one: reads, changes, conflicts, faults, a stream. */
+
 import type { Call, Operation, Service, Target } from '../../src/core/call.ts';
 import { ServiceError } from '../../src/core/errors.ts';
 import type { StructureShape } from '../../src/core/shape.ts';
 import { EngineError } from '../../src/engine/protocol/messages.ts';
 import { StoreError } from '../../src/store/contract.ts';
 import type { Rows, RowsChange } from '../../src/store/rows-contract.ts';
+import { defineTable } from '../../src/store/table.ts';
 import type { BodyStream } from '../../src/wire/http/body-stream.ts';
+
+export const noteTable = defineTable<{ readonly Text: string | undefined }>({ name: 'setting' });
 
 type NotesCall = Call<RowsChange>;
 interface NoteInput {
@@ -55,7 +59,7 @@ export class Notes {
   #operations(): readonly Operation[] {
     return [
       this.#operation('GetNote', output, true, async ({ Name }) => {
-        const row = await this.#rows.get<{ Text: string }>('setting', Name);
+        const row = await this.#rows.get(noteTable, Name);
         if (row === undefined) throw new ServiceError('NotFoundException', `There is no note ${Name}.`);
         return { Text: row.value.Text, Made: 1_700_000_000_250 };
       }),
@@ -64,15 +68,12 @@ export class Notes {
         call.record.responseElements = { runs: this.runs };
         if (this.conflicts > 0) {
           this.conflicts -= 1;
-          await call.commit({ expect: [{ table: 'setting', id: 'absent', version: 7 }] });
+          await call.commit(noteTable.expect({ id: 'absent', version: 7, mac: '', value: { Text } }));
         }
-        const old = await this.#rows.get('setting', Name);
-        await call.commit({
-          put: [{ table: 'setting', id: Name, version: (old?.version ?? 0) + 1, value: { Text } }],
-        });
+        await call.commit(noteTable.upsert(Name, await this.#rows.get(noteTable, Name), { Text }));
       }),
       this.#operation('PutAndFail', null, false, async ({ Name }, call) => {
-        await call.commit({ put: [{ table: 'setting', id: Name, version: 1, value: { Text: 'kept' } }] });
+        await call.commit(noteTable.insert(Name, { Text: 'kept' }));
         throw new TypeError('after the commit');
       }),
       this.#operation('Wait', output, true, async () => {
@@ -123,7 +124,7 @@ export class Notes {
         const chunks: Buffer[] = [];
         if (Name !== 'unread') for await (const chunk of Body) chunks.push(chunk);
         const Text = Buffer.concat(chunks).toString();
-        await call.commit({ put: [{ table: 'setting', id: Name, version: 1, value: { Text } }] });
+        await call.commit(noteTable.insert(Name, { Text }));
         await this.gate;
         return { Text };
       },

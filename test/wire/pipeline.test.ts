@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
+import { untypedTable } from '../../src/store/table.ts';
 import { bindOperations } from '../../src/wire/services.ts';
 import { account } from '../identity/world.ts';
 import { startServer, type TestServer } from './server.ts';
@@ -195,7 +196,7 @@ describe('one call through the pipeline', () => {
   test('concurrent changes of one row all succeed, in sequence', async () => {
     const calls = Array.from({ length: 60 }, (_, i) => server.call('PutNote', { Name: 'a', Text: `${i}` }));
     for (const { status, body } of await Promise.all(calls)) assert.equal(status, 200, body);
-    assert.equal((await server.world.rows.get('setting', 'a'))?.version, 60);
+    assert.equal((await server.world.rows.get(untypedTable('setting'), 'a'))?.version, 60);
     // Once to find that others are before it, once alone.
     assert.ok(server.notes.runs < 2 * 60, `${server.notes.runs} runs`);
     assert.equal((await server.events()).length, 60);
@@ -222,7 +223,7 @@ describe('one call through the pipeline', () => {
     await assert.rejects(put(), { code: 'ThrottlingException' });
     open();
     await Promise.all(waiting);
-    assert.equal((await server.world.rows.get('setting', 'a'))?.version, 1001);
+    assert.equal((await server.world.rows.get(untypedTable('setting'), 'a'))?.version, 1001);
   });
 
   /** Commits of the note wait until the function returned is called. */

@@ -4,7 +4,7 @@ import { type HeldRows, RowQueues } from '../../src/wire/row-queues.ts';
 import { seeded } from '../support/random.ts';
 
 const change = (...ids: string[]) => ({
-  expect: ids.map((id) => ({ table: 'setting' as const, id, version: 1 })),
+  expect: ids.map((id) => ({ table: 'setting' as const, id, read: undefined })),
 });
 const settled = () => new Promise(setImmediate);
 

@@ -6,6 +6,8 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { signedHeaders } from '../identity/signing.ts';
 import { accessKeyId, secret } from '../identity/world.ts';
+import { deleteRow } from '../support/rows.ts';
+import { noteTable } from './notes-service.ts';
 import { startServer, type TestServer } from './server.ts';
 
 describe('a protocol with a streamed body', () => {
@@ -21,7 +23,7 @@ describe('a protocol with a streamed body', () => {
       path: `/upload/${name}`,
       headers: { 'X-Amz-Content-Sha256': declared },
     });
-  const stored = (name: string) => server.world.rows.get<{ Text: string }>('setting', name);
+  const stored = (name: string) => server.world.rows.get(noteTable, name);
 
   test('the operation reads the signed body', async () => {
     const text = 'hello '.repeat(10_000);
@@ -71,7 +73,7 @@ describe('a protocol with a streamed body', () => {
       const { status, body } = await answer;
       assert.equal(status, 200);
       assert.match(body, text === 'failed' ? /^WELL,\s+InternalFailure: / : /^WELL,\s+DONE$/);
-      await server.world.rows.commit({ delete: [{ table: 'setting', id: 'a', version: 1 }] });
+      await deleteRow(server.world.rows, 'setting', 'a');
     }
   });
 

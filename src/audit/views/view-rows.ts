@@ -2,14 +2,15 @@
  * The table `last-usage` stores data derived from the journal, so that startup need not read all of it. The rows have
  * no MAC, because no decision depends on them and they can be rebuilt from the journal.
  */
+
 import type { Json, JsonObject } from '../../core/json.ts';
-import { type Row, type Store, StoreError } from '../../store/contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { retryConflicts } from '../../store/conflict.ts';
+import type { Row, Store } from '../../store/contract.ts';
+import { scanPages } from '../../store/scan-all.ts';
 
 const TABLE = 'last-usage';
 const NO_MAC = new Uint8Array();
 const CHUNK = 500;
-const TRIES = 5;
 
 /** Returns a row's content, or undefined if the row is missing or malformed. */
 export async function readViewRow(store: Store, id: string): Promise<JsonObject | undefined> {
@@ -22,7 +23,7 @@ export async function* scanViewRows(
   store: Store,
   prefix: string,
 ): AsyncGenerator<{ readonly id: string; readonly value: JsonObject }> {
-  for await (const row of scanAll<Row>(store, TABLE, prefix))
+  for await (const row of scanPages((options) => store.scan(TABLE, prefix, options)))
     yield { id: row.id, value: contentOf(row) ?? {} };
 }
 
@@ -45,19 +46,8 @@ export type ViewRowChange = readonly [id: string, value: JsonObject | undefined]
 
 /** Writes the changes in several commits if needed, and retries conflicts. Rejects with StoreError. */
 export async function writeViewRows(store: Store, changes: readonly ViewRowChange[]): Promise<void> {
-  for (let at = 0; at < changes.length; at += CHUNK) await writeChunk(store, changes.slice(at, at + CHUNK));
-}
-
-async function writeChunk(store: Store, changes: readonly ViewRowChange[]): Promise<void> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      await commit(store, changes);
-      return;
-    } catch (error) {
-      const conflict = error instanceof StoreError && error.code === 'conflict';
-      if (!conflict || attempt === TRIES) throw error;
-    }
-  }
+  for (let at = 0; at < changes.length; at += CHUNK)
+    await retryConflicts(() => commit(store, changes.slice(at, at + CHUNK)));
 }
 
 async function commit(store: Store, changes: readonly ViewRowChange[]): Promise<void> {

@@ -1,7 +1,8 @@
 /** A backup of a cluster on request of the operator. */
+
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { BackupRecord } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import type { ClusterRecord } from '../cluster.ts';

@@ -1,7 +1,8 @@
 /** The jobs of backups. Each reads its row again, and does nothing if the work was done or cancelled. */
+
 import { DAY_MS } from '../../core/clock.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { type BackupRecord, putBackup, type StoredBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type HsmRecord, putCluster } from '../cluster.ts';

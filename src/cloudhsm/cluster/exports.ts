@@ -2,13 +2,14 @@
  * Records which keys were exported from the HSMs of a cluster, from the receipts that they signed, and which keys
  * were unwrapped into them. `exportsOf` (kms/export-receipts.ts) then finds every export of a key material.
  */
+
 import { certificateFingerprint, parseCertificate } from '../../hsm/protocol/chain.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { readReceipt } from '../../hsm/protocol/receipts.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import type { HostReply } from '../../hsm-host/client.ts';
-import { joinChanges } from '../../kms/change.ts';
 import { type Export, recordExport, recordUnwrapped } from '../../kms/export-receipts.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, putCluster, putHsm, type StoredCluster } from '../cluster.ts';
 import { eventOf } from './progress.ts';

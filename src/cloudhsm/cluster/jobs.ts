@@ -1,12 +1,13 @@
 /** The jobs of clusters and HSMs. Each reads its row again, and does nothing if the work was done or cancelled. */
+
 import { HsmError } from '../../hsm/protocol/errors.ts';
-import { joinChanges } from '../../kms/change.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import {
   ageInHours,
   type ClusterRecord,
   type HsmRecord,
+  hsmsByAddress,
   putCluster,
   replaceCluster,
   type StoredCluster,
@@ -106,7 +107,6 @@ function withoutHsm({ stored, hsm }: FoundHsm, now: number): RowsChange {
   const isInactive = stored.value.state !== 'ACTIVE';
   const { csr: _csr, ...kept } = stored.value;
   const value = { ...kept, meteredHours: (kept.meteredHours ?? 0) + ageInHours(hsm, now) };
-  return joinChanges(replaceCluster(stored, { ...(isInactive ? uninitialized(value) : value), hsms }), {
-    delete: [{ table: 'hsm-address', id: hsm.address, version: 1 }],
-  });
+  const change = replaceCluster(stored, { ...(isInactive ? uninitialized(value) : value), hsms });
+  return hsmsByAddress.deleteWith(change, hsm.address);
 }

@@ -1,8 +1,9 @@
 /** Automatic backups: on activation, when HSMs are added or removed, and daily. */
+
 import { DAY_MS } from '../../core/clock.ts';
-import { joinChanges } from '../../kms/change.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
-import { type BackupRecord, backupRow, newBackup } from '../backup.ts';
+import { joinChanges } from '../../store/table.ts';
+import { type BackupRecord, backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import { newId } from '../ids.ts';
@@ -22,7 +23,7 @@ export function createBackupRow(
   now: number,
 ): { readonly backup: BackupRecord; readonly change: RowsChange } {
   const backup = newBackup(cluster, newId('backup'), now);
-  return { backup, change: { put: [{ ...backupRow(backup, backup.id), version: 1, value: backup }] } };
+  return { backup, change: hsmBackupTable.insert(backupRowId(backup, backup.id), backup) };
 }
 
 /** Schedules the first daily backup. The same commit MUST set the cluster's `nextBackup` to `due`. */

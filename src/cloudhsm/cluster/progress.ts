@@ -1,8 +1,9 @@
 /** Updates to a cluster's row that follow from the status of its HSMs. */
+
 import { modes } from '../../hsm/protocol/values.ts';
 import type { HsmStatus } from '../../hsm-host/messages.ts';
-import { joinChanges } from '../../kms/change.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import {
   type ClusterRecord,

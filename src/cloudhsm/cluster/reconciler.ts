@@ -2,13 +2,20 @@
  * Keeps HSMs and database in sync: asks the host to run the HSMs listed in the rows, and updates the rows from the
  * status that the HSMs report.
  */
+
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { bootstraps } from '../../hsm/protocol/host-messages.ts';
 import { modes } from '../../hsm/protocol/values.ts';
 import type { RunRequest } from '../../hsm-host/messages.ts';
-import { StoreError } from '../../store/contract.ts';
+import { isConflict } from '../../store/conflict.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { type ClusterRecord, type HsmRecord, membersOf, type StoredCluster } from '../cluster.ts';
+import {
+  type ClusterRecord,
+  clusterTable,
+  type HsmRecord,
+  membersOf,
+  type StoredCluster,
+} from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { isUsable } from './describe.ts';
@@ -101,7 +108,7 @@ export class Reconciler {
   }
 
   async #pass(id: string): Promise<void> {
-    const stored = await this.#parts.rows.get<ClusterRecord>('hsm-cluster', id);
+    const stored = await this.#parts.rows.get(clusterTable, id);
     if (stored === undefined) return;
     const { state, hsms } = stored.value;
     const isServed = hsms.some((hsm) => isUsable(hsm, this.#parts.host));
@@ -166,5 +173,4 @@ export class Reconciler {
 
 /** Errors that a retry solves: the host is not connected yet, or another commit changed the row first. */
 const isTemporary = (error: unknown): boolean =>
-  (error instanceof HsmError && error.code === 'unavailable') ||
-  (error instanceof StoreError && error.code === 'conflict');
+  (error instanceof HsmError && error.code === 'unavailable') || isConflict(error);

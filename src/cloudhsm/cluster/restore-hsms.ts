@@ -2,11 +2,19 @@
  * Replaces the HSMs of a cluster that lost all files: the first new one is restored from a backup, and the others
  * join it.
  */
-import { joinChanges } from '../../kms/change.ts';
+
 import type { RowsChange } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { BackupRecord } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { ageInHours, type HsmRecord, membersOf, putCluster, type StoredCluster } from '../cluster.ts';
+import {
+  ageInHours,
+  type HsmRecord,
+  hsmsByAddress,
+  membersOf,
+  putCluster,
+  type StoredCluster,
+} from '../cluster.ts';
 import { networkId, newId } from '../ids.ts';
 
 /** Returns the change that replaces the cluster's HSMs. Those that were being deleted are dropped instead. */
@@ -24,8 +32,10 @@ export function restoreHsms(
   const leaving = value.hsms.filter(({ state }) => state === 'DELETE_IN_PROGRESS');
   const begun = leaving.flatMap(({ lastBackup }) => lastBackup ?? []);
   return joinChanges(
-    putCluster(cluster, { hsms, meteredHours: hours }),
-    { delete: leaving.map(({ address }) => ({ table: 'hsm-address', id: address, version: 1 })) },
+    hsmsByAddress.deleteWith(
+      putCluster(cluster, { hsms, meteredHours: hours }),
+      ...leaving.map(({ address }) => address),
+    ),
     ...begun.map((backupId) => timers.takeBackup({ account, region, backupId }, now)),
   );
 }

@@ -1,11 +1,11 @@
 import type { AccountRegion } from '../../core/ids.ts';
 import type { CreateClusterRequest, CreateClusterResponse } from '../../core/shapes/cloudhsmv2.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { BackupRecord } from '../backup.ts';
 import { noBackup } from '../backups.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
 import { describeCluster } from '../cluster/describe.ts';
-import { type ClusterRecord, clusterRow } from '../cluster.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import { backupArn, clusterArn, newId } from '../ids.ts';
@@ -43,7 +43,7 @@ export const createCluster = onAccount<CreateClusterRequest, CreateClusterRespon
     call.record.responseElements = { clusterId: id };
     await call.commit(
       joinChanges(
-        { put: [{ ...clusterRow(call, id), version: 1, value: cluster }] },
+        clusterTable.insert(clusterRowId(call, id), cluster),
         counted.change,
         parts.timers.createCluster({ account, region, clusterId: id }, created),
       ),

@@ -1,9 +1,8 @@
 import type { CreateHsmRequest, CreateHsmResponse } from '../../core/shapes/cloudhsmv2.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { describeHsm } from '../cluster/describe.ts';
-import type { ClusterRecord, HsmRecord } from '../cluster.ts';
-import { replaceCluster } from '../cluster.ts';
+import { type ClusterRecord, type HsmRecord, replaceCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { onCluster } from '../handler.ts';
 import { networkId, newId } from '../ids.ts';

@@ -1,6 +1,6 @@
 import { DAY_MS } from '../../core/clock.ts';
 import type { DeleteBackupRequest, DeleteBackupResponse } from '../../core/shapes/cloudhsmv2.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { putBackup } from '../backup.ts';
 import { describeBackup } from '../cluster/describe.ts';
 import { invalidRequest } from '../errors.ts';

@@ -1,5 +1,5 @@
 import type { DeleteClusterRequest, DeleteClusterResponse } from '../../core/shapes/cloudhsmv2.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { describeCluster } from '../cluster/describe.ts';
 import { putCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';

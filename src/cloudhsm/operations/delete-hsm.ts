@@ -1,10 +1,9 @@
 import type { DeleteHsmRequest, DeleteHsmResponse } from '../../core/shapes/cloudhsmv2.ts';
-import { joinChanges } from '../../kms/change.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { isUsable } from '../cluster/describe.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
-import type { ClusterRecord } from '../cluster.ts';
-import { type HsmRecord, putHsm } from '../cluster.ts';
+import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
 import { onCluster } from '../handler.ts';
 import { requireMachine } from '../rules/machine.ts';

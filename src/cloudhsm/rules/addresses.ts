@@ -3,12 +3,13 @@
  * subnet. On another machine each has its own port, stored as `:<port>`, because the address of that machine may
  * change.
  */
+
 import { createHash } from 'node:crypto';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import type { HsmRecord } from '../cluster.ts';
+import { type HsmRecord, hsmsByAddress } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 
 export interface AllocatedAddress {
@@ -28,7 +29,7 @@ export async function allocateAddress(
   { rows, network, host }: CloudHsm,
 ): Promise<AllocatedAddress> {
   const isFree = async (address: string): Promise<boolean> =>
-    (await rows.get('hsm-address', address)) === undefined;
+    (await rows.get(hsmsByAddress, address)) === undefined;
   if (wanted !== undefined) {
     if (host.machine !== undefined)
       throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
@@ -62,7 +63,7 @@ export const addressOf = (hsm: HsmRecord, { network, host }: CloudHsm): HsmAddre
 
 const taken = (address: string, hsmId: string): AllocatedAddress => ({
   address,
-  change: { put: [{ table: 'hsm-address', id: address, version: 1, value: { hsmId } }] },
+  change: hsmsByAddress.insert(address, { hsmId }),
 });
 
 /**

@@ -2,9 +2,10 @@
  * Facts about bucket keys. They encrypt the headers and metadata of objects, whatever key protects the content. They
  * are wrapped under the account's S3 root, and the front caches them in plaintext after use.
  */
+
 import type { AccountId } from '../../core/ids.ts';
-import { getBucket, type StoredBucket } from '../../storage/objects/rows.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { bucketsByAccount, getBucket, type StoredBucket } from '../../storage/objects/rows.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { enforced, withBasis } from '../basis.ts';
 import type { Fact } from '../facts.ts';
@@ -28,7 +29,7 @@ export const bucketKeyOf = (bucket: StoredBucket): BucketKeyOf => ({
 /** Returns the bucket keys of all buckets of the account. */
 export async function bucketKeysOf(rows: Rows, account: AccountId): Promise<readonly BucketKeyOf[]> {
   const found: BucketKeyOf[] = [];
-  for await (const { id } of scanAll<Stored<object>>(rows, 'bucket-by-account', `${account}/`)) {
+  for await (const { id } of scanAll(rows, bucketsByAccount, `${account}/`)) {
     const bucket = id.slice(account.length + 1);
     const row = await getBucket(rows, bucket);
     if (row !== undefined) found.push(bucketKeyOf(row));

@@ -1,11 +1,13 @@
 /** Collects facts about this server's HSM clusters and custom key stores. */
-import type { BackupRecord } from '../../cloudhsm/backup.ts';
-import { ageInHours, type ClusterRecord } from '../../cloudhsm/cluster.ts';
+
+import { type BackupRecord, hsmBackupTable } from '../../cloudhsm/backup.ts';
+import { ageInHours, type ClusterRecord, clusterTable } from '../../cloudhsm/cluster.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
-import { isConnected, type KeyStoreRecord, keyStoreRow } from '../../kms/key-store.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../kms/key-store.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
+import type { Table } from '../../store/table.ts';
 import type { Names } from './declared.ts';
 import type { HsmCluster, HsmFacts, HsmMaterialName, HsmMember, UnreachableClusters } from './hsm-facts.ts';
 import {
@@ -61,10 +63,10 @@ export class Clusters implements HsmFacts {
 
   async clustersWithMaterial(material: HsmMaterialName): Promise<readonly HsmCluster[] | undefined> {
     const { rows } = this.#parts;
-    const all = await valuesOf<ClusterRecord>(rows, 'hsm-cluster');
+    const all = await valuesOf(rows, clusterTable);
     const own = all.find(({ id }) => id === material.clusterId);
     if (own === undefined) return undefined;
-    const backups = await valuesOf<BackupRecord>(rows, 'hsm-backup');
+    const backups = await valuesOf(rows, hsmBackupTable);
     // A cluster of the same family may have received the material through a backup.
     const family = all.filter(
       ({ id, family: name, created }) =>
@@ -109,7 +111,7 @@ export class Clusters implements HsmFacts {
   }
 
   async #askExports(): Promise<UnreachableClusters> {
-    const all = await valuesOf<ClusterRecord>(this.#parts.rows, 'hsm-cluster');
+    const all = await valuesOf(this.#parts.rows, clusterTable);
     // Exports from an HSM are recorded before the HSM is removed.
     const running = all.filter(({ state, hsms }) => state === 'ACTIVE' && hsms.length > 0);
     await Promise.all(running.flatMap(({ hsms }) => hsms.map(({ id }) => this.#parts.refreshStatus(id))));
@@ -124,12 +126,12 @@ export class Clusters implements HsmFacts {
   }
 
   async ownerOf(clusterId: string) {
-    const all = await valuesOf<ClusterRecord>(this.#parts.rows, 'hsm-cluster');
+    const all = await valuesOf(this.#parts.rows, clusterTable);
     return all.find(({ id }) => id === clusterId)?.account;
   }
 
   async hours({ account, region }: AccountRegion) {
-    const own = await valuesOf<ClusterRecord>(this.#parts.rows, 'hsm-cluster', `${account}/${region}/`);
+    const own = await valuesOf(this.#parts.rows, clusterTable, `${account}/${region}/`);
     const hsms = own.flatMap((cluster) => cluster.hsms);
     const now = this.#parts.now();
     const removed = own.reduce((sum, { meteredHours = 0 }) => sum + meteredHours, 0);
@@ -138,9 +140,9 @@ export class Clusters implements HsmFacts {
 
   async names(): Promise<Names> {
     const { rows, otherMachine } = this.#parts;
-    const clusters = await valuesOf<ClusterRecord>(rows, 'hsm-cluster');
-    const backups = await valuesOf<BackupRecord>(rows, 'hsm-backup');
-    const stores = await valuesOf<KeyStoreRecord>(rows, 'key-store');
+    const clusters = await valuesOf(rows, clusterTable);
+    const backups = await valuesOf(rows, hsmBackupTable);
+    const stores = await valuesOf(rows, keyStoreTable);
     const former = clusters.flatMap(({ machineNames = [] }) => machineNames);
     const hosts = [...new Set([...(otherMachine === undefined ? [] : [otherMachine]), ...former])];
     const hsms = clusters.flatMap((cluster) => cluster.hsms.map(({ id }) => hsmName(id)));
@@ -200,19 +202,15 @@ export class Clusters implements HsmFacts {
 
   async #storeOf(material: HsmMaterialName): Promise<KeyStoreRecord | undefined> {
     if (material.storeId === undefined) return undefined;
-    const { table, id } = keyStoreRow(material, material.storeId);
-    return (await this.#parts.rows.get<KeyStoreRecord>(table, id))?.value;
+    return (await this.#parts.rows.get(keyStoreTable, keyStoreRowId(material, material.storeId)))?.value;
   }
 }
 
 const hsmHostUser = (host: string): string => `lockholm hsm-host on ${host}`;
 const clusterSecrets = [storageKeyName, unlockName, administratorName, cryptoUserName];
 
-const valuesOf = <T>(
-  rows: Rows,
-  table: 'hsm-cluster' | 'hsm-backup' | 'key-store',
-  prefix = '',
-): Promise<readonly T[]> => Array.fromAsync(scanAll<Stored<T>>(rows, table, prefix), ({ value }) => value);
+const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly T[]> =>
+  Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
 
 const hasCopy = ({ id, state }: BackupRecord, copied: ReadonlySet<string>): boolean =>
   state !== 'DELETED' || copied.has(id);

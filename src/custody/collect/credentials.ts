@@ -1,6 +1,6 @@
 /** Facts about an account's credentials: who has them, and where they are stored. */
-import type { AccessKey } from '../../identity/access-keys.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { accessKeyTable } from '../../identity/access-keys.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
@@ -11,7 +11,7 @@ import type { Credentials, Machine } from './sources.ts';
 /** Returns the active access keys of all accounts, without their secrets. */
 export async function activeCredentials(rows: Rows): Promise<readonly Credentials[]> {
   const found: Credentials[] = [];
-  for await (const { id, value } of scanAll<Stored<AccessKey>>(rows, 'access-key', ''))
+  for await (const { id, value } of scanAll(rows, accessKeyTable, ''))
     if (value.status === 'Active')
       found.push({ account: value.account, accessKeyId: id, created: value.created });
   return found;

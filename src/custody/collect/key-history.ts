@@ -1,10 +1,11 @@
 /** The keys that protect a subject, with their current and past key material. */
+
 import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
-import type { AccountId, AccountRegion, KeyId, Region } from '../../core/ids.ts';
-import { keyArn } from '../../core/ids.ts';
+import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../core/ids.ts';
 import { type ExportedKey, findExport } from '../../kms/export-receipts.ts';
-import { type KeyRecord, keyRow } from '../../kms/key.ts';
+import { type KeyRecord, keyRowId, keyTable } from '../../kms/key.ts';
 import { type Holder, type HsmExportRecord, type LineageRecord, lineageOf } from '../../kms/lineage.ts';
+import { s3RootTable } from '../../storage/envelope/s3-root.ts';
 import type { Rows } from '../../store/rows-contract.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
 import { clusterKeysName, customerKeysName, hsmKeyName, s3RootName, sseCName, sseS3Name } from './names.ts';
@@ -53,8 +54,7 @@ export interface KeyHistory {
 
 /** Returns the history of a KMS key, even a destroyed one. Returns undefined if it has neither a row nor a lineage. */
 export async function kmsKeyHistory(rows: Rows, name: KeyName): Promise<KeyHistory | undefined> {
-  const row = keyRow(name, name.id);
-  const record = (await rows.get<KeyRecord>(row.table, row.id))?.value;
+  const record = (await rows.get(keyTable, keyRowId(name, name.id)))?.value;
   const lineage = await knownLineage(rows, name);
   if (record === undefined && lineage.size === 0) return undefined;
   const ids = new Set([...lineage.keys(), ...(record?.materials ?? []).map(({ id }) => id as string)]);
@@ -181,7 +181,7 @@ export function customerKeyHistory(bucket: string, account: AccountId): KeyHisto
 
 /** Returns the history of an account's S3 root, or undefined if it has none yet. */
 export async function s3RootHistory(rows: Rows, account: AccountId): Promise<KeyHistory | undefined> {
-  const row = await rows.get<{ readonly created: number }>('s3-root', account);
+  const row = await rows.get(s3RootTable, account);
   if (row === undefined) return undefined;
   const material = {
     id: s3RootName(account),

@@ -1,11 +1,16 @@
 /** Counts stored objects by the key material that protects them. */
-import type { AccountId } from '../../core/ids.ts';
-import { parseAccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
+
+import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
 import { lineageOf } from '../../kms/lineage.ts';
-import { type BucketRow, getBucket, getObject, type ObjectRow } from '../../storage/objects/rows.ts';
-import { isMarker, type StoredVersion, versionsOf } from '../../storage/objects/versions/version-rows.ts';
-import { contentTables } from '../../store/contract.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { bucketTable, getBucket, getObject, type ObjectRow } from '../../storage/objects/rows.ts';
+import {
+  contentTables,
+  isMarker,
+  type StoredVersion,
+  versionsOf,
+  versionTable,
+} from '../../storage/objects/versions/version-rows.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import type { KeyName } from './key-history.ts';
@@ -39,13 +44,13 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
 }
 
 async function* versionsIn(rows: Rows, bucket: string): AsyncGenerator<StoredVersion> {
-  for (const table of contentTables) yield* scanAll<StoredVersion>(rows, table, `${bucket}/`);
+  for (const table of contentTables) yield* scanAll(rows, table, `${bucket}/`);
 }
 
 async function* versionsNamed(rows: Rows, bucket: string, key: string): AsyncGenerator<StoredVersion> {
   const current = await getObject(rows, bucket, key);
   if (current !== undefined) yield current;
-  yield* scanAll<StoredVersion>(rows, 'object-version', versionsOf(bucket, key));
+  yield* scanAll(rows, versionTable, versionsOf(bucket, key));
 }
 
 async function countVersions(
@@ -89,7 +94,7 @@ export function keyNameOf(arn: string): KeyName | undefined {
 /** How many objects of all buckets are under each material. */
 export async function countObjects(rows: Rows): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
-  for await (const { id, value } of scanAll<Stored<BucketRow>>(rows, 'bucket', '')) {
+  for await (const { id, value } of scanAll(rows, bucketTable, '')) {
     const account = parseAccountId(value.account);
     if (account === undefined) continue;
     for (const { material, objects } of await countVersions(rows, versionsIn(rows, id), id, account))

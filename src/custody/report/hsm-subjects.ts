@@ -1,8 +1,8 @@
 /** Looks up HSM subjects by name: clusters that are used directly, and keys that they exported or imported. */
-import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
+import { type ClusterRecord, clusterTable } from '../../cloudhsm/cluster.ts';
 import { clusterIdIn } from '../../cloudhsm/ids.ts';
 import { type ExportedKey, exportedKeysOf } from '../../kms/export-receipts.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { clusterKeysHistory, hsmKeyHistory, hsmKeySubject } from '../collect/key-history.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
@@ -58,7 +58,7 @@ async function transferredKeys(
   { account, family }: ClusterRecord,
 ): Promise<readonly ExportedKey[]> {
   const related = new Set<string>();
-  for await (const { value } of scanAll<Stored<ClusterRecord>>(rows, 'hsm-cluster', `${account}/`))
+  for await (const { value } of scanAll(rows, clusterTable, `${account}/`))
     if (value.family === family) related.add(value.id);
   const all = (await exportedKeysOf(rows, account)).filter(({ clusterId }) => related.has(clusterId));
   return [...new Map(all.map((left) => [left.lineage, left])).values()];
@@ -74,8 +74,7 @@ export async function transferredKeySubjects(
 }
 
 async function clusterOf(rows: Rows, id: string): Promise<ClusterRecord | undefined> {
-  for await (const { value } of scanAll<Stored<ClusterRecord>>(rows, 'hsm-cluster', ''))
-    if (value.id === id) return value;
+  for await (const { value } of scanAll(rows, clusterTable, '')) if (value.id === id) return value;
   return undefined;
 }
 

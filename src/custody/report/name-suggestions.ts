@@ -1,8 +1,9 @@
 /** Suggests alternatives for an unknown subject name. */
-import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
+import { clusterTable } from '../../cloudhsm/cluster.ts';
 import { nearest } from '../../core/did-you-mean.ts';
-import type { AliasRecord } from '../../kms/aliases.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { aliasTable } from '../../kms/aliases.ts';
+import { bucketTable } from '../../storage/objects/rows.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { joinWords } from './party-names.ts';
 
@@ -11,9 +12,9 @@ const SHOWN = 5;
 /** Returns text to append to an error: ` Did you mean alias/payroll?`, or a few of the existing names. */
 export async function suggestNames(rows: Rows, text: string): Promise<string> {
   const names: string[] = [];
-  for await (const { value } of scanAll<Stored<AliasRecord>>(rows, 'alias', '')) names.push(value.name);
-  for await (const { id } of scanAll<Stored<object>>(rows, 'bucket', '')) names.push(id);
-  for await (const { value } of scanAll<Stored<ClusterRecord>>(rows, 'hsm-cluster', '')) names.push(value.id);
+  for await (const { value } of scanAll(rows, aliasTable, '')) names.push(value.name);
+  for await (const { id } of scanAll(rows, bucketTable, '')) names.push(id);
+  for await (const { value } of scanAll(rows, clusterTable, '')) names.push(value.id);
   // `payrol` is near to `alias/payroll`, too.
   const near = [...nearest(text, names, SHOWN), ...nearest(`alias/${text}`, names, SHOWN)];
   const [best] = near;

@@ -1,8 +1,10 @@
 /** Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, then HSM clusters. */
+
 import { keyArn } from '../../core/ids.ts';
-import { keyRow } from '../../kms/key.ts';
-import type { Table } from '../../store/contract.ts';
+import { keyRowId, keyTable } from '../../kms/key.ts';
+import type { TableName } from '../../store/contract.ts';
 import type { Rows } from '../../store/rows-contract.ts';
+import { untypedTable } from '../../store/table.ts';
 import type { KeyName } from '../collect/key-history.ts';
 import { bucketName, sseS3Name } from '../collect/names.ts';
 import { keyInRow } from './subjects.ts';
@@ -14,7 +16,7 @@ export interface SubjectPage {
   readonly next?: string;
 }
 
-const stages = ['key', 'lineage', 's3-root', 'bucket', 'hsm-cluster'] as const satisfies readonly Table[];
+const stages = ['key', 'lineage', 's3-root', 'bucket', 'hsm-cluster'] as const satisfies readonly TableName[];
 type Stage = (typeof stages)[number];
 /** The number of lineage rows scanned per page. Each material of a destroyed key has several. */
 const LINEAGE_PAGE = 500;
@@ -29,7 +31,7 @@ export async function pageOfSubjects(
 ): Promise<SubjectPage> {
   const [stage, after] = parseCursor(cursor);
   const size = stage === 'lineage' ? LINEAGE_PAGE : limit;
-  const found = await rows.scan<object>(stage, '', { limit: size, ...(after === '' ? {} : { after }) });
+  const found = await rows.scan(untypedTable(stage), '', { limit: size, ...(after === '' ? {} : { after }) });
   const names = await namesOf(
     rows,
     stage,
@@ -74,6 +76,5 @@ async function namesOf(
 const keyIn = (row: string): readonly KeyName[] => keyInRow(row, row.split('/')[2] ?? '');
 
 async function keyExists(rows: Rows, name: KeyName): Promise<boolean> {
-  const { table, id } = keyRow(name, name.id);
-  return (await rows.get(table, id)) !== undefined;
+  return (await rows.get(keyTable, keyRowId(name, name.id))) !== undefined;
 }

@@ -1,4 +1,5 @@
 /** Looks up the subject of a report by name. */
+
 import {
   type KeyId,
   parseAccountId,
@@ -7,11 +8,13 @@ import {
   parseKmsArn,
   parseRegion,
 } from '../../core/ids.ts';
-import type { AliasRecord } from '../../kms/aliases.ts';
-import type { KeyRecord } from '../../kms/key.ts';
+import { aliasesByKey, aliasTable } from '../../kms/aliases.ts';
+import { keyTable } from '../../kms/key.ts';
+import { lineageIds } from '../../kms/lineage.ts';
 import { regionsOf } from '../../kms/related-keys.ts';
 import { isBucketName, isKey } from '../../storage/objects/requests/names.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { bucketTable } from '../../storage/objects/rows.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import {
@@ -48,7 +51,7 @@ export async function findSubject(rows: Rows, text: string): Promise<FoundSubjec
     );
   const aliased = text.includes('/') ? [] : await keyNames(rows, `alias/${text}`);
   if (aliased.length === 0) return findStored(rows, text);
-  if ((await rows.get('bucket', text)) !== undefined)
+  if ((await rows.get(bucketTable, text)) !== undefined)
     throw new SubjectError(`${text} is a bucket and an alias: write s3://${text} or alias/${text}`);
   return findSubject(rows, `alias/${text}`);
 }
@@ -65,14 +68,14 @@ async function keyNames(rows: Rows, text: string): Promise<readonly KeyName[]> {
   const id = parseKeyId(text);
   if (id !== undefined) return keysOfId(rows, id);
   if (!text.startsWith('alias/')) return [];
-  const found = await Array.fromAsync(scanAll<Stored<AliasRecord>>(rows, 'alias', ''));
+  const found = await Array.fromAsync(scanAll(rows, aliasTable, ''));
   return found
     .filter(({ value }) => value.name === text)
     .flatMap(({ id: row, value }) => keyInRow(row, value.target));
 }
 
 async function aliased(rows: Rows, row: string): Promise<readonly KeyName[]> {
-  const found = await rows.get<AliasRecord>('alias', row);
+  const found = await rows.get(aliasTable, row);
   return found === undefined ? [] : keyInRow(found.id, found.value.target);
 }
 
@@ -88,9 +91,9 @@ export function keyInRow(row: string, id: string): readonly KeyName[] {
 
 /** Finds a key by id, or a destroyed key through its lineage. For a multi-Region key, it returns the primary key. */
 async function keysOfId(rows: Rows, id: KeyId): Promise<readonly KeyName[]> {
-  for await (const { id: row, value } of scanAll<Stored<KeyRecord>>(rows, 'key', ''))
+  for await (const { id: row, value } of scanAll(rows, keyTable, ''))
     if (row.split('/')[2] === id) return [{ ...value, region: regionsOf(value).primary, id }];
-  for await (const { id: row } of scanAll<Stored<object>>(rows, 'lineage', ''))
+  for await (const { id: row } of scanAll(rows, lineageIds, ''))
     if (row.split('/')[2] === id) return keyInRow(row, id);
   return [];
 }
@@ -106,7 +109,7 @@ async function findKey(rows: Rows, name: KeyName): Promise<FoundSubject> {
       `${key.nameInFacts} never had key material: there is nothing in it that anybody could have`,
     );
   const prefix = `${name.account}/${name.region}/${name.id}/`;
-  const aliases = await Array.fromAsync(scanAll<Stored<object>>(rows, 'alias-by-key', prefix), ({ id }) =>
+  const aliases = await Array.fromAsync(scanAll(rows, aliasesByKey, prefix), ({ id }) =>
     id.slice(prefix.length),
   );
   const subject = { key: key.nameInFacts };

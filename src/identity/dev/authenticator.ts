@@ -2,15 +2,16 @@
  * Authentication for `--dev`: any signature is accepted, and the access key id alone identifies the caller. Policies,
  * the expiry of sessions and presigned URLs, and payload hashes are still enforced.
  */
+
 import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
 import type { Rows } from '../../store/rows-contract.ts';
-import { type AccessKey, callerOf } from '../access-keys.ts';
+import { accessKeyTable, callerOf } from '../access-keys.ts';
 import { FIRST_ACCOUNT } from '../accounts.ts';
 import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
-import type { Role, User } from '../iam/entity.ts';
+import { userOrRoleTable, userTable } from '../iam/entity.ts';
 import { decodeSession, isSessionLive, type SessionKeys, sessionCaller } from '../session.ts';
 import { type Credential, parseAuthorization } from '../sigv4/authorization.ts';
 import { ANY_SIGNATURE, SIGNED_CHUNKS } from '../sigv4/chunk-signatures.ts';
@@ -104,7 +105,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     const claims = decodeSession(token);
     if (claims?.accessKeyId !== accessKeyId) return undefined;
     const { source, account } = claims;
-    const entity = source === '' ? undefined : await this.#parts.rows.get<User | Role>('iam', source);
+    const entity = source === '' ? undefined : await this.#parts.rows.get(userOrRoleTable, source);
     if (source !== '' && entity?.value.account !== account) throw unrecognized();
     if (!isSessionLive(claims, this.#parts.sessionKeys(), this.#parts.clock.now())) throw expired();
     return sessionCaller(claims, entity?.value);
@@ -113,10 +114,10 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   async #ownerOf(accessKeyId: string): Promise<Caller | undefined> {
     const { rows } = this.#parts;
     if (!ACCESS_KEY_ID.test(accessKeyId)) return undefined;
-    const key = await rows.get<AccessKey>('access-key', accessKeyId);
+    const key = await rows.get(accessKeyTable, accessKeyId);
     if (key === undefined) return undefined;
     const { status, user: userId } = key.value;
-    const user = userId === undefined ? undefined : await rows.get<User>('iam', userId);
+    const user = userId === undefined ? undefined : await rows.get(userTable, userId);
     if (status !== 'Active' || (userId !== undefined && user === undefined)) throw unrecognized();
     return callerOf(accessKeyId, key.value, user?.value);
   }

@@ -3,16 +3,19 @@
  * `<account>/<kind>/<name in lower case>`. A deleted name keeps its row, with a null id, so that the row's version
  * never restarts.
  */
+
 import type { ServiceError } from '../../core/errors.ts';
 import type { AccountId } from '../../core/ids.ts';
 import type { Rows, RowsChange, Stored } from '../../store/rows-contract.ts';
-import { type Entities, type EntityKind, newEntityId, type StoredEntity } from './entity.ts';
+import { defineTable, joinChanges } from '../../store/table.ts';
+import { type Entities, type EntityKind, entityTable, newEntityId, type StoredEntity } from './entity.ts';
 import { alreadyExists, noSuchEntity } from './errors.ts';
 
 interface NameRecord {
   /** Null after the entity was deleted. */
   readonly id: string | null;
 }
+export const nameTable = defineTable<NameRecord>({ name: 'iam-name' });
 
 /** The name of each kind in IAM's error messages. */
 const words: Readonly<Record<EntityKind, string>> = {
@@ -37,10 +40,10 @@ export class Directory {
 
   /** Returns the entity, synchronously if it is cached. `kind` MUST match the id; it is not checked. */
   byId<Kind extends EntityKind>(
-    _kind: Kind,
+    kind: Kind,
     id: string,
   ): StoredEntity<Kind> | undefined | Promise<StoredEntity<Kind> | undefined> {
-    return this.#rows.peek<Entities[Kind]>('iam', id) ?? this.#rows.get<Entities[Kind]>('iam', id);
+    return this.#rows.peek(entityTable(kind), id) ?? this.#rows.get(entityTable(kind), id);
   }
 
   async find<Kind extends EntityKind>(
@@ -71,7 +74,7 @@ export class Directory {
   ): AsyncGenerator<StoredEntity<Kind>> {
     const prefix = nameId(account, kind, '');
     for (let from = after === undefined ? undefined : prefix + after.toLowerCase(); ; ) {
-      const names = await this.#rows.scan<NameRecord>('iam-name', prefix, {
+      const names = await this.#rows.scan(nameTable, prefix, {
         ...(from !== undefined && { after: from }),
         limit: PAGE,
       });
@@ -92,54 +95,49 @@ export class Directory {
     const { account, name } = value as Pick<Entities[Kind], 'account' | 'name'>;
     const id = newEntityId(kind);
     const created = { id, ...value } as unknown as Entities[Kind];
-    const change = {
-      put: [{ table: 'iam', id, version: 1, value: created }, await this.#claim(account, kind, name, id)],
-    } as const;
+    const change = joinChanges(
+      entityTable(kind).insert(id, created),
+      await this.#claim(account, kind, name, id),
+    );
     return { value: created, change };
   }
 
   /** Returns the change that updates the entity. Throws EntityAlreadyExists if its new name is taken. */
   async change<Kind extends EntityKind>(
     kind: Kind,
-    { value: before, version }: StoredEntity<Kind>,
+    stored: StoredEntity<Kind>,
     changes: Partial<Entities[Kind]>,
   ): Promise<RowsChange> {
+    const before = stored.value;
     const value = { ...before, ...changes } as Entities[Kind];
-    const row = { table: 'iam', id: before.id, version: version + 1, value } as const;
+    const update = entityTable(kind).update(stored, value);
     const { account } = before;
-    if (value.name.toLowerCase() === before.name.toLowerCase()) return { put: [row] };
-    return {
-      put: [
-        row,
-        await this.#claim(account, kind, value.name, value.id),
-        await this.#release(account, kind, before.name),
-      ],
-    };
+    if (value.name.toLowerCase() === before.name.toLowerCase()) return update;
+    return joinChanges(
+      update,
+      await this.#claim(account, kind, value.name, value.id),
+      await this.#release(account, kind, before.name),
+    );
   }
 
-  async delete<Kind extends EntityKind>(
-    kind: Kind,
-    { value, version }: StoredEntity<Kind>,
-  ): Promise<RowsChange> {
-    return {
-      put: [await this.#release(value.account, kind, value.name)],
-      delete: [{ table: 'iam', id: value.id, version }],
-    };
+  async delete<Kind extends EntityKind>(kind: Kind, stored: StoredEntity<Kind>): Promise<RowsChange> {
+    const { account, name } = stored.value;
+    return joinChanges(await this.#release(account, kind, name), entityTable(kind).delete(stored));
   }
 
   #name(account: AccountId, kind: EntityKind, name: string): Promise<Stored<NameRecord> | undefined> {
-    return this.#rows.get<NameRecord>('iam-name', nameId(account, kind, name));
+    return this.#rows.get(nameTable, nameId(account, kind, name));
   }
 
   async #claim(account: AccountId, kind: EntityKind, name: string, id: string) {
     const taken = await this.#name(account, kind, name);
     if (taken !== undefined && taken.value.id !== null && taken.value.id !== id) throw nameTaken(kind, name);
-    return nameRow(account, kind, name, (taken?.version ?? 0) + 1, { id });
+    return nameTable.upsert(nameId(account, kind, name), taken, { id });
   }
 
   async #release(account: AccountId, kind: EntityKind, name: string) {
     const taken = await this.#name(account, kind, name);
-    return nameRow(account, kind, name, (taken?.version ?? 0) + 1, { id: null });
+    return nameTable.upsert(nameId(account, kind, name), taken, { id: null });
   }
 }
 
@@ -152,6 +150,3 @@ function nameTaken(kind: EntityKind, name: string): ServiceError {
 
 const nameId = (account: AccountId, kind: EntityKind, name: string): string =>
   `${account}/${kind}/${name.toLowerCase()}`;
-
-const nameRow = (account: AccountId, kind: EntityKind, name: string, version: number, value: NameRecord) =>
-  ({ table: 'iam-name', id: nameId(account, kind, name), version, value }) as const;

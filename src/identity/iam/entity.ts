@@ -3,10 +3,12 @@
  * keyed by unique id. A row holds its inline policies and references to its attached ones. Authorising a user therefore
  * reads only the rows of the user, its groups and their policies, and never scans.
  */
+
 import { randomInt } from 'node:crypto';
 import type { AccountId } from '../../core/ids.ts';
 import type { Tag } from '../../core/shapes/iam.ts';
 import type { Stored } from '../../store/rows-contract.ts';
+import { defineTable, type Table, untypedTable } from '../../store/table.ts';
 
 export type EntityKind = 'user' | 'group' | 'role' | 'policy' | 'instance-profile' | 'oidc-provider';
 
@@ -92,6 +94,15 @@ export interface Entities {
   readonly 'oidc-provider': OidcProvider;
 }
 export type StoredEntity<Kind extends EntityKind> = Stored<Entities[Kind]>;
+
+/** All kinds share one table. An id determines the kind of its row. */
+export const entityTable = <Kind extends EntityKind>(_kind: Kind): Table<Entities[Kind]> =>
+  iamTable as Table<Entities[Kind]>;
+const iamTable = untypedTable('iam');
+export const userTable = entityTable('user');
+export const groupTable = entityTable('group');
+export const managedPolicyTable = entityTable('policy');
+export const userOrRoleTable = defineTable<User | Role>({ name: 'iam' });
 
 /** IAM user guide, "Unique identifiers". */
 const idPrefixes: Readonly<Record<EntityKind, string>> = {

@@ -1,6 +1,5 @@
 /** Builds the rows of IAM's operation table. A row has the resource to authorise and the function to run. */
 import type { Json } from '../../core/json.ts';
-import type { RowsChange } from '../../store/rows-contract.ts';
 import { type EntityKind, entityArn, type StoredEntity } from './entity.ts';
 import type { Iam, IamCall } from './iam.ts';
 
@@ -68,13 +67,6 @@ export const onNamed = <Kind extends EntityKind, Input, Output>(
   async run(input: Input, call: IamCall, iam: Iam) {
     return run(input, await iam.directory.require(call.account, kind, String(input[member])), call, iam);
   },
-});
-
-/** Merges the `expect`, `put` and `delete` lists of changes. No two of them may write the same row. */
-export const joinChanges = (...changes: readonly RowsChange[]): RowsChange => ({
-  expect: changes.flatMap(({ expect = [] }) => expect),
-  put: changes.flatMap(({ put = [] }) => put),
-  delete: changes.flatMap((change) => change.delete ?? []),
 });
 
 export type Input = Readonly<Record<string, Json>>;

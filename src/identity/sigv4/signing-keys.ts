@@ -6,6 +6,7 @@
  * An attacker who knows an access key id can invent Regions, and each needs its own key. Derivation is therefore
  * rate-limited for scopes that have not had a valid signature.
  */
+
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Caller } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
@@ -15,17 +16,17 @@ import { TokenBucket } from '../../core/token-bucket.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
-import { type AccessKey, accessKeyBinding, callerOf } from '../access-keys.ts';
-import type { Role, User } from '../iam/entity.ts';
+import { type AccessKey, accessKeyBinding, accessKeyTable, callerOf } from '../access-keys.ts';
+import { userOrRoleTable, userTable } from '../iam/entity.ts';
 import { claimsBytes, type KeyedClaims, sessionCaller } from '../session.ts';
 import type { Credential } from './authorization.ts';
 import { SKEW_MS } from './time.ts';
 
 export interface SigningKey {
-  /** The version of the access key's row. */
-  readonly version: number;
-  /** The version of the row of the user who owns the key. */
-  readonly userVersion?: number;
+  /** The MAC of the access key's row; empty for a session. */
+  readonly rowMac: string;
+  /** The MAC of the row of the user who owns the key. */
+  readonly userMac?: string;
   readonly key: KeyObject;
   readonly caller: Caller;
 }
@@ -62,15 +63,15 @@ export class SigningKeys {
     if (now > this.#expiry) this.#expireAll(now);
     const known = this.#keys.get(credential.text);
     if (known === undefined) return undefined;
-    const row = this.#rows.peek<AccessKey>('access-key', credential.accessKeyId);
-    if (row?.version === known.version && this.#userIsSame(row.value, known)) return known;
+    const row = this.#rows.peek(accessKeyTable, credential.accessKeyId);
+    if (row?.mac === known.rowMac && this.#userIsSame(row.value, known)) return known;
     this.#keys.delete(credential.text);
     return undefined;
   }
 
   /** The cached caller is stale if its user was renamed, which changes the ARN, or deleted. */
-  #userIsSame({ user }: AccessKey, { userVersion }: SigningKey): boolean {
-    return user === undefined || this.#rows.peek<User>('iam', user)?.version === userVersion;
+  #userIsSame({ user }: AccessKey, { userMac }: SigningKey): boolean {
+    return user === undefined || this.#rows.peek(userTable, user)?.mac === userMac;
   }
 
   #expireAll(now: number): void {
@@ -86,11 +87,11 @@ export class SigningKeys {
    */
   async load(credential: Credential, now: number): Promise<SigningKey | undefined> {
     const { accessKeyId, text } = credential;
-    const row = await this.#rows.get<AccessKey>('access-key', accessKeyId);
+    const row = await this.#rows.get(accessKeyTable, accessKeyId);
     if (row === undefined || row.value.status !== 'Active') return undefined;
     const unverified = this.#unverified.get(text);
-    if (unverified?.version === row.version && this.#userIsSame(row.value, unverified)) return unverified;
-    const name = `${text} ${row.version}`;
+    if (unverified?.rowMac === row.mac && this.#userIsSame(row.value, unverified)) return unverified;
+    const name = `${text} ${row.mac}`;
     const running = this.#deriving.get(name);
     if (running !== undefined) return running;
     if (!this.#mayDerive(credential, now)) throw tooManyScopes();
@@ -109,7 +110,7 @@ export class SigningKeys {
   /** Resolves with undefined if the key's user was deleted. */
   async #derive(credential: Credential, row: Stored<AccessKey>): Promise<SigningKey | undefined> {
     const { user: userId } = row.value;
-    const user = userId === undefined ? undefined : await this.#rows.get<User>('iam', userId);
+    const user = userId === undefined ? undefined : await this.#rows.get(userTable, userId);
     if (userId !== undefined && user === undefined) return undefined;
     const { accessKeyId, date, regionText: region, service } = credential;
     const binding = encodeBinding(accessKeyBinding(accessKeyId, row.value));
@@ -118,10 +119,10 @@ export class SigningKeys {
     const key = createSecretKey(reply.key);
     reply.key.fill(0);
     const made = {
-      version: row.version,
+      rowMac: row.mac,
       key,
       caller: callerOf(accessKeyId, row.value, user?.value),
-      ...(user !== undefined && { userVersion: user.version }),
+      ...(user !== undefined && { userMac: user.mac }),
     };
     this.#unverified.set(credential.text, made);
     return made;
@@ -131,8 +132,7 @@ export class SigningKeys {
   cachedSession(credential: Credential, token: string): SigningKey | undefined {
     const known = this.#sessions.get(`${credential.text} ${token}`);
     const source = known?.caller.session?.source ?? '';
-    const isSame =
-      source === '' || this.#rows.peek<User | Role>('iam', source)?.version === known?.userVersion;
+    const isSame = source === '' || this.#rows.peek(userOrRoleTable, source)?.mac === known?.userMac;
     return isSame ? known : undefined;
   }
 
@@ -150,7 +150,7 @@ export class SigningKeys {
     claims: KeyedClaims,
   ): Promise<SigningKey | undefined> {
     if (claims.accessKeyId !== credential.accessKeyId) return undefined;
-    const source = claims.source === '' ? undefined : await this.#rows.get<User | Role>('iam', claims.source);
+    const source = claims.source === '' ? undefined : await this.#rows.get(userOrRoleTable, claims.source);
     if (claims.source !== '' && source?.value.account !== claims.account) return undefined;
     const { date, regionText: region, service } = credential;
     const reply = await this.#engine.call('sessionSigningKey', {
@@ -163,10 +163,10 @@ export class SigningKeys {
     const key = createSecretKey(reply.key);
     reply.key.fill(0);
     return {
-      version: 0,
+      rowMac: '',
       key,
       caller: sessionCaller(claims, source?.value),
-      ...(source !== undefined && { userVersion: source.version }),
+      ...(source !== undefined && { userMac: source.mac }),
     };
   }
 

@@ -5,8 +5,8 @@
  * The order is: store the new password, set it in the HSMs, then replace the old one in the database. After an
  * interruption at any point one of the two stored passwords is valid, and the next attempt finds out which.
  */
+
 import type { HsmError } from '../../hsm/protocol/errors.ts';
-import { joinChanges } from '../../kms/change.ts';
 import type { ServiceEvent } from '../../kms/events.ts';
 import {
   dropCredentials,
@@ -20,6 +20,7 @@ import {
 } from '../../kms/key-store.ts';
 import type { AttemptTimer } from '../../kms/timers.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import { type ConnectionFailure, connectionFailure, noCredential } from './failures.ts';
 import { findLogin } from './find-login.ts';
 import type { Login } from './login.ts';

@@ -2,7 +2,7 @@
 import type { AccountRegion } from '../../core/ids.ts';
 import type { HsmError } from '../../hsm/protocol/errors.ts';
 import type { HsmClusters } from '../../kms/hsm-clusters.ts';
-import { isConnected, type KeyStoreRecord, keyStoreRow } from '../../kms/key-store.ts';
+import { isConnected, type KeyStoreRecord, keyStoreRowId } from '../../kms/key-store.ts';
 import type { KeyStores } from '../../kms/key-stores.ts';
 import type { Credentials } from './credentials.ts';
 import { NotConnected } from './failures.ts';
@@ -16,7 +16,7 @@ export interface ConnectionParts {
 }
 
 type StoreName = AccountRegion & { readonly id: string };
-const nameOf = (store: StoreName): string => keyStoreRow(store, store.id).id;
+const nameOf = (store: StoreName): string => keyStoreRowId(store, store.id);
 
 /** Keeps one pool per connected store, and replaces it when the store is reconnected. */
 export class Connections {

@@ -1,11 +1,13 @@
 /** The stored passwords of key stores. The engine encrypts them, and decrypts one for each login. */
+
 import type { Clock } from '../../core/clock.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import {
   type CredentialName,
   type CredentialRow,
-  credentialRow,
+  credentialRowId,
+  credentialTable,
   encodedCredentialBinding,
 } from '../../kms/key-store.ts';
 import type { Rows } from '../../store/rows-contract.ts';
@@ -36,8 +38,7 @@ export class Credentials {
   }
 
   async find(store: StoreName, name: CredentialName): Promise<CredentialRow | undefined> {
-    const { table, id } = credentialRow(store, name);
-    return (await this.#rows.get<CredentialRow>(table, id))?.value;
+    return (await this.#rows.get(credentialTable, credentialRowId(store, name)))?.value;
   }
 
   async open(store: StoreName, { token }: CredentialRow): Promise<string> {

@@ -6,7 +6,7 @@
  * A kill between the reply of the HSM and the commit loses the receipt. The HSMs then refuse the stored passwords,
  * which are destroyed in any case, and the store records that there is no receipt.
  */
-import { joinChanges } from '../../kms/change.ts';
+
 import {
   type Credential,
   type DiscardedCredential,
@@ -18,6 +18,7 @@ import {
   type StoredKeyStore,
 } from '../../kms/key-store.ts';
 import type { AttemptTimer } from '../../kms/timers.ts';
+import { joinChanges } from '../../store/table.ts';
 import { commitWithStoreEvent } from './connect.ts';
 import { discardPasswordAt, discardPasswordAtRemaining } from './discard-password.ts';
 import type { ConnectionFailure } from './failures.ts';

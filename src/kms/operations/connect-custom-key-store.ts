@@ -1,5 +1,5 @@
 import type { ConnectCustomKeyStoreRequest, ConnectCustomKeyStoreResponse } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
 import { requireConnectable, requireConnection } from '../rules/key-stores.ts';

@@ -1,7 +1,8 @@
 import { aliasArn } from '../../core/ids.ts';
 import type { CreateAliasRequest } from '../../core/shapes/kms.ts';
+import { joinChanges } from '../../store/table.ts';
 import { putNewAlias } from '../aliases.ts';
-import { bumpKeyVersion, joinChanges } from '../change.ts';
+import { bumpKeyVersion } from '../change.ts';
 import { alreadyExists } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { aliasTarget, newAliasName, requireAliasQuota } from '../rules/aliases.ts';

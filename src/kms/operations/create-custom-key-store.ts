@@ -1,8 +1,15 @@
 import type { CreateCustomKeyStoreRequest, CreateCustomKeyStoreResponse } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { clusterInUse, limitExceeded, storeNameInUse } from '../errors.ts';
 import { onAccount } from '../handler.ts';
-import { credentialRow, type KeyStoreRecord, keyStoreRow, newKeyStoreId } from '../key-store.ts';
+import {
+  credentialRowId,
+  credentialTable,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+  newKeyStoreId,
+} from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import {
   activeCluster,
@@ -36,12 +43,13 @@ export const createCustomKeyStore = onAccount<CreateCustomKeyStoreRequest, Creat
     const credential = await kms.storeBackend.sealPassword(store, asked.password);
     call.record.responseElements = { customKeyStoreId: store.id };
     await call.commit(
-      joinChanges(change, {
-        put: [
-          { ...keyStoreRow(store, store.id), version: 1, value: store },
-          { ...credentialRow(store, 'current'), version: 1, value: credential },
-        ],
-      }),
+      joinChanges(
+        change,
+        joinChanges(
+          keyStoreTable.insert(keyStoreRowId(store, store.id), store),
+          credentialTable.insert(credentialRowId(store, 'current'), credential),
+        ),
+      ),
     );
     return { CustomKeyStoreId: store.id };
   },

@@ -1,8 +1,8 @@
 import type { DeleteCustomKeyStoreRequest, DeleteCustomKeyStoreResponse } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { storeHasKeys } from '../errors.ts';
 import { onStore } from '../handler.ts';
-import { dropCredentials, keyStoreRow } from '../key-store.ts';
+import { dropCredentials, keyStoreTable } from '../key-store.ts';
 import { requireConnection } from '../rules/key-stores.ts';
 
 /** KMS API reference, "DeleteCustomKeyStore". The cluster and its contents are not affected. */
@@ -19,7 +19,7 @@ export const deleteCustomKeyStore = onStore<DeleteCustomKeyStoreRequest, DeleteC
     await call.commit(
       joinChanges(
         change,
-        { delete: [{ ...keyStoreRow(store, store.id), version: stored.version }] },
+        keyStoreTable.delete(stored),
         await dropCredentials(kms.rows, store, ['current', 'next']),
         kms.timers.eraseAt(call.time),
       ),

@@ -3,7 +3,8 @@ import type {
   DeleteImportedKeyMaterialRequest,
   DeleteImportedKeyMaterialResponse,
 } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { jobTable } from '../../store/job-record.ts';
+import { joinChanges } from '../../store/table.ts';
 import { notFound } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { arnOf, currentMaterialIfAny, type KeyRecord } from '../key.ts';
@@ -60,7 +61,8 @@ const isStored = ({ value }: StoredKey, id: MaterialId): boolean =>
 async function eraseNow(kms: Kms, { put = [] }: ReturnType<Kms['timers']['eraseAt']>): Promise<void> {
   try {
     await kms.erase();
-    await kms.rows.commit({ delete: put.map(({ table, id, version }) => ({ table, id, version })) });
+    const timers = await Promise.all(put.map(({ id }) => kms.rows.get(jobTable, id)));
+    await kms.rows.commit(joinChanges(timers.filter((timer) => timer !== undefined).map(jobTable.delete)));
   } catch {
     // The timer is still stored, and will retry.
   }

@@ -2,7 +2,7 @@ import type {
   DisconnectCustomKeyStoreRequest,
   DisconnectCustomKeyStoreResponse,
 } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
 import { requireConnection } from '../rules/key-stores.ts';

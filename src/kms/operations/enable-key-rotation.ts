@@ -1,5 +1,5 @@
 import type { EnableKeyRotationRequest } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { onKey } from '../handler.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 import { DEFAULT_ROTATION_DAYS, rotationDue } from '../rules/rotation.ts';

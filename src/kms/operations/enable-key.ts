@@ -1,5 +1,6 @@
 import type { EnableKeyRequest } from '../../core/shapes/kms.ts';
-import { joinChanges, putKey } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
+import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { isReplica } from '../related-keys.ts';
 

@@ -2,15 +2,16 @@ import { createHash } from 'node:crypto';
 import type { MaterialId } from '../../core/ids.ts';
 import type { ImportKeyMaterialRequest, ImportKeyMaterialResponse } from '../../core/shapes/kms.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import type { ImportKey, NewMaterial } from '../backend.ts';
-import { joinChanges, replaceKey } from '../change.ts';
+import { replaceKey } from '../change.ts';
 import { invalidState } from '../errors.ts';
 import { findExportReceipt } from '../export-receipts.ts';
 import { onKey } from '../handler.ts';
 import { arnOf, type ImportedMaterial, type KeyRecord } from '../key.ts';
 import type { Kms } from '../kms.ts';
 import { type ImportRecord, recordImported } from '../lineage.ts';
-import { materialRow } from '../materials.ts';
+import { materialRowId, materialTable } from '../materials.ts';
 import { materialIdOf, storedMaterial } from '../new-material.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 import { expectedMaterial, importMaterial, requireValidTo } from '../rules/import.ts';
@@ -107,7 +108,6 @@ async function arrivalOf(wrapped: Uint8Array, importKey: ImportKey, key: KeyReco
 
 /** Returns the change that stores the token, replacing any left by an earlier import. */
 async function putImported(key: KeyRecord, made: NewMaterial, kms: Kms): Promise<RowsChange> {
-  const row = materialRow(key, made.materialId);
-  const version = ((await kms.rows.get(row.table, row.id))?.version ?? 0) + 1;
-  return { put: [{ ...row, version, value: storedMaterial(made) }] };
+  const id = materialRowId(key, made.materialId);
+  return materialTable.upsert(id, await kms.rows.get(materialTable, id), storedMaterial(made));
 }

@@ -1,5 +1,6 @@
 import type { ScheduleKeyDeletionRequest, ScheduleKeyDeletionResponse } from '../../core/shapes/kms.ts';
-import { joinChanges, replaceKey } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
+import { replaceKey } from '../change.ts';
 import { validationError } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';

@@ -1,7 +1,8 @@
 import { keySpecs } from '../../core/key-specs.ts';
 import type { UpdateAliasRequest } from '../../core/shapes/kms.ts';
+import { joinChanges } from '../../store/table.ts';
 import { moveAlias } from '../aliases.ts';
-import { bumpKeyVersion, joinChanges } from '../change.ts';
+import { bumpKeyVersion } from '../change.ts';
 import { validationError } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import type { KeyRecord } from '../key.ts';

@@ -1,6 +1,6 @@
 import type { UpdateCustomKeyStoreRequest, UpdateCustomKeyStoreResponse } from '../../core/shapes/kms.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { clusterNotRelated, storeNameInUse, validationError } from '../errors.ts';
 import { onStore } from '../handler.ts';
 import { dropCredentials, type KeyStoreRecord, putCredential, putKeyStore } from '../key-store.ts';

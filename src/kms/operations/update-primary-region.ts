@@ -1,6 +1,6 @@
 import { parseRegion } from '../../core/ids.ts';
 import type { UpdatePrimaryRegionRequest } from '../../core/shapes/kms.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { invalidState, validationError } from '../errors.ts';
 import { custom } from '../handler.ts';
 import { arnOf, type KeyRecord } from '../key.ts';

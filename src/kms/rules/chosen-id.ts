@@ -1,8 +1,9 @@
 /** Ids that tests choose for their keys, on a server with `--dev`. On every other server ids are random. */
+
 import { type KeyId, parseKeyId } from '../../core/ids.ts';
 import type { CreateKeyRequest } from '../../core/shapes/kms.ts';
 import { alreadyExists, unsupported } from '../errors.ts';
-import { keyRow } from '../key.ts';
+import { keyRowId, keyTable } from '../key.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 
 /** Tags of CreateKey, which LocalStack introduced. */
@@ -30,7 +31,7 @@ export async function chosenKeyId(
     throw unsupported(
       `${text} cannot be the id of a ${multiRegion ? 'multi-Region key: it must be mrk- and 32 hexadecimal digits in lower case' : 'key: it must be a UUID'}.`,
     );
-  const { table, id: row } = keyRow(call, id);
-  if ((await rows.get(table, row)) !== undefined) throw alreadyExists(`The key ${id} already exists.`);
+  if ((await rows.get(keyTable, keyRowId(call, id))) !== undefined)
+    throw alreadyExists(`The key ${id} already exists.`);
   return id;
 }

@@ -1,7 +1,8 @@
 /** Rotation: which keys have it, its periods and limits (KMS developer guide, "Rotating AWS KMS keys"). */
+
 import { DAY_MS } from '../../core/clock.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
-import { joinChanges } from '../change.ts';
+import { joinChanges } from '../../store/table.ts';
 import { invalidState, limitExceeded } from '../errors.ts';
 import { arnOf, isToBeDeleted, type KeyRecord, type Material, type Rotation } from '../key.ts';
 import type { Kms, StoredKey } from '../kms.ts';

@@ -1,4 +1,5 @@
 /** Writes the backups of a running server, one at a time, in the background. Each has a record in the store. */
+
 import { readFile, realpath, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import type { JsonObject } from '../../core/json.ts';
@@ -7,7 +8,7 @@ import type { Rows, RowsChange, Stored } from '../../store/rows-contract.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../server-event.ts';
 import { BackupError } from './errors.ts';
 import { MANIFEST_FILE, type Manifest, parseManifest } from './manifest.ts';
-import { type BackupRecord, backupRow, factsOf, getBackup, listBackups, newBackupId } from './record.ts';
+import { type BackupRecord, backupTable, factsOf, getBackup, listBackups, newBackupId } from './record.ts';
 import { type BackupProgress, type BackupSource, partialPath, writeBackup } from './write.ts';
 
 export interface BackupsParts extends EventParts, BackupSource {
@@ -58,7 +59,7 @@ export class Backups {
     const id = newBackupId(created);
     const target = await backupTarget(path, id, this.#parts.data);
     const record: BackupRecord = { id, path: target, created, status: 'Running' };
-    return { record, change: { put: [{ ...backupRow(id), version: 1, value: record }] } };
+    return { record, change: backupTable.insert(id, record) };
   }
 
   /** Writes the backup of a committed record. */
@@ -124,11 +125,9 @@ export class Backups {
 
   async #record(value: BackupRecord, name: string, facts: JsonObject): Promise<void> {
     const { rows } = this.#parts;
-    const version = ((await getBackup(rows, value.id))?.version ?? 0) + 1;
+    const change = backupTable.upsert(value.id, await getBackup(rows, value.id), value);
     const event = encodeServerEvent(this.#parts, name, { backup: value.id, path: value.path, ...facts });
-    await commitWithEvent(this.#parts, event, (committed) =>
-      rows.commit({ put: [{ ...backupRow(value.id), version, value }], event: committed }),
-    );
+    await commitWithEvent(this.#parts, event, (committed) => rows.commit({ ...change, event: committed }));
   }
 }
 

@@ -2,7 +2,7 @@
  * Adds HSM clusters to a backup of the server. Keys leave HSMs only in cluster backups, which only HSMs can decrypt. So
  * each cluster is backed up first, and its newest backup is copied.
  */
-import type { BackupRecord } from '../../cloudhsm/backup.ts';
+import { type BackupRecord, hsmBackupTable } from '../../cloudhsm/backup.ts';
 import type { CloudHsm } from '../../cloudhsm/cloudhsm.ts';
 import { backUpNow, backupProblem } from '../../cloudhsm/cluster/back-up-now.ts';
 import { changesOf } from '../../cloudhsm/cluster/backup-jobs.ts';
@@ -10,9 +10,8 @@ import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
-import { accountRegionPrefix, type KeyRecord } from '../../kms/key.ts';
+import { accountRegionPrefix, keyTable } from '../../kms/key.ts';
 import type { KeyStores } from '../../kms/key-stores.ts';
-import type { Stored } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 
 /** The state of one cluster's keys and of its newest backup. */
@@ -151,7 +150,7 @@ export class ClusterBackups {
 
   /** Newest first. */
   async #ready(): Promise<readonly BackupRecord[]> {
-    const rows = scanAll<Stored<BackupRecord>>(this.#parts.cloudHsm.rows, 'hsm-backup', '');
+    const rows = scanAll(this.#parts.cloudHsm.rows, hsmBackupTable, '');
     const all = await Array.fromAsync(rows, ({ value }) => value);
     return all.filter(({ state }) => state === 'READY').sort((a, b) => b.created - a.created);
   }
@@ -170,7 +169,7 @@ export class ClusterBackups {
     );
     if (stores.length === 0) return [];
     const ids = new Set(stores.map(({ value }) => value.id));
-    const keys = scanAll<Stored<KeyRecord>>(this.#parts.cloudHsm.rows, 'key', accountRegionPrefix(cluster));
+    const keys = scanAll(this.#parts.cloudHsm.rows, keyTable, accountRegionPrefix(cluster));
     const missing: string[] = [];
     for await (const { value } of keys) {
       const { inStore, created, id } = value;

@@ -6,12 +6,12 @@
 
 import type { JsonObject } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import { joinChanges } from '../../kms/change.ts';
 import type { Rows } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import { commitWithEvent, encodeServerEvent } from '../server-event.ts';
 import { BackupError } from './errors.ts';
 import { manifestRow } from './manifest.ts';
-import { type BackupRecord, backupRow, factsOf, getBackup } from './record.ts';
+import { type BackupRecord, backupTable, factsOf, getBackup } from './record.ts';
 import { applyReplay, type ReplaySummary } from './replay.ts';
 import { replayBuckets } from './replay-buckets.ts';
 import type { ReplayParts } from './replay-key.ts';
@@ -89,5 +89,5 @@ async function completeRecord({ manifest }: RestoreMark, rows: Rows) {
   const stored = await getBackup(rows, manifest.id);
   if (stored === undefined || stored.value.status !== 'Running') return {};
   const value: BackupRecord = { ...stored.value, status: 'Complete', holds: factsOf(manifest) };
-  return { put: [{ ...backupRow(manifest.id), version: stored.version + 1, value }] };
+  return backupTable.update(stored, value);
 }

@@ -2,9 +2,9 @@
  * Finds restored S3 objects whose KMS key is deleted or about to be. An object that was moved to another key after the
  * backup is under its old key again, and the deletion of that key is replayed.
  */
-import { type KeyRecord, keyRow } from '../../kms/key.ts';
-import { isMarker, type StoredVersion } from '../../storage/objects/versions/version-rows.ts';
-import { contentTables } from '../../store/contract.ts';
+
+import { type KeyRecord, keyRowId, keyTable } from '../../kms/key.ts';
+import { contentTables, isMarker } from '../../storage/objects/versions/version-rows.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import type { UnverifiedRows } from '../../store/sqlite/inspect.ts';
 import { keyName } from './replay-key.ts';
@@ -40,7 +40,7 @@ export async function findObjectsAtRisk(
 async function countObjects(rows: UnverifiedRows) {
   const keys = new Map<string, Map<string, number>>();
   for (const table of contentTables)
-    for await (const { id, value } of scanAll<StoredVersion>(rows, table, '')) {
+    for await (const { id, value } of scanAll(rows, table, '')) {
       if (isMarker(value) || value.wrap.by !== 'kms') continue;
       const bucket = id.slice(0, id.indexOf('/'));
       const counts = keys.get(value.wrap.keyArn) ?? new Map<string, number>();
@@ -51,8 +51,7 @@ async function countObjects(rows: UnverifiedRows) {
 
 async function readKey(arn: string, rows: UnverifiedRows): Promise<KeyRecord | undefined> {
   const name = keyName(arn);
-  const row = name && keyRow(name.place, name.id);
-  return row && (await rows.get<KeyRecord>(row.table, row.id))?.value;
+  return name && (await rows.get(keyTable, keyRowId(name.place, name.id)))?.value;
 }
 
 function riskOf(arn: string, key: KeyRecord | undefined, replay: ReplayState): KeyRisk | undefined {

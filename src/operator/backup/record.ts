@@ -2,12 +2,13 @@
  * Rows of table `backup`, keyed by backup id. Every backup that was started has one, so that the custody report can
  * list the backups that still contain key material that was destroyed later.
  */
+
 import { randomUUID } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
-import type { RowRef } from '../../store/contract.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
+import { defineTable } from '../../store/table.ts';
 import type { SavedCluster } from './cluster-backups.ts';
 import type { Manifest } from './manifest.ts';
 
@@ -27,6 +28,7 @@ export interface BackupRecord {
   /** Only when failed. */
   readonly failure?: string;
 }
+export const backupTable = defineTable<BackupRecord>({ name: 'backup' });
 export interface Deletion {
   /** Milliseconds since the epoch. */
   readonly time: number;
@@ -56,8 +58,6 @@ export function newBackupId(now: number): string {
   return `${time}-${randomUUID().slice(0, 8)}`;
 }
 
-export const backupRow = (id: string): RowRef => ({ table: 'backup', id });
-
 /** Summarises a manifest for the backup's record. */
 export const factsOf = ({
   store,
@@ -81,8 +81,8 @@ export const factsOf = ({
 
 /** Returns the record of a backup in any status, or undefined if the id is unknown. */
 export const getBackup = (rows: Rows, id: string): Promise<Stored<BackupRecord> | undefined> =>
-  rows.get<BackupRecord>('backup', id);
+  rows.get(backupTable, id);
 
 /** Returns all backup records, oldest first. */
 export const listBackups = (rows: Rows): Promise<readonly Stored<BackupRecord>[]> =>
-  Array.fromAsync(scanAll<Stored<BackupRecord>>(rows, 'backup', ''));
+  Array.fromAsync(scanAll(rows, backupTable, ''));

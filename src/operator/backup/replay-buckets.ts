@@ -1,12 +1,13 @@
 /** Replays the settings of buckets, and Block Public Access of accounts, in a restored store. It is idempotent. */
+
 import { canonicalJson } from '../../core/canonical-json.ts';
 import {
-  type AccountBlock,
+  accountBlockTable,
   type PublicAccessBlock,
   stricterBlock,
 } from '../../storage/objects/buckets/public-access.ts';
 import { bucketArn } from '../../storage/objects/requests/names.ts';
-import { bucketRow, getBucket } from '../../storage/objects/rows.ts';
+import { bucketTable, getBucket } from '../../storage/objects/rows.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { planBuckets } from './bucket-plan.ts';
 import { commitReplayed, type ReplayParts } from './replay-key.ts';
@@ -16,11 +17,11 @@ export async function replayBuckets(from: number, parts: ReplayParts): Promise<r
   const plan = await planBuckets(parts.journal.read(from), async (name) => getBucket(parts.kms.rows, name));
   for (const { stored, value, warnings } of plan.buckets) {
     if (canonicalJson(value) === canonicalJson(stored.value)) continue;
-    const { id, version } = stored;
+    const { id } = stored;
     const event = encodeServerEvent(parts, 'BucketSettingsRepeated', { bucketName: id, warnings }, [
       bucketArn(id),
     ]);
-    await commitReplayed(parts, event, { put: [{ ...bucketRow(id), version: version + 1, value }] });
+    await commitReplayed(parts, event, bucketTable.update(stored, value));
   }
   for (const [account, block] of plan.accountBlocks) await replayAccountBlock(account, block, parts);
   return plan.buckets.flatMap(({ stored, warnings }) =>
@@ -29,11 +30,9 @@ export async function replayBuckets(from: number, parts: ReplayParts): Promise<r
 }
 
 async function replayAccountBlock(id: string, block: PublicAccessBlock, parts: ReplayParts): Promise<void> {
-  const table = 'public-access-block';
-  const stored = await parts.kms.rows.get<AccountBlock>(table, id);
+  const stored = await parts.kms.rows.get(accountBlockTable, id);
   const settings = stricterBlock(stored?.value.settings ?? undefined, block);
   if (settings === undefined) return;
   const event = encodeServerEvent(parts, 'AccountPublicAccessBlockRepeated', { accountId: id, settings });
-  const version = (stored?.version ?? 0) + 1;
-  await commitReplayed(parts, event, { put: [{ table, id, version, value: { settings } }] });
+  await commitReplayed(parts, event, accountBlockTable.upsert(id, stored, { settings }));
 }

@@ -2,6 +2,7 @@
  * Replays S3 object locks that were set after the backup, so that a restore does not remove them. Locked versions that
  * were created after the backup are not in the restored store, and are counted as lost.
  */
+
 import type { Journal, JournalEntry } from '../../audit/contract.ts';
 import { type Body, parseBody, parseEnvelope } from '../../audit/entry.ts';
 import { canonicalJson } from '../../core/canonical-json.ts';
@@ -11,9 +12,10 @@ import { type ObjectLock, parseMode } from '../../storage/objects/lock.ts';
 import { objectArn } from '../../storage/objects/requests/names.ts';
 import { getBucket } from '../../storage/objects/rows.ts';
 import { findVersion } from '../../storage/objects/versions/find-version.ts';
-import { placeOfRow } from '../../storage/objects/versions/version-change.ts';
+import { tableOfRow } from '../../storage/objects/versions/version-change.ts';
 import { isObject, NULL_VERSION } from '../../storage/objects/versions/version-rows.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, type ReplayParts } from './replay-key.ts';
 
@@ -89,7 +91,7 @@ class LockReplay {
   }
 
   async #flush(): Promise<void> {
-    const put: NonNullable<RowsChange['put']>[number][] = [];
+    const put: RowsChange[] = [];
     for (const version of this.#versions.values()) {
       const row = await this.#lock(version);
       if (row !== undefined) put.push(row);
@@ -99,9 +101,7 @@ class LockReplay {
     await commitReplayed(
       this.#parts,
       encodeServerEvent(this.#parts, 'ObjectLocksRepeated', { versions: put.length }),
-      {
-        put,
-      },
+      joinChanges(put),
     );
     this.#repeated += put.length;
   }
@@ -121,7 +121,7 @@ class LockReplay {
       return undefined;
     }
     if (isSame(found.value.lock, lock)) return undefined;
-    return { ...placeOfRow(name, key, found), version: found.version + 1, value: { ...found.value, lock } };
+    return tableOfRow(name, key, found).update(found, { ...found.value, lock });
   }
 }
 

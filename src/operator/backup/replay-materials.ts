@@ -2,11 +2,13 @@
  * Replays changes of imported key material in a restored store. Material that was deleted or expired after the backup
  * is deleted again. Material that was imported again gets the expiry of that import.
  */
-import { joinChanges, replaceKey } from '../../kms/change.ts';
+
+import { replaceKey } from '../../kms/change.ts';
 import type { ImportedMaterial, Material } from '../../kms/key.ts';
 import type { StoredKey } from '../../kms/kms.ts';
 import { removeMaterial } from '../../kms/remove-material.ts';
 import { withMaterial } from '../../kms/rules/imported-material.ts';
+import { joinChanges } from '../../store/table.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, findKey, type ReplayParts } from './replay-key.ts';
 import type { Desired, DesiredMaterial, ReplayState } from './replay-state.ts';

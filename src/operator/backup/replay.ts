@@ -1,15 +1,16 @@
 /** Replays changes from the journal in a restored store. Each step is idempotent. */
 
 import type { JsonObject } from '../../core/json.ts';
-import { type AccessKey, accessKeyDeletion } from '../../identity/access-keys.ts';
+import { accessKeyDeletion, accessKeyTable } from '../../identity/access-keys.ts';
 import { Directory } from '../../identity/iam/directory.ts';
-import { joinChanges, replaceKey } from '../../kms/change.ts';
+import { replaceKey } from '../../kms/change.ts';
 import type { KeyRecord } from '../../kms/key.ts';
 import type { Kms } from '../../kms/kms.ts';
 import { destroyWhenDue } from '../../kms/maintenance.ts';
 import { deletionTimer, withoutDeletion, withScheduledDeletion } from '../../kms/rules/deletion.ts';
 import { withState } from '../../kms/rules/imported-material.ts';
 import type { RowsChange } from '../../store/rows-contract.ts';
+import { joinChanges } from '../../store/table.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, findKey, type ReplayParts } from './replay-key.ts';
 import { replayMaterials } from './replay-materials.ts';
@@ -138,14 +139,12 @@ async function replayAccessKey(
   by: string,
   parts: ReplayParts,
 ): Promise<boolean> {
-  const stored = await parts.kms.rows.get<AccessKey>('access-key', id);
+  const stored = await parts.kms.rows.get(accessKeyTable, id);
   if (stored === undefined || stored.value.status === status) return false;
   const change: RowsChange =
     status === 'Deleted'
       ? await accessKeyDeletion(stored, new Directory(parts.kms.rows))
-      : {
-          put: [{ table: 'access-key', id, version: stored.version + 1, value: { ...stored.value, status } }],
-        };
+      : accessKeyTable.update(stored, { ...stored.value, status });
   const facts = { accessKeyId: id, status, event: by };
   const event = encodeServerEvent(parts, 'AccessKeyStatusRepeated', facts, [stored.value.principal]);
   await commitReplayed(parts, event, change);

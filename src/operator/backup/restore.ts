@@ -3,12 +3,14 @@
  * complete. It still needs the seal, which no backup contains. The first start checks the manifest's MAC and replays
  * later changes from the journal (finish-restore.ts).
  */
+
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { JournalError } from '../../audit/contract.ts';
 import { readJournalFiles } from '../../audit/journal/read-files.ts';
 import type { Clock } from '../../core/clock.ts';
 import { hsmBackupsPath } from '../../hsm-host/files.ts';
+import { bucketTable } from '../../storage/objects/rows.ts';
 import { openDataFolder } from '../../store/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../store/durable-file.ts';
 import { openUnverifiedRows } from '../../store/sqlite/inspect.ts';
@@ -87,7 +89,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
 async function findWarnings(data: string, from: number) {
   const read = () => readJournalFiles(journalPath(data), { from });
   using rows = openUnverifiedRows(storePath(data));
-  const { buckets } = await planBuckets(read(), (name) => rows.get('bucket', name));
+  const { buckets } = await planBuckets(read(), (name) => rows.get(bucketTable, name));
   return {
     unreplayed: await findUnreplayed(read()),
     objectsAtRisk: await findObjectsAtRisk(rows, await readReplayState({ read }, from)),

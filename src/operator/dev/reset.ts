@@ -2,12 +2,15 @@
  * `POST /_lockholm/reset` of a server with `--dev`: deletes everything that clients created, so that each test starts
  * from the same state. HSM clusters are kept, because their processes keep running.
  */
+
 import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
 import type { AccessKey } from '../../identity/access-keys.ts';
 import { FIRST_ACCOUNT } from '../../identity/accounts.ts';
-import { StoreError, type Table, tables } from '../../store/contract.ts';
+import { retryConflicts } from '../../store/conflict.ts';
+import { type TableName, tables } from '../../store/contract.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { joinChanges, untypedTable } from '../../store/table.ts';
 import { InitError } from '../init/error.ts';
 import { operatorOperation } from '../operation.ts';
 import { structure } from '../shapes.ts';
@@ -24,7 +27,7 @@ export interface ResetParts {
  * Tables that a reset keeps: the server's own and those of HSM clusters. The S3 roots stay because data keys encrypted
  * under them may still be in memory.
  */
-const kept: readonly Table[] = [
+const kept: readonly TableName[] = [
   'domain',
   's3-root',
   'export-receipt',
@@ -63,37 +66,24 @@ export const reset = ({ rows, freeContent, initialise }: ResetParts): Operation 
     },
   });
 
-async function clearTable(table: Table, rows: Rows): Promise<readonly Stored<object>[]> {
+async function clearTable(name: TableName, rows: Rows): Promise<readonly Stored<object>[]> {
+  const table = untypedTable(name);
   const deleted: Stored<object>[] = [];
-  for (let after: string | undefined; ; ) {
-    const page = await rows.scan<object>(table, '', { limit: PAGE, ...(after !== undefined && { after }) });
-    const rowsToDelete = page.filter((row) => !isKept(table, row));
-    if (await tryDelete(table, rowsToDelete, rows)) {
+  let after: string | undefined;
+  do {
+    after = await retryConflicts(async () => {
+      const page = await rows.scan(table, '', { limit: PAGE, ...(after !== undefined && { after }) });
+      const rowsToDelete = page.filter((row) => !isKept(name, row));
+      if (rowsToDelete.length > 0) await rows.commit(joinChanges(rowsToDelete.map(table.delete)));
       deleted.push(...rowsToDelete);
-      if (page.length < PAGE) return deleted;
-      after = page.at(-1)?.id;
-    }
-  }
-}
-
-/** Deletes the rows. Returns false if a concurrent call changed one of them; the caller must then reread them. */
-async function tryDelete(
-  table: Table,
-  rowsToDelete: readonly Stored<object>[],
-  rows: Rows,
-): Promise<boolean> {
-  if (rowsToDelete.length === 0) return true;
-  try {
-    await rows.commit({ delete: rowsToDelete.map(({ id, version }) => ({ table, id, version })) });
-    return true;
-  } catch (error) {
-    if (error instanceof StoreError && error.code === 'conflict') return false;
-    throw error;
-  }
+      return page[PAGE - 1]?.id;
+    });
+  } while (after !== undefined);
+  return deleted;
 }
 
 /** The first account and its root access keys survive a reset, because the credentials file has one of those keys. */
-function isKept(table: Table, { id, value }: Stored<object>): boolean {
+function isKept(table: TableName, { id, value }: Stored<object>): boolean {
   if (table === 'account') return id === FIRST_ACCOUNT;
   const { type, account } = value as AccessKey;
   return table === 'access-key' && type === 'Root' && account === FIRST_ACCOUNT;

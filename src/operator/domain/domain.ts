@@ -3,14 +3,16 @@
  * it. The slow engine proposes each change. It takes effect only after it is stored by compare-and-set, together with
  * its event (docs/formats/domain-state.md).
  */
+
 import type { EncodedEvent, Journal } from '../../audit/contract.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import type { Lane } from '../../engine/protocol/ipc.ts';
-import type { Log } from '../../engine/protocol/log.ts';
-import { errorOrigin } from '../../engine/protocol/log.ts';
+import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
 import { type Engine, EngineError, type ReplyOf } from '../../engine/protocol/messages.ts';
+import { accountTable } from '../../identity/accounts.ts';
 import type { SessionKeys } from '../../identity/session.ts';
-import { type Store, StoreError } from '../../store/contract.ts';
+import { isConflict } from '../../store/conflict.ts';
+import type { Store } from '../../store/contract.ts';
 import { engineAuthenticator } from '../../store/engine-authenticator.ts';
 import { outboxRow } from '../../store/outbox-row.ts';
 import type { RowAuthenticator, Rows } from '../../store/rows-contract.ts';
@@ -176,7 +178,7 @@ export class Domain {
 
   /** Records the first state in a journal without one: either the store or the journal is new. */
   async #recordFirst(rows: Rows): Promise<void> {
-    const isNew = (await rows.scan('account', '', { limit: 1 })).length === 0;
+    const isNew = (await rows.scan(accountTable, '', { limit: 1 })).length === 0;
     if (!isNew) this.#parts.log('journal-begun-anew', { message: JOURNAL_LOST });
     await this.#record(this.inForce, isNew ? 'created' : 'found');
   }
@@ -206,7 +208,7 @@ export class Domain {
         }),
       );
     } catch (error) {
-      if (error instanceof StoreError && error.code === 'conflict') await this.#refreshNow();
+      if (isConflict(error)) await this.#refreshNow();
       throw error;
     }
     this.#recorded?.note({ epoch: next.epoch, sha256: sealedHash(next), at });

@@ -3,10 +3,11 @@
  * so that startup reads only later entries. An old checkpoint only causes more reading, so a rolled-back store cannot
  * hide newer epochs. A forged checkpoint fails its MAC.
  */
+
 import type { Journal, JournalEntry } from '../../audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../audit/entry.ts';
-import type { RowRef } from '../../store/contract.ts';
 import type { Rows } from '../../store/rows-contract.ts';
+import { defineTable } from '../../store/table.ts';
 
 export const STATE_EVENT = 'DomainStateChanged';
 
@@ -22,6 +23,7 @@ interface Checkpoint extends RecordedState {
   /** Entries before this one are accounted for. */
   readonly index: number;
 }
+const checkpointTable = defineTable<Checkpoint>({ name: 'setting' });
 
 const NONE: Checkpoint = { index: 0, epoch: 0, sha256: '', at: 0 };
 /** The number of entries between checkpoints. Reading this many takes a fraction of a second. */
@@ -66,19 +68,19 @@ function stateIn(entry: JournalEntry): RecordedState | undefined {
 export class RecordedStates {
   readonly #rows: Rows;
   readonly #journal: RecordingJournal;
-  readonly #place: RowRef;
+  readonly #rowId: string;
   #index = 0;
   #last: RecordedState = NONE;
 
   constructor(rows: Rows, journal: RecordingJournal, node: string) {
     this.#rows = rows;
     this.#journal = journal;
-    this.#place = { table: 'setting', id: `domain-recorded/${node}` };
+    this.#rowId = `domain-recorded/${node}`;
   }
 
   /** Returns the last recorded state. Rejects with RowError if the checkpoint row fails verification. */
   async read(): Promise<RecordedState> {
-    const stored = await this.#rows.get<Checkpoint>(this.#place.table, this.#place.id);
+    const stored = await this.#rows.get(checkpointTable, this.#rowId);
     // A checkpoint beyond the end of the journal belongs to another journal.
     const mark = stored !== undefined && stored.value.index <= this.#journal.size ? stored.value : NONE;
     this.#index = mark.index;
@@ -104,9 +106,9 @@ export class RecordedStates {
 
   async save(): Promise<void> {
     const index = this.#journal.size;
-    const before = await this.#rows.get<Checkpoint>(this.#place.table, this.#place.id);
+    const before = await this.#rows.get(checkpointTable, this.#rowId);
     const value: Checkpoint = { ...this.#last, index };
-    await this.#rows.commit({ put: [{ ...this.#place, version: (before?.version ?? 0) + 1, value }] });
+    await this.#rows.commit(checkpointTable.upsert(this.#rowId, before, value));
     this.#index = index;
   }
 }

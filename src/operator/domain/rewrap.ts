@@ -2,12 +2,14 @@
  * Re-encrypts, page by page, each stored token that is under an older domain key. Rows are written by compare-and-set,
  * so concurrent changes are not lost. A row inserted behind the cursor already uses the current key (token-guard.ts).
  */
+
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { type Engine, EngineError, type EngineErrorCode } from '../../engine/protocol/messages.ts';
 import { domainKeyOf } from '../../engine/protocol/token-header.ts';
-import { StoreError } from '../../store/contract.ts';
+import { isConflict } from '../../store/conflict.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
-import { bindingOf, type TokenRow, type TokenTable, tokenOf, tokenTables } from './token-rows.ts';
+import { joinChanges } from '../../store/table.ts';
+import { bindingOf, type TokenRow, type TokenTable, tokenOf, tokenTable, tokenTables } from './token-rows.ts';
 
 export interface RewrapCursor {
   readonly table: TokenTable;
@@ -37,7 +39,7 @@ export async function rewrapPage(
 ): Promise<RewrapCursor | undefined> {
   let limit = PAGE;
   for (let tries = 1; ; tries++) {
-    const page = await parts.rows.scan<TokenRow>(cursor.table, '', {
+    const page = await parts.rows.scan(tokenTable(cursor.table), '', {
       limit,
       ...(cursor.after === '' ? {} : { after: cursor.after }),
     });
@@ -75,12 +77,12 @@ async function rewrapRows(
     old.map(async (row) => ({ binding: await encodedBinding(table, row, rows), token: tokenOf(row.value) })),
   );
   const fresh = await rewrapTokens(table, old, engine, tokens);
-  const put = old.map(({ id, version, value }, i) => {
-    const token = Buffer.from(fresh[i] ?? missing(table, id)).toString('base64');
-    return { table, id, version: version + 1, value: { ...value, token } };
+  const updates = old.map((row, i) => {
+    const token = Buffer.from(fresh[i] ?? missing(table, row.id)).toString('base64');
+    return tokenTable(table).update(row, { ...row.value, token });
   });
-  await rows.commit({ put });
-  return put.length;
+  await rows.commit(joinChanges(updates));
+  return updates.length;
 }
 
 const refusals: Partial<Readonly<Record<EngineErrorCode, string>>> = {
@@ -120,7 +122,6 @@ export class TokenError extends Error {
   }
 }
 
-const isConflict = (error: unknown): boolean => error instanceof StoreError && error.code === 'conflict';
 const isRowError = (error: unknown): boolean => error instanceof TokenError || isConflict(error);
 
 function missing(table: TokenTable, id: string): never {

@@ -3,10 +3,12 @@
  * erases the old tokens. It resumes after an interruption. Tokens stay usable throughout, because an older key is kept
  * while any stored or in-flight token needs it.
  */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Json } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Store } from '../../store/contract.ts';
+import { jobTable } from '../../store/job-record.ts';
 import { type JobContext, type JobHandler, type JobRequest, schedule } from '../../store/job-runner.ts';
 import type { Rows, RowsChange, Stored } from '../../store/rows-contract.ts';
 import type { Domain } from './domain.ts';
@@ -49,7 +51,7 @@ export interface RotationStatus {
 
 /** Returns the progress of the running rotation, or undefined if there is none. */
 export async function rotationStatus(rows: Rows): Promise<RotationStatus | undefined> {
-  const [job] = await rows.scan<{ cursor: Json; failures: number }>('job', `${ROTATION_JOB}/`, { limit: 1 });
+  const [job] = await rows.scan(jobTable, `${ROTATION_JOB}/`, { limit: 1 });
   return job && statusOf(job);
 }
 

@@ -4,7 +4,9 @@
  * token requires an unchanged domain state. A token under an older key causes a conflict, and the retried call creates
  * a new token.
  */
+
 import { domainKeyOf } from '../../engine/protocol/token-header.ts';
+import { isConflict } from '../../store/conflict.ts';
 import { type Row, type Store, type StoreChange, StoreError } from '../../store/contract.ts';
 import { domainRow } from './state-row.ts';
 import { isTokenTable, type TokenRow, tokenOf } from './token-rows.ts';
@@ -50,7 +52,7 @@ async function commitTokens(store: Store, domain: GuardedDomain, change: StoreCh
   try {
     return await store.commit({ ...change, expect: [...(change.expect ?? []), { ...domainRow, version }] });
   } catch (error) {
-    if (error instanceof StoreError && error.code === 'conflict') await domain.refresh();
+    if (isConflict(error)) await domain.refresh();
     throw error;
   }
 }

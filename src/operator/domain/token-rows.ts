@@ -1,15 +1,15 @@
 /** The tables whose rows contain a token, and the binding of each token. */
 
 import type { Binding } from '../../engine/protocol/binding.ts';
-import type { AccessKey } from '../../identity/access-keys.ts';
-import { accessKeyBinding } from '../../identity/access-keys.ts';
+import { type AccessKey, accessKeyBinding } from '../../identity/access-keys.ts';
 import { materialBinding } from '../../kms/backends/engine.ts';
 import { importKeyBinding } from '../../kms/backends/engine-imports.ts';
 import type { ImportKeyRow } from '../../kms/import-keys.ts';
-import type { KeyRecord } from '../../kms/key.ts';
-import { credentialBinding, type KeyStoreRecord } from '../../kms/key-store.ts';
+import { keyTable } from '../../kms/key.ts';
+import { credentialBinding, keyStoreTable } from '../../kms/key-store.ts';
 import { type S3Root, s3RootBinding } from '../../storage/envelope/s3-root.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { defineTable, type Table } from '../../store/table.ts';
 
 /** The part that all rows with a token have in common. */
 export interface TokenRow {
@@ -23,6 +23,9 @@ export type TokenTable = (typeof tokenTables)[number];
 
 export const isTokenTable = (table: string): table is TokenTable =>
   (tokenTables as readonly string[]).includes(table);
+
+/** Returns a table with the row type that all these tables share. */
+export const tokenTable = (name: TokenTable): Table<TokenRow> => defineTable({ name });
 
 export const tokenOf = (row: TokenRow): Buffer => Buffer.from(row.token, 'base64');
 
@@ -44,7 +47,7 @@ export const bindingOf: Readonly<Record<TokenTable, FindBinding>> = {
     return key && importKeyBinding(key.value, value as ImportKeyRow, hash);
   },
   async 'store-credential'({ id }, rows) {
-    const store = await rows.get<KeyStoreRecord>('key-store', id.slice(0, id.lastIndexOf('/')));
+    const store = await rows.get(keyStoreTable, id.slice(0, id.lastIndexOf('/')));
     return store && credentialBinding(store.value);
   },
   async 's3-root'({ id, value }) {
@@ -55,5 +58,5 @@ export const bindingOf: Readonly<Record<TokenTable, FindBinding>> = {
 /** Splits a row id of the form `<key row>/<part>`, and loads the key. */
 async function keyAndPart(id: string, rows: Rows) {
   const end = id.lastIndexOf('/');
-  return [await rows.get<KeyRecord>('key', id.slice(0, end)), id.slice(end + 1)] as const;
+  return [await rows.get(keyTable, id.slice(0, end)), id.slice(end + 1)] as const;
 }

@@ -1,7 +1,8 @@
 import type { Operation } from '../../core/call.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { newRootAccessKey } from '../../identity/access-keys.ts';
-import type { Account } from '../../identity/accounts.ts';
+import { accountTable } from '../../identity/accounts.ts';
+import { joinChanges } from '../../store/table.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accountId, displayName, structure } from '../shapes.ts';
@@ -18,12 +19,12 @@ export const createAccessKey = ({ rows, engine, clock }: OperatorParts): Operati
     audit: ['AccountId', 'Name'],
     async run({ AccountId, Name }, call) {
       const id = assertDefined(parseAccountId(AccountId), 'account id');
-      const account = await rows.get<Account>('account', id);
+      const account = await rows.get(accountTable, id);
       if (account === undefined) throw noSuchAccount(id);
       const made = await newRootAccessKey(engine, clock, id, Name);
       call.record.resources.push(rootArn(id));
       call.record.responseElements = { accountId: id, accessKeyId: made.accessKeyId };
-      await call.commit({ expect: [{ table: 'account', id, version: account.version }], put: [made.row] });
+      await call.commit(joinChanges(accountTable.expect(account), made.change));
       return { AccessKey: secretOf(made) };
     },
   });

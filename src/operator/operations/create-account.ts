@@ -3,6 +3,7 @@ import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { getAccount, newAccount, newAccountId } from '../../identity/accounts.ts';
 import { ADMINISTRATOR, newAdministrator } from '../../identity/administrator.ts';
+import { joinChanges } from '../../store/table.ts';
 import { OPERATOR_ACCOUNT, operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accountId, displayName, structure, text } from '../shapes.ts';
@@ -43,7 +44,7 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts): Operation
         accessKeyId,
         administratorAccessKeyId: administrator.accessKey.accessKeyId,
       };
-      await call.commit({ put: [...(made.change.put ?? []), ...(administrator.change.put ?? [])] });
+      await call.commit(joinChanges(made.change, administrator.change));
       return {
         AccountId: id,
         Name: made.account.name,

@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
 import { BackupError } from '../backup/errors.ts';
-import { type BackupRecord, backupRow } from '../backup/record.ts';
+import { type BackupRecord, backupTable } from '../backup/record.ts';
 import { removeBackup } from '../backup/remove.ts';
 import { operatorOperation } from '../operation.ts';
 import { flag, structure } from '../shapes.ts';
@@ -34,7 +34,7 @@ export const deleteBackup = ({ rows }: BackupOperationParts): Operation =>
       const deleted = { time: call.time, how, eventId: call.eventId } as const;
       const value: BackupRecord = { ...stored.value, status: 'Deleted', deleted };
       call.record.responseElements = { backupId: BackupId, how };
-      await call.commit({ put: [{ ...backupRow(BackupId), version: stored.version + 1, value }] });
+      await call.commit(backupTable.update(stored, value));
       return shownBackup(value, undefined);
     },
   });

@@ -1,9 +1,8 @@
 import type { Operation } from '../../core/call.ts';
 import { enforcementFrom, openEnforcement } from '../../identity/enforcement.ts';
-import { arnOf, type KeyRecord } from '../../kms/key.ts';
+import { arnOf, keyTable } from '../../kms/key.ts';
 import { rootAccess } from '../../kms/key-access.ts';
 import type { Kms } from '../../kms/kms.ts';
-import type { Stored } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { operatorOperation } from '../operation.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../shapes.ts';
@@ -32,13 +31,13 @@ export const enforcePolicies = ({ rows }: Kms): Operation =>
     async run({ Accept = false }, call) {
       const { isOn: WereEnforced } = await openEnforcement(rows);
       const Refusing: { KeyArn: string; Actions: string[] }[] = [];
-      for await (const { value: key } of scanAll<Stored<KeyRecord>>(rows, 'key', '')) {
+      for await (const { value: key } of scanAll(rows, keyTable, '')) {
         const refused = ACTIONS.filter((action) => rootAccess(key, action)?.Conditions.length !== 0);
         if (key.manager === 'CUSTOMER' && refused.length > 0)
           Refusing.push({ KeyArn: arnOf(key), Actions: refused });
       }
       const Enforced = WereEnforced || Accept || Refusing.length === 0;
-      if (Enforced && !WereEnforced) await call.commit({ put: [enforcementFrom(call.time)] });
+      if (Enforced && !WereEnforced) await call.commit(enforcementFrom(call.time));
       return { Enforced, WereEnforced, Refusing };
     },
   });

@@ -1,7 +1,6 @@
 import type { Operation } from '../../core/call.ts';
 import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '../../core/ids.ts';
-import type { AliasRecord } from '../../kms/aliases.ts';
-import type { Stored } from '../../store/rows-contract.ts';
+import { aliasTable } from '../../kms/aliases.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
@@ -20,7 +19,7 @@ export const findAliases = ({ rows }: Pick<OperatorParts, 'rows'>): Operation =>
     readOnly: true,
     audit: [],
     run: async () => ({
-      Aliases: await Array.fromAsync(scanAll<Stored<AliasRecord>>(rows, 'alias', ''), ({ id, value }) => {
+      Aliases: await Array.fromAsync(scanAll(rows, aliasTable, ''), ({ id, value }) => {
         const [account = '', region = ''] = id.split('/');
         const accountRegion = {
           account: assertDefined(parseAccountId(account), 'account id'),

@@ -1,10 +1,10 @@
 /** Finds the key that an operator names, who belongs to no account: by id, ARN, alias or the alias's ARN. */
+
 import { ServiceError } from '../../core/errors.ts';
 import { aliasArn } from '../../core/ids.ts';
-import type { AliasRecord } from '../../kms/aliases.ts';
-import { accountRegionPrefix, arnOf, type KeyRecord } from '../../kms/key.ts';
+import { aliasTable } from '../../kms/aliases.ts';
+import { accountRegionPrefix, arnOf, type KeyRecord, keyTable } from '../../kms/key.ts';
 import type { Kms, StoredKey } from '../../kms/kms.ts';
-import type { Stored } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 
 /**
@@ -14,14 +14,14 @@ import { scanAll } from '../../store/scan-all.ts';
 export async function findNamedKey(name: string, { rows, keys }: Kms): Promise<StoredKey> {
   const targets = new Set<string>();
   if (name.includes('alias/'))
-    for await (const { id, value } of scanAll<Stored<AliasRecord>>(rows, 'alias', '')) {
+    for await (const { id, value } of scanAll(rows, aliasTable, '')) {
       const place = id.slice(0, -value.name.length);
       const [account, region] = place.split('/') as [KeyRecord['account'], KeyRecord['region']];
       if ([value.name, aliasArn({ account, region }, value.name)].includes(name))
         targets.add(place + value.target);
     }
   const found: KeyRecord[] = [];
-  for await (const { value } of scanAll<Stored<KeyRecord>>(rows, 'key', ''))
+  for await (const { value } of scanAll(rows, keyTable, ''))
     if (value.id === name || arnOf(value) === name || targets.has(accountRegionPrefix(value) + value.id))
       found.push(value);
   const [key, ...more] = found;

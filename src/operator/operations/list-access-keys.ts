@@ -1,8 +1,8 @@
 import type { Operation } from '../../core/call.ts';
 import { assertDefined, parseAccountId } from '../../core/ids.ts';
-import type { AccessKey } from '../../identity/access-keys.ts';
+import { accessKeyTable } from '../../identity/access-keys.ts';
 import { getAccount } from '../../identity/accounts.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import { scanAll } from '../../store/scan-all.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
@@ -37,7 +37,7 @@ export const listAccessKeys = ({ rows }: OperatorParts): Operation =>
     audit: ['AccountId'],
     async run({ AccountId }) {
       if (AccountId !== undefined) await requireAccount(rows, AccountId);
-      const all = await Array.fromAsync(scanAll<Stored<AccessKey>>(rows, 'access-key', ''));
+      const all = await Array.fromAsync(scanAll(rows, accessKeyTable, ''));
       const keys = all.filter(({ value }) => (AccountId ?? value.account) === value.account);
       keys.sort(
         (a, b) => a.value.account.localeCompare(b.value.account) || a.value.created - b.value.created,

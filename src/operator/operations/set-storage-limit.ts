@@ -1,6 +1,6 @@
 import type { Operation } from '../../core/call.ts';
 import { rootArn } from '../../core/ids.ts';
-import type { Account } from '../../identity/accounts.ts';
+import { type Account, accountTable } from '../../identity/accounts.ts';
 import type { Rows } from '../../store/rows-contract.ts';
 import { operatorOperation } from '../operation.ts';
 import { accountId, count, structure } from '../shapes.ts';
@@ -16,12 +16,12 @@ export const setStorageLimit = (rows: Rows): Operation =>
     readOnly: false,
     audit: ['AccountId', 'Limit'],
     async run({ AccountId, Limit }, call) {
-      const found = await rows.get<Account>('account', AccountId);
+      const found = await rows.get(accountTable, AccountId);
       if (found === undefined) throw noSuchAccount(AccountId);
       const { storageLimit: _, ...account } = found.value;
       const value: Account = Limit === undefined ? account : { ...account, storageLimit: Limit };
       call.record.resources.push(rootArn(account.id));
-      await call.commit({ put: [{ table: 'account', id: found.id, version: found.version + 1, value }] });
+      await call.commit(accountTable.update(found, value));
       return {};
     },
   });

@@ -1,5 +1,5 @@
 import type { Operation } from '../../core/call.ts';
-import type { AccessKey } from '../../identity/access-keys.ts';
+import { type AccessKey, accessKeyTable } from '../../identity/access-keys.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeyId, displayName, structure, type ValueOf } from '../shapes.ts';
@@ -21,7 +21,7 @@ export const updateAccessKey = ({ rows }: OperatorParts): Operation =>
     readOnly: false,
     audit: ['AccessKeyId', 'Status', 'Name'],
     async run({ AccessKeyId, Status, Name }, call) {
-      const stored = await rows.get<AccessKey>('access-key', AccessKeyId);
+      const stored = await rows.get(accessKeyTable, AccessKeyId);
       if (stored === undefined) throw noSuchAccessKey(AccessKeyId);
       call.record.resources.push(stored.value.principal);
       const value: AccessKey = {
@@ -29,9 +29,7 @@ export const updateAccessKey = ({ rows }: OperatorParts): Operation =>
         ...(Status !== undefined && { status: Status }),
         ...(Name !== undefined && { name: Name }),
       };
-      await call.commit({
-        put: [{ table: 'access-key', id: AccessKeyId, version: stored.version + 1, value }],
-      });
+      await call.commit(accessKeyTable.update(stored, value));
       const { account, name } = value;
       return {
         AccessKeyId,

@@ -15,8 +15,8 @@ import { explainCustody } from '../../operator/operations/explain-custody.ts';
 import { reportCustody } from '../../operator/operations/report-custody.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
 import type { Settings } from '../../settings/settings.ts';
-import { StoreError } from '../../store/contract.ts';
-import { dueTimeOf, kindPrefix } from '../../store/job-record.ts';
+import { retryConflicts } from '../../store/conflict.ts';
+import { dueTimeOf, jobTable, kindPrefix } from '../../store/job-record.ts';
 import type { Rows } from '../../store/rows-contract.ts';
 import { DESTROY, ERASE, EXPIRE } from './kms.ts';
 import type { Services } from './services.ts';
@@ -89,15 +89,8 @@ async function refreshHsmStatus(hsmId: string, { host }: CloudHsm): Promise<void
 }
 
 /** The reconciler may be recording the same exports, so retry after a conflict. */
-async function recordedExports(cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<boolean> {
-  for (;;) {
-    try {
-      return await recordExports(cluster, cloudHsm);
-    } catch (error) {
-      if (!(error instanceof StoreError && error.code === 'conflict')) throw error;
-    }
-  }
-}
+const recordedExports = (cluster: ClusterRecord, cloudHsm: CloudHsm): Promise<boolean> =>
+  retryConflicts(() => recordExports(cluster, cloudHsm));
 
 /**
  * Whether deleted data may still be in the files of the store. Overdue jobs count too, because they may wait while
@@ -105,7 +98,7 @@ async function recordedExports(cluster: ClusterRecord, cloudHsm: CloudHsm): Prom
  */
 export async function erasurePending(rows: Rows, now: number): Promise<boolean> {
   const first = await Promise.all(
-    [ERASE, DESTROY, EXPIRE].map((kind) => rows.scan<object>('job', kindPrefix(kind), { limit: 1 })),
+    [ERASE, DESTROY, EXPIRE].map((kind) => rows.scan(jobTable, kindPrefix(kind), { limit: 1 })),
   );
   return first.some(([job], index) => job !== undefined && (index === 0 || dueTimeOf(job.id) <= now));
 }

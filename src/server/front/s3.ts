@@ -13,7 +13,6 @@ import { objectsPath } from '../../operator/data-files.ts';
 import { KmsKeys, S3_PRINCIPAL } from '../../storage/envelope/kms-keys.ts';
 import { ObjectKeys } from '../../storage/envelope/object-keys.ts';
 import { S3Roots } from '../../storage/envelope/s3-root.ts';
-import { BucketRwLocks } from '../../storage/objects/buckets/bucket-rw-locks.ts';
 import { BodyThreads } from '../../storage/objects/content/body-threads.ts';
 import type { NamedContent } from '../../storage/objects/content/content-rows.ts';
 import { DiskReserve } from '../../storage/objects/content/disk-reserve.ts';
@@ -190,7 +189,6 @@ export async function openS3(
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     bodyThreads: closing.adopt(new BodyThreads(), (threads) => threads.close()),
     reclaimer,
-    bucketLocks: new BucketRwLocks(),
     limits: new StorageLimits(rows),
     disk: new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall)),
     trustedTime,

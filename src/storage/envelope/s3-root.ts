@@ -4,8 +4,9 @@ import { canonicalContext, type EncryptionContext } from '../../core/encryption-
 import { type AccountId, assertDefined, newKeyId, PARTITION, parseAccountId } from '../../core/ids.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import { StoreError } from '../../store/contract.ts';
+import { ignoreConflict } from '../../store/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../../store/rows-contract.ts';
+import { defineTable } from '../../store/table.ts';
 
 /** A row of the table `s3-root`, whose id is the account. */
 export interface S3Root {
@@ -15,6 +16,7 @@ export interface S3Root {
   /** Base64. */
   readonly token: string;
 }
+export const s3RootTable = defineTable<S3Root>({ name: 's3-root' });
 
 /** Returns the binding of the root's token. One root serves all Regions. */
 export const s3RootBinding = (account: string, { id }: Pick<S3Root, 'id'>): Binding => ({
@@ -70,11 +72,11 @@ export class S3Roots {
   }
 
   #peek(account: AccountId): Stored<S3Root> | undefined {
-    return this.#parts.rows.peek<S3Root>('s3-root', account);
+    return this.#parts.rows.peek(s3RootTable, account);
   }
 
   #get(account: AccountId): Promise<Stored<S3Root> | undefined> {
-    return this.#parts.rows.get<S3Root>('s3-root', account);
+    return this.#parts.rows.get(s3RootTable, account);
   }
 
   async #create(account: AccountId): Promise<Stored<S3Root>> {
@@ -84,12 +86,8 @@ export class S3Roots {
       binding: encodeBinding(s3RootBinding(account, { id })),
     });
     const root: S3Root = { id, created: now(), token: Buffer.from(token).toString('base64') };
-    try {
-      await commitRoot(account, root, { put: [{ table: 's3-root', id: account, version: 1, value: root }] });
-    } catch (error) {
-      // A conflict means that a concurrent call created the root.
-      if (!(error instanceof StoreError && error.code === 'conflict')) throw error;
-    }
+    // A conflict means that a concurrent call created the root.
+    await commitRoot(account, root, s3RootTable.insert(account, root)).catch(ignoreConflict);
     return assertDefined(await this.#get(account), 'S3 root');
   }
 }

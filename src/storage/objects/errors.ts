@@ -181,11 +181,6 @@ export const quotaExceeded = (limit: number): RestXmlError =>
     403,
     'QuotaExceeded',
   )(`The account that owns the bucket may store ${limit} bytes, and this request would exceed that.`);
-export const operationAborted = (): RestXmlError =>
-  error(
-    409,
-    'OperationAborted',
-  )('A conflicting conditional operation is currently in progress against this resource. Please try again.');
 export const keyTooLong = (): RestXmlError => error(400, 'KeyTooLongError')('Your key is too long');
 export const metadataTooLarge = (): RestXmlError =>
   error(400, 'MetadataTooLarge')('Your metadata headers exceed the maximum allowed metadata size');

@@ -2,9 +2,10 @@
  * Lists keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one common prefix, and the
  * scan skips the rest of them.
  */
-import type { Table } from '../../store/contract.ts';
+
 import type { Rows, Stored } from '../../store/rows-contract.ts';
-import type { ObjectRow } from './rows.ts';
+import type { Table } from '../../store/table.ts';
+import { type ObjectRow, objectTable } from './rows.ts';
 
 export interface ListRequest {
   readonly prefix: string;
@@ -35,11 +36,11 @@ export const LAST = '\u{10ffff}';
 
 /** Returns one page of the current objects of a bucket. */
 export const listObjects = (rows: Rows, bucket: string, question: ListRequest): Promise<Listing> =>
-  listRows<ObjectRow>(rows, { table: 'object', bucket, keyOf: (name) => name }, question);
+  listRows(rows, { table: objectTable, bucket, keyOf: (name) => name }, question);
 
 /** The rows of a bucket in one table. `keyOf` extracts the key from the part of a row id after `<bucket>/`. */
-interface Listable {
-  readonly table: Table;
+interface Listable<Row> {
+  readonly table: Table<Row>;
   readonly bucket: string;
   keyOf(name: string): string;
 }
@@ -47,7 +48,7 @@ interface Listable {
 /** Returns one page of rows and common prefixes. The `key` of a row's entry is its id without `<bucket>/`. */
 export async function listRows<Row>(
   rows: Rows,
-  { table, bucket, keyOf }: Listable,
+  { table, bucket, keyOf }: Listable<Row>,
   question: ListRequest,
 ): Promise<Listing<Row>> {
   const { prefix, delimiter, most } = question;
@@ -58,7 +59,7 @@ export async function listRows<Row>(
   for (;;) {
     const limit = Math.min(PAGE, delimiter === '' ? most - entries.length + 1 : PAGE_OF_PREFIXES);
     const options = { limit, ...(after !== '' && { after: start + after }) };
-    const page = await rows.scan<Row>(table, start + prefix, options);
+    const page = await rows.scan(table, start + prefix, options);
     for (const row of page) {
       const key = row.id.slice(start.length);
       const common = commonPrefix(keyOf(key), prefix, delimiter);

@@ -1,6 +1,8 @@
 /** The rows of buckets and objects (docs/formats/stored-object.md, "Row"). */
+
 import type { AccountId, Region } from '../../core/ids.ts';
 import type { Rows, Stored } from '../../store/rows-contract.ts';
+import { defineIndex, defineTable } from '../../store/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
@@ -48,6 +50,7 @@ export interface BucketRow {
   /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
   readonly lock?: BucketLock;
 }
+export const bucketTable = defineTable<BucketRow>({ name: 'bucket' });
 
 export interface ObjectParts {
   readonly count: number;
@@ -76,19 +79,21 @@ export interface ObjectRow {
   /** Present for an object from a multipart upload. */
   readonly parts?: ObjectParts;
 }
+export const objectTable = defineTable<ObjectRow>({ name: 'object' });
 
 export type StoredBucket = Stored<BucketRow>;
 export type StoredObject = Stored<ObjectRow>;
 
-export const bucketRow = (bucket: string) => ({ table: 'bucket', id: bucket }) as const;
-export const bucketByAccountRow = (account: AccountId, bucket: string) =>
-  ({ table: 'bucket-by-account', id: `${account}/${bucket}` }) as const;
-export const objectRow = (bucket: string, key: string) =>
-  ({ table: 'object', id: `${bucket}/${key}` }) as const;
+export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
+  name: 'bucket-by-account',
+});
+
+export const bucketByAccountRowId = (account: AccountId, bucket: string): string => `${account}/${bucket}`;
+export const objectRowId = (bucket: string, key: string): string => `${bucket}/${key}`;
 
 /** Returns the row of a bucket, synchronously if it is cached. */
 export const getBucket = (rows: Rows, bucket: string): StoredBucket | Promise<StoredBucket | undefined> =>
-  rows.peek<BucketRow>('bucket', bucket) ?? rows.get<BucketRow>('bucket', bucket);
+  rows.peek(bucketTable, bucket) ?? rows.get(bucketTable, bucket);
 
 /** Returns the row of an object's current version, synchronously if it is cached. */
 export function getObject(
@@ -96,8 +101,8 @@ export function getObject(
   bucket: string,
   key: string,
 ): StoredObject | Promise<StoredObject | undefined> {
-  const { table, id } = objectRow(bucket, key);
-  return rows.peek<ObjectRow>(table, id) ?? rows.get<ObjectRow>(table, id);
+  const rowId = objectRowId(bucket, key);
+  return rows.peek(objectTable, rowId) ?? rows.get(objectTable, rowId);
 }
 
 /** Returns the binding for a hexadecimal generation. It does not depend on the object's version id. */

@@ -5,7 +5,6 @@ import type { Authorizer } from '../../identity/authorizer.ts';
 import type { Rows, RowsChange } from '../../store/rows-contract.ts';
 import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
-import type { BucketRwLocks } from './buckets/bucket-rw-locks.ts';
 import type { BodyThreads } from './content/body-threads.ts';
 import type { DiskReserve } from './content/disk-reserve.ts';
 import type { ObjectFiles } from './content/files.ts';
@@ -33,7 +32,6 @@ export interface S3 {
   readonly partLists: LruCache<PartList>;
   readonly bodyThreads: BodyThreads;
   readonly reclaimer: StorageReclaimer;
-  readonly bucketLocks: BucketRwLocks;
   readonly limits: StorageLimits;
   readonly disk: DiskReserve;
   /**

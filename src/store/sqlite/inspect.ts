@@ -1,9 +1,10 @@
 /** Inspects a database that no server is using, such as a backup, without writing any file. */
+
 import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import { contentTables, type Row, type ScanOptions, StoreError, type Table } from '../contract.ts';
+import { contentTableNames, type Row, StoreError } from '../contract.ts';
 import { decodeRow } from '../row-content.ts';
-import type { Stored } from '../rows-contract.ts';
+import type { Rows } from '../rows-contract.ts';
 import { diagnose } from './failures.ts';
 import { checkSchema, schemaOf } from './migrate.ts';
 import { Reads } from './reads.ts';
@@ -33,7 +34,7 @@ export function inspectStore(path: string, thorough: boolean): StoreFacts {
         schema: schemaOf(db),
         position: reads.meta('position'),
         domain: reads.get('domain', 'state'),
-        objects: contentTables.reduce((sum, table) => sum + reads.count(table, ''), 0),
+        objects: contentTableNames.reduce((sum, table) => sum + reads.count(table, ''), 0),
       };
     } finally {
       db.close();
@@ -44,10 +45,7 @@ export function inspectStore(path: string, thorough: boolean): StoreFacts {
 }
 
 /** Reads rows without checking their MACs, so they may be used for advice only. */
-export interface UnverifiedRows extends Disposable {
-  get<T>(table: Table, id: string): Promise<Stored<T> | undefined>;
-  scan<T>(table: Table, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
-}
+export type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
 
 /** Opens a store that `inspectStore` has accepted. */
 export function openUnverifiedRows(path: string): UnverifiedRows {
@@ -55,10 +53,11 @@ export function openUnverifiedRows(path: string): UnverifiedRows {
   const reads = new Reads(db);
   return {
     async get(table, id) {
-      const row = reads.get(table, id);
+      const row = reads.get(table.name, id);
       return row && decodeRow(row);
     },
-    scan: async (table, prefix, options) => reads.scan(table, prefix, options).map((row) => decodeRow(row)),
+    scan: async (table, prefix, options) =>
+      reads.scan(table.name, prefix, options).map((row) => decodeRow(row)),
     [Symbol.dispose]: () => db.close(),
   };
 }

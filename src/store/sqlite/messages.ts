@@ -7,13 +7,13 @@ import type {
   ScanOptions,
   StoreChange,
   StoreErrorCode,
-  Table,
+  TableName,
 } from '../contract.ts';
 
 export interface Operations {
-  get: { args: { table: Table; id: string }; result: Row | undefined };
-  scan: { args: { table: Table; prefix: string; options: ScanOptions }; result: readonly Row[] };
-  count: { args: { table: Table; prefix: string }; result: number };
+  get: { args: { table: TableName; id: string }; result: Row | undefined };
+  scan: { args: { table: TableName; prefix: string; options: ScanOptions }; result: readonly Row[] };
+  count: { args: { table: TableName; prefix: string }; result: number };
   commit: { args: { change: StoreChange }; result: CommitResult };
   changes: { args: { position: string; limit: number }; result: readonly ChangeEntry[] };
   position: { args: object; result: string };

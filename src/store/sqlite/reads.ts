@@ -1,12 +1,14 @@
 /** The store's read-only queries. */
+
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import {
   type ChangeEntry,
   type OutboxRow,
   type Row,
+  type RowRange,
   type ScanOptions,
   StoreError,
-  type Table,
+  type TableName,
 } from '../contract.ts';
 import { prefixEnd } from '../prefix.ts';
 
@@ -19,6 +21,7 @@ type RowColumns = { id: string; version: number; content: Uint8Array; mac: Uint8
 export class Reads {
   readonly #get;
   readonly #scan;
+  readonly #ids;
   readonly #count;
   readonly #meta;
   readonly #changes;
@@ -32,6 +35,7 @@ export class Reads {
     this.#scan = db.prepare(
       'SELECT id, version, content, mac FROM row WHERE tbl = ? AND id >= ? AND id < ? ORDER BY id LIMIT ?',
     );
+    this.#ids = db.prepare('SELECT id FROM row WHERE tbl = ? AND id >= ? AND id < ? ORDER BY id');
     this.#count = db.prepare('SELECT count(*) AS n FROM row WHERE tbl = ? AND id >= ? AND id < ?');
     this.#meta = db.prepare('SELECT CAST(value AS TEXT) AS value FROM meta WHERE name = ?');
     this.#changes = db.prepare(
@@ -43,18 +47,24 @@ export class Reads {
     );
   }
 
-  get(table: Table, id: string): Row | undefined {
+  get(table: TableName, id: string): Row | undefined {
     const found = this.#get.get(table, id) as RowColumns | undefined;
     return found && { table, ...found };
   }
 
-  scan(table: Table, prefix: string, { after, limit }: ScanOptions): readonly Row[] {
+  scan(table: TableName, prefix: string, { after, limit }: ScanOptions): readonly Row[] {
     const end = prefixEnd(prefix) ?? NO_END;
     const found = this.#scan.all(table, lowest(prefix, after), end, limit) as RowColumns[];
     return found.map((each) => ({ table, ...each }));
   }
 
-  count(table: Table, prefix: string): number {
+  /** Yields the ids in a range, reading no further than the caller does. */
+  *ids({ table, prefix, after, before }: RowRange): Generator<string> {
+    const end = before ?? prefixEnd(prefix) ?? NO_END;
+    for (const { id } of this.#ids.iterate(table, lowest(prefix, after), end)) yield id as string;
+  }
+
+  count(table: TableName, prefix: string): number {
     const found = this.#count.get(table, prefix, prefixEnd(prefix) ?? NO_END) as { n: number };
     return found.n;
   }
@@ -70,7 +80,7 @@ export class Reads {
     if (from < BigInt(this.meta('pruned')) || from > BigInt(this.meta('position')))
       throw new StoreError('pruned', `the change feed does not reach position ${position}`);
     const found = this.#changes.all({ from, rest: limit - 1 }) as (Omit<ChangeEntry, 'table'> & {
-      tbl: Table;
+      tbl: TableName;
     })[];
     return found.map(({ tbl, ...each }) => ({ ...each, table: tbl }));
   }

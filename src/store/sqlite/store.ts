@@ -2,7 +2,7 @@
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../core/program-file.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
-import type { OutboxRow, Row, ScanOptions, Store, StoreChange, Table } from '../contract.ts';
+import type { OutboxRow, ScanOptions, Store, StoreChange, TableName } from '../contract.ts';
 import { Channel } from './channel.ts';
 import type { WorkerOptions } from './messages.ts';
 
@@ -39,13 +39,13 @@ class SqliteStore implements Store {
     this.#channel = channel;
   }
 
-  async get(table: Table, id: string) {
+  async get(table: TableName, id: string) {
     checkTable(table);
     checkId(id);
     return this.#channel.call('get', { table, id });
   }
 
-  async scan(table: Table, prefix: string, options: ScanOptions) {
+  async scan(table: TableName, prefix: string, options: ScanOptions) {
     checkTable(table);
     checkPrefix(prefix);
     checkLimit(options.limit);
@@ -53,7 +53,7 @@ class SqliteStore implements Store {
     return this.#channel.call('scan', { table, prefix, options });
   }
 
-  async count(table: Table, prefix: string) {
+  async count(table: TableName, prefix: string) {
     checkTable(table);
     checkPrefix(prefix);
     return this.#channel.call('count', { table, prefix });
@@ -102,7 +102,7 @@ function detached(change: StoreChange): StoreChange {
   const { event, copies } = change;
   return {
     ...change,
-    put: (change.put ?? []).map((row: Row) => ({ ...row, content: own(row.content), mac: own(row.mac) })),
+    put: (change.put ?? []).map((row) => ({ ...row, content: own(row.content), mac: own(row.mac) })),
     ...(event && { event: detachedEvent(event) }),
     ...(copies && { copies: copies.map(detachedEvent) }),
   };

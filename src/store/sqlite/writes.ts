@@ -1,9 +1,18 @@
 /**
- * Group commit: all pending writes share one transaction and one sync. Versions are compared before a change writes
+ * Group commit: all pending writes share one transaction and one sync. Conditions are checked before a change writes
  * anything, so a conflict does not affect the rest of the group.
  */
+
 import type { DatabaseSync } from 'node:sqlite';
-import { eventsOf, type RowRef, type StoreChange, StoreError } from '../contract.ts';
+import {
+  eventsOf,
+  expectedStates,
+  isInState,
+  type Row,
+  type RowRef,
+  type StoreChange,
+  StoreError,
+} from '../contract.ts';
 import { diagnose } from './failures.ts';
 import type { RequestOf } from './messages.ts';
 import type { Reads } from './reads.ts';
@@ -32,7 +41,7 @@ export class Writes {
     this.#statements = {
       begin: prepare('BEGIN IMMEDIATE'),
       commit: prepare('COMMIT'),
-      version: prepare('SELECT version FROM row WHERE tbl = ? AND id = ?'),
+      state: prepare('SELECT version, mac FROM row WHERE tbl = ? AND id = ?'),
       insert: prepare('INSERT INTO row (tbl, id, version, content, mac) VALUES (?, ?, ?, ?, ?)'),
       update: prepare('UPDATE row SET version = ?, content = ?, mac = ? WHERE tbl = ? AND id = ?'),
       remove: prepare('DELETE FROM row WHERE tbl = ? AND id = ?'),
@@ -90,15 +99,18 @@ export class Writes {
   }
 
   #conflict(change: StoreChange): StoreError | undefined {
-    for (const ref of change.expect ?? []) if (this.#version(ref) !== ref.version) return conflict(ref);
-    for (const ref of change.put ?? []) if (this.#version(ref) !== ref.version - 1) return conflict(ref);
-    for (const ref of change.delete ?? []) if (this.#version(ref) !== ref.version) return conflict(ref);
+    for (const state of expectedStates(change)) {
+      const row = this.#statements.state.get(state.table, state.id) as
+        | Pick<Row, 'version' | 'mac'>
+        | undefined;
+      if (!isInState(row, state)) return conflict(state);
+    }
+    if (!change.expectEmpty?.length) return undefined;
+    const deleted = new Set(change.delete?.map(({ table, id }) => `${table}/${id}`));
+    for (const range of change.expectEmpty)
+      for (const id of this.#reads.ids(range))
+        if (!deleted.has(`${range.table}/${id}`)) return conflict({ table: range.table, id });
     return undefined;
-  }
-
-  #version({ table, id }: RowRef): number {
-    const found = this.#statements.version.get(table, id) as { version: number } | undefined;
-    return found?.version ?? 0;
   }
 
   #drop(ids: readonly string[]): Outcome {
@@ -117,4 +129,4 @@ export class Writes {
 }
 
 const conflict = ({ table, id }: RowRef): StoreError =>
-  new StoreError('conflict', `row ${table} ${id} is no longer at the version that was read`);
+  new StoreError('conflict', `row ${table} ${id} was changed by a concurrent commit`);

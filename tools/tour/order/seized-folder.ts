@@ -17,7 +17,7 @@ import { openToken } from '../../../src/engine/tokens.ts';
 import { materialBinding } from '../../../src/kms/backends/engine.ts';
 import type { KeyRecord } from '../../../src/kms/key.ts';
 import { type CredentialRow, credentialBinding, type KeyStoreRecord } from '../../../src/kms/key-store.ts';
-import { type MaterialRow, materialRow } from '../../../src/kms/materials.ts';
+import { type MaterialRow, materialRowId } from '../../../src/kms/materials.ts';
 import { objectsPath, storePath } from '../../../src/operator/data-files.ts';
 import { decodeState } from '../../../src/operator/domain/state-row.ts';
 import { ObjectKey } from '../../../src/storage/envelope/object-key.ts';
@@ -25,7 +25,7 @@ import { ObjectReader } from '../../../src/storage/envelope/reader.ts';
 import { type S3Root, s3RootBinding } from '../../../src/storage/envelope/s3-root.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/storage/objects/requests/names.ts';
 import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/storage/objects/rows.ts';
-import type { Row, Table } from '../../../src/store/contract.ts';
+import type { Row, TableName } from '../../../src/store/contract.ts';
 import { decodeRow } from '../../../src/store/row-content.ts';
 import { Reads } from '../../../src/store/sqlite/reads.ts';
 import { BUCKET } from '../arrangement.ts';
@@ -71,7 +71,7 @@ export class SeizedFolder {
     }
   }
 
-  #keep(table: Table, row: Row): void {
+  #keep(table: TableName, row: Row): void {
     this.#rows.set(`${table} ${row.id}`, decodeRow<unknown>(row).value);
   }
 
@@ -135,7 +135,7 @@ export class SeizedFolder {
   /** Decrypts a KMS ciphertext without KMS. Returns undefined if the material is in HSMs. */
   decrypt(ciphertext: Buffer, context: Uint8Array) {
     const { key, materialId } = this.#keyOf(ciphertext);
-    const token = this.row<MaterialRow>('material', materialRow(key, materialId).id)?.token;
+    const token = this.row<MaterialRow>('material', materialRowId(key, materialId))?.token;
     if (token === undefined) return undefined;
     const material = this.#token(materialBinding(key, materialId), token);
     const plaintext = openMessage(handle(material), ciphertext, context);

@@ -1,4 +1,5 @@
 /** IAM API reference: access keys. Only an account's root can manage the root access keys. */
+
 import type {
   CreateAccessKeyRequest,
   DeleteAccessKeyRequest,
@@ -8,11 +9,18 @@ import type {
 } from '../../../core/shapes/iam.ts';
 import type { RowsChange, Stored } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
-import { type AccessKey, accessKeyDeletion, newRootAccessKey, newUserAccessKey } from '../../access-keys.ts';
-import type { Account } from '../../accounts.ts';
+import { joinChanges } from '../../../store/table.ts';
+import {
+  type AccessKey,
+  accessKeyDeletion,
+  accessKeyTable,
+  newRootAccessKey,
+  newUserAccessKey,
+} from '../../access-keys.ts';
+import { accountTable } from '../../accounts.ts';
 import { entityArn, type StoredEntity } from '../entity.ts';
 import { alreadyExists, limitExceeded, noSuchEntity } from '../errors.ts';
-import { joinChanges, type OperationRow } from '../handler.ts';
+import type { OperationRow } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { pageOfList } from '../paging.ts';
 import { limits } from '../rules.ts';
@@ -26,10 +34,10 @@ const keysOf = async (
   { rows }: Iam,
 ): Promise<readonly Stored<AccessKey>[]> => {
   if (user !== undefined) {
-    const keys = await Promise.all(user.value.accessKeys.map((id) => rows.get<AccessKey>('access-key', id)));
+    const keys = await Promise.all(user.value.accessKeys.map((id) => rows.get(accessKeyTable, id)));
     return keys.filter((key) => key !== undefined);
   }
-  const all = await Array.fromAsync(scanAll<Stored<AccessKey>>(rows, 'access-key', ''));
+  const all = await Array.fromAsync(scanAll(rows, accessKeyTable, ''));
   return all.filter(({ value }) => value.type === 'Root' && value.account === account);
 };
 
@@ -46,9 +54,9 @@ async function requireKey(
 
 /** No row lists the root's keys, so rewrite the account row to make concurrent calls conflict and keep the quota. */
 async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsChange> {
-  const row = await rows.get<Account>('account', account);
+  const row = await rows.get(accountTable, account);
   if (row === undefined) throw noSuchEntity(`The account ${account} cannot be found.`);
-  return { put: [{ table: 'account', id: account, version: row.version + 1, value: row.value }] };
+  return accountTable.update(row, row.value);
 }
 
 /** This response is the only place where the secret is ever revealed. */
@@ -62,25 +70,25 @@ export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, unknown>(
     if (owned.length >= limits.accessKeysPerUser)
       throw limitExceeded(`Cannot exceed quota for AccessKeysPerUser: ${limits.accessKeysPerUser}`);
     const { chosenId } = call;
-    if (chosenId !== undefined && (await iam.rows.get('access-key', chosenId)) !== undefined)
+    if (chosenId !== undefined && (await iam.rows.get(accessKeyTable, chosenId)) !== undefined)
       throw alreadyExists(`Access key ${chosenId} already exists.`);
     const made =
       user === undefined
         ? await newRootAccessKey(engine, clock, call.account)
         : await newUserAccessKey(engine, clock, user.value, chosenId);
-    const { accessKeyId, secret, row } = made;
+    const { accessKeyId, secret, value, change } = made;
     call.record.responseElements = { accessKey: { accessKeyId, status: 'Active' } };
     const listed = user
       ? await directory.change('user', user, { accessKeys: [...user.value.accessKeys, accessKeyId] })
       : touched;
-    await call.commit(joinChanges({ put: [row] }, listed));
+    await call.commit(joinChanges(change, listed));
     return {
       AccessKey: {
         UserName: user?.value.name ?? 'root',
         AccessKeyId: accessKeyId,
         Status: 'Active',
         SecretAccessKey: secret,
-        CreateDate: row.value.created,
+        CreateDate: value.created,
       },
     };
   },
@@ -89,11 +97,9 @@ export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, unknown>(
 export const updateAccessKey = onUserOrCaller<UpdateAccessKeyRequest, void>(
   false,
   async ({ AccessKeyId, Status }, user, call, iam) => {
-    const { id, version, value } = await requireKey(AccessKeyId, user, call, iam);
+    const stored = await requireKey(AccessKeyId, user, call, iam);
     const status = Status === 'Active' ? 'Active' : 'Inactive';
-    await call.commit({
-      put: [{ table: 'access-key', id, version: version + 1, value: { ...value, status } }],
-    });
+    await call.commit(accessKeyTable.update(stored, { ...stored.value, status }));
   },
 );
 
@@ -124,12 +130,12 @@ export const listAccessKeys = onUserOrCaller<ListAccessKeysRequest, unknown>(
 export const getAccessKeyLastUsed: OperationRow = {
   readOnly: true,
   async resource({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory }) {
-    const key = await rows.get<AccessKey>('access-key', AccessKeyId);
+    const key = await rows.get(accessKeyTable, AccessKeyId);
     const user = key?.value.user === undefined ? undefined : await directory.byId('user', key.value.user);
     return user?.value.account === call.account ? entityArn('user', user.value) : '*';
   },
   async run({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory, lastUse }) {
-    const key = await rows.get<AccessKey>('access-key', AccessKeyId);
+    const key = await rows.get(accessKeyTable, AccessKeyId);
     if (key?.value.account !== call.account)
       throw noSuchEntity(`The Access Key with id ${AccessKeyId} cannot be found.`);
     const user = key.value.user === undefined ? undefined : await directory.byId('user', key.value.user);

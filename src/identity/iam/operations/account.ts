@@ -7,8 +7,9 @@ import type {
   GetAccountAuthorizationDetailsRequest,
   ListAccountAliasesRequest,
 } from '../../../core/shapes/iam.ts';
-import type { Account } from '../../accounts.ts';
-import type { Directory } from '../directory.ts';
+import { joinChanges } from '../../../store/table.ts';
+import { accountTable } from '../../accounts.ts';
+import { type Directory, nameTable } from '../directory.ts';
 import type { EntityKind, Role, User } from '../entity.ts';
 import {
   encodeDocument,
@@ -28,7 +29,7 @@ import { limits } from '../rules.ts';
 import { usedAwsPolicies } from './managed-policies.ts';
 
 async function requireAccount({ rows }: Iam, id: AccountId) {
-  const found = await rows.get<Account>('account', id);
+  const found = await rows.get(accountTable, id);
   if (found === undefined) throw noSuchEntity(`The account ${id} cannot be found.`);
   return found;
 }
@@ -38,36 +39,35 @@ export const createAccountAlias = onAccount<CreateAccountAliasRequest, void>(
   false,
   async ({ AccountAlias: alias }, call, iam) => {
     const account = await requireAccount(iam, call.account);
-    const taken = await iam.rows.get<{ id: string | null }>('iam-name', `alias/${alias}`);
+    const taken = await iam.rows.get(nameTable, `alias/${alias}`);
     if (taken?.value.id === call.account) return;
     if (taken?.value.id != null) throw alreadyExists(`The account alias ${alias} already exists.`);
-    const { id, version, value } = account;
-    const before = value.alias == null ? undefined : await iam.rows.get('iam-name', `alias/${value.alias}`);
-    const name = (text: string, previous: number, owner: string | null) =>
-      ({ table: 'iam-name', id: `alias/${text}`, version: previous + 1, value: { id: owner } }) as const;
-    await call.commit({
-      put: [
-        { table: 'account', id, version: version + 1, value: { ...value, alias } },
-        name(alias, taken?.version ?? 0, id),
-        ...(before === undefined ? [] : [name(value.alias ?? '', before.version, null)]),
-      ],
-    });
+    const { id, value } = account;
+    const before = value.alias == null ? undefined : await iam.rows.get(nameTable, `alias/${value.alias}`);
+    await call.commit(
+      joinChanges(
+        accountTable.update(account, { ...value, alias }),
+        nameTable.upsert(`alias/${alias}`, taken, { id }),
+        before === undefined ? {} : nameTable.update(before, { id: null }),
+      ),
+    );
   },
 );
 
 export const deleteAccountAlias = onAccount<DeleteAccountAliasRequest, void>(
   false,
   async ({ AccountAlias: alias }, call, iam) => {
-    const { id, version, value } = await requireAccount(iam, call.account);
-    const name = await iam.rows.get('iam-name', `alias/${alias}`);
+    const account = await requireAccount(iam, call.account);
+    const { value } = account;
+    const name = await iam.rows.get(nameTable, `alias/${alias}`);
     if (value.alias !== alias || name === undefined)
       throw noSuchEntity(`The Account Alias ${alias} cannot be found.`);
-    await call.commit({
-      put: [
-        { table: 'account', id, version: version + 1, value: { ...value, alias: null } },
-        { table: 'iam-name', id: name.id, version: name.version + 1, value: { id: null } },
-      ],
-    });
+    await call.commit(
+      joinChanges(
+        accountTable.update(account, { ...value, alias: null }),
+        nameTable.update(name, { id: null }),
+      ),
+    );
   },
 );
 

@@ -2,10 +2,11 @@
  * IAM API reference: attached and inline policies of users, groups and roles. The operations for the three kinds differ
  * only in the input member that names the entity.
  */
+import { joinChanges } from '../../../store/table.ts';
 import type { StoredEntity } from '../entity.ts';
 import { encodeDocument, showAttached } from '../entity-responses.ts';
 import { limitExceeded, noSuchEntity } from '../errors.ts';
-import { joinChanges, type OperationRow, onNamed } from '../handler.ts';
+import { type OperationRow, onNamed } from '../handler.ts';
 import { requireIdentityPolicy } from '../identity-policy.ts';
 import { type PageRequest, pageOfList, policyKey } from '../paging.ts';
 import { loadPolicy, requireAttachablePolicy, requirePolicy } from '../policy-reference.ts';

@@ -1,4 +1,5 @@
 /** IAM API reference: groups and their members. */
+
 import type {
   AddUserToGroupRequest,
   CreateGroupRequest,
@@ -9,11 +10,12 @@ import type {
   RemoveUserFromGroupRequest,
   UpdateGroupRequest,
 } from '../../../core/shapes/iam.ts';
+import { joinChanges } from '../../../store/table.ts';
 import type { Directory } from '../directory.ts';
 import type { StoredEntity } from '../entity.ts';
 import { showGroup, showUser } from '../entity-responses.ts';
 import { deleteConflict, limitExceeded } from '../errors.ts';
-import { joinChanges, onAccount, onNamed, onNew } from '../handler.ts';
+import { onAccount, onNamed, onNew } from '../handler.ts';
 import { pageOf, pageOfList } from '../paging.ts';
 import { limits } from '../rules.ts';
 import { renaming } from './renaming.ts';

@@ -1,4 +1,5 @@
 /** IAM API reference: instance profiles, each with one role at most. */
+
 import type {
   AddRoleToInstanceProfileRequest,
   CreateInstanceProfileRequest,
@@ -8,9 +9,10 @@ import type {
   ListInstanceProfilesRequest,
   RemoveRoleFromInstanceProfileRequest,
 } from '../../../core/shapes/iam.ts';
+import { joinChanges } from '../../../store/table.ts';
 import { showInstanceProfile } from '../entity-responses.ts';
 import { deleteConflict, limitExceeded, noSuchEntity } from '../errors.ts';
-import { arnOfNamed, joinChanges, type OperationRow, onAccount, onNamed, onNew } from '../handler.ts';
+import { arnOfNamed, type OperationRow, onAccount, onNamed, onNew } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { pageOf, pageOfList } from '../paging.ts';
 import { requireValidTags } from '../rules.ts';

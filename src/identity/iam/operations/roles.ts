@@ -1,4 +1,5 @@
 /** IAM API reference: roles and their trust policies. */
+
 import type {
   CreateRoleRequest,
   DeleteRoleRequest,
@@ -8,10 +9,11 @@ import type {
   UpdateRoleDescriptionRequest,
   UpdateRoleRequest,
 } from '../../../core/shapes/iam.ts';
+import { joinChanges } from '../../../store/table.ts';
 import type { Directory } from '../directory.ts';
 import { showRole, showUsedRole } from '../entity-responses.ts';
 import { deleteConflict, malformedPolicy } from '../errors.ts';
-import { joinChanges, onAccount, onNamed, onNew } from '../handler.ts';
+import { onAccount, onNamed, onNew } from '../handler.ts';
 import { pageOf } from '../paging.ts';
 import { toPrincipalIds } from '../principal-ids.ts';
 import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';

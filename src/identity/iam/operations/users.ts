@@ -1,4 +1,5 @@
 /** IAM API reference: CreateUser, GetUser, UpdateUser, DeleteUser, ListUsers. */
+
 import type {
   CreateUserRequest,
   DeleteUserRequest,
@@ -6,10 +7,11 @@ import type {
   ListUsersRequest,
   UpdateUserRequest,
 } from '../../../core/shapes/iam.ts';
-import type { Account } from '../../accounts.ts';
+import { joinChanges } from '../../../store/table.ts';
+import { accountTable } from '../../accounts.ts';
 import { showUser } from '../entity-responses.ts';
 import { deleteConflict } from '../errors.ts';
-import { joinChanges, onAccount, onNamed, onNew } from '../handler.ts';
+import { onAccount, onNamed, onNew } from '../handler.ts';
 import { pageOf } from '../paging.ts';
 import { boundaryFrom, releasePolicy, requireValidTags } from '../rules.ts';
 import { renaming } from './renaming.ts';
@@ -42,7 +44,7 @@ export const getUser = onUserOrCaller<GetUserRequest, unknown>(
   true,
   async (_input, user, { caller, account }, { directory, rows }) => {
     if (user !== undefined) return { User: await showUser(directory, user.value) };
-    const CreateDate = (await rows.get<Account>('account', account))?.value.created;
+    const CreateDate = (await rows.get(accountTable, account))?.value.created;
     return { User: { Path: '/', UserName: 'root', UserId: account, Arn: caller.arn, CreateDate } };
   },
 );

@@ -1,5 +1,5 @@
 import type { GetAccessKeyInfoRequest, GetAccessKeyInfoResponse } from '../../../core/shapes/sts.ts';
-import type { AccessKey } from '../../access-keys.ts';
+import { accessKeyTable } from '../../access-keys.ts';
 import { invalid } from '../errors.ts';
 import type { StsRow } from '../operation-table.ts';
 
@@ -10,7 +10,7 @@ export const getAccessKeyInfo: StsRow<GetAccessKeyInfoRequest, GetAccessKeyInfoR
     targets: [{ action: 'sts:GetAccessKeyInfo', resource: '*', account }],
   }),
   async run({ AccessKeyId }, _call, _resolved, { rows }) {
-    const found = await rows.get<AccessKey>('access-key', AccessKeyId);
+    const found = await rows.get(accessKeyTable, AccessKeyId);
     if (found === undefined) throw invalid(`Invalid access key: ${AccessKeyId}`);
     return { Account: found.value.account };
   },

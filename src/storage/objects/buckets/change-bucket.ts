@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { S3Target } from '../operation.ts';
-import { type BucketRow, bucketRow } from '../rows.ts';
+import { type BucketRow, bucketTable } from '../rows.ts';
 import type { S3Call } from '../s3.ts';
 
 /** Merges `settings` into the target bucket and commits it. Conflicts if the bucket has changed since it was read. */
@@ -9,8 +9,6 @@ export function changeBucket(
   settings: Partial<BucketRow>,
   call: S3Call,
 ): Promise<void> {
-  const { id, version, value } = assertDefined(bucket, 'bucket');
-  return call.commit({
-    put: [{ ...bucketRow(id), version: version + 1, value: { ...value, ...settings } }],
-  });
+  const stored = assertDefined(bucket, 'bucket');
+  return call.commit(bucketTable.update(stored, { ...stored.value, ...settings }));
 }

@@ -3,13 +3,13 @@
  * Amazon S3 storage", especially its section on the meaning of "public".
  */
 
-import type { AccountId } from '../../../core/ids.ts';
 import { LruCache, MIB } from '../../../core/lru-cache.ts';
 import { anonymous } from '../../../identity/anonymous.ts';
 import { compileActions } from '../../../identity/policy/compile.ts';
 import { compiledSize } from '../../../identity/policy/compiled-size.ts';
 import { type Condition, parsePolicy, type Statement } from '../../../identity/policy/document.ts';
 import type { Rows } from '../../../store/rows-contract.ts';
+import { defineTable } from '../../../store/table.ts';
 import { parseXml, type XmlElement } from '../../../wire/rest-xml/xml.ts';
 import type { BucketRow } from '../rows.ts';
 import type { S3Call } from '../s3.ts';
@@ -56,9 +56,7 @@ export const blockOfBucket = ({ publicAccessBlock }: BucketRow): PublicAccessBlo
 export interface AccountBlock {
   readonly settings: PublicAccessBlock | null;
 }
-
-export const accountBlockRow = (account: AccountId) =>
-  ({ table: 'public-access-block', id: account }) as const;
+export const accountBlockTable = defineTable<AccountBlock>({ name: 'public-access-block' });
 
 /** Commits the settings of the caller's account; null deletes them. */
 export async function changeAccountBlock(
@@ -66,9 +64,8 @@ export async function changeAccountBlock(
   call: S3Call,
   rows: Rows,
 ): Promise<void> {
-  const row = accountBlockRow(call.account);
-  const version = (await rows.get(row.table, row.id))?.version ?? 0;
-  await call.commit({ put: [{ ...row, version: version + 1, value: { settings } satisfies AccountBlock }] });
+  const stored = await rows.get(accountBlockTable, call.account);
+  await call.commit(accountBlockTable.upsert(call.account, stored, { settings }));
 }
 
 /** Whether a setting is on for the bucket or its account: the stricter of the two applies. */
@@ -78,8 +75,7 @@ export async function isBlocked(
   rows: Rows,
 ): Promise<boolean> {
   if (blockOfBucket(bucket)?.[setting]) return true;
-  const { table, id } = accountBlockRow(bucket.account);
-  return (await rows.get<AccountBlock>(table, id))?.value.settings?.[setting] ?? false;
+  return (await rows.get(accountBlockTable, bucket.account))?.value.settings?.[setting] ?? false;
 }
 
 export interface PolicyReach {

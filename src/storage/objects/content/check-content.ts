@@ -28,7 +28,7 @@ export async function checkContent(
   s3: S3,
   progress: Progress,
 ): Promise<boolean> {
-  const row: StoredObject = { id: `${bucket.id}/${key}`, version: 0, value };
+  const row: StoredObject = { id: `${bucket.id}/${key}`, version: 0, mac: '', value };
   const described = await openHead(bucket, key, row, s3);
   const { wrap, size, parts, generation } = value;
   if (wrap.by === 's3-root') {

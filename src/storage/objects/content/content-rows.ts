@@ -3,11 +3,11 @@
  * the scan is found among the older versions. An older version that becomes current could be missed, so such versions
  * are recorded and yielded at the end.
  */
-import { contentTables } from '../../../store/contract.ts';
+
 import type { Rows } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
-import type { ObjectRow } from '../rows.ts';
-import { isMarker, keyOfVersion, type StoredVersion } from '../versions/version-rows.ts';
+import { type ObjectRow, objectTable } from '../rows.ts';
+import { contentTables, isMarker, keyOfVersion } from '../versions/version-rows.ts';
 
 export interface NamedContent {
   readonly bucket: string;
@@ -35,10 +35,10 @@ export class ContentRows {
     this.#readings.add(noted);
     try {
       for (const table of contentTables)
-        for await (const row of scanAll<StoredVersion>(this.#rows, table, '')) {
+        for await (const row of scanAll(this.#rows, table, '')) {
           if (isMarker(row.value)) continue;
           const bucket = row.id.slice(0, row.id.indexOf('/'));
-          const key = table === 'object' ? row.id.slice(bucket.length + 1) : keyOfVersion(bucket, row.id);
+          const key = table === objectTable ? row.id.slice(bucket.length + 1) : keyOfVersion(bucket, row.id);
           yield { bucket, key, value: row.value };
         }
     } finally {

@@ -1,11 +1,12 @@
 /** Verifies all stored objects while the server is running, and restores missing files that were set aside. */
+
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Call } from '../../../core/call.ts';
 import { EngineError } from '../../../engine/protocol/messages.ts';
 import { scanAll } from '../../../store/scan-all.ts';
 import { MissingObject } from '../../envelope/object-errors.ts';
-import { getBucket, type StoredBucket } from '../rows.ts';
+import { bucketTable, getBucket, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { readPartList } from '../stored-object.ts';
 import { checkContent } from './check-content.ts';
@@ -85,7 +86,7 @@ export class StorageCheck {
 
   async #run(state: Mutable<CheckState>, call: Pick<Call, 'caller' | 'region'>): Promise<void> {
     const { rows, reclaimer } = this.#s3;
-    for await (const { id } of scanAll<StoredBucket>(rows, 'bucket', '')) {
+    for await (const { id } of scanAll(rows, bucketTable, '')) {
       reclaimer.checkOpen();
       const { current, older } = await measureBucket(rows, id);
       state.total = plus(state.total, plus(current, older));

@@ -1,10 +1,11 @@
 /** Reconciles the index with the files in the data folder, once after each start. */
+
 import { existsSync } from 'node:fs';
 import type { Rows } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
-import { dropParts, type StoredPart, uploadOf } from '../multipart/uploads.ts';
-import { type ObjectRow, objectRow } from '../rows.ts';
-import { placeOfVersion } from '../versions/version-rows.ts';
+import { dropParts, partTable, uploadOf, uploadTable } from '../multipart/uploads.ts';
+import { type ObjectRow, objectRowId, objectTable } from '../rows.ts';
+import { isObject, placeOfVersion, versionTable } from '../versions/version-rows.ts';
 import type { ContentRows, NamedContent } from './content-rows.ts';
 import type { ObjectFiles } from './files.ts';
 import type { PackSizes, Packs } from './packs.ts';
@@ -83,18 +84,20 @@ export const nameOf = ({ bucket, key, value: { version } }: NamedContent): strin
 
 /** Whether a row still refers to the content. */
 export async function isStillReferenced({ bucket, key, value }: NamedContent, rows: Rows): Promise<boolean> {
-  const places = [objectRow(bucket, key), placeOfVersion(bucket, key, value)];
-  const now = await Promise.all(places.map(({ table, id }) => rows.get<ObjectRow>(table, id)));
-  return now.some((row) => row?.value.generation === value.generation);
+  const now = await Promise.all([
+    rows.get(objectTable, objectRowId(bucket, key)),
+    rows.get(versionTable, placeOfVersion(bucket, key, value)),
+  ]);
+  return now.some((row) => row !== undefined && isObject(row) && row.value.generation === value.generation);
 }
 
 /** Removes the parts of active uploads from the set `files`. Returns the finished uploads that still have part rows. */
 async function keepUploads(files: Set<string>, rows: Rows): Promise<ReadonlySet<string>> {
   const finished = new Set<string>();
-  for await (const part of scanAll<StoredPart>(rows, 'upload-part', '')) {
+  for await (const part of scanAll(rows, partTable, '')) {
     const upload = uploadOf(part);
     if (finished.has(upload)) continue;
-    if ((await rows.get('upload', upload)) === undefined) finished.add(upload);
+    if ((await rows.get(uploadTable, upload)) === undefined) finished.add(upload);
     else files.delete(part.value.generation);
   }
   return finished;

@@ -1,12 +1,13 @@
 /** How much is stored in each bucket, and the limits that operators set for accounts. */
+
 import type { AccountId } from '../../../core/ids.ts';
-import type { Account } from '../../../identity/accounts.ts';
-import type { Rows, Stored } from '../../../store/rows-contract.ts';
+import { accountTable } from '../../../identity/accounts.ts';
+import type { Rows } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
 import { quotaExceeded } from '../errors.ts';
-import type { StoredPart } from '../multipart/uploads.ts';
-import type { StoredBucket, StoredObject } from '../rows.ts';
-import type { StoredVersion } from '../versions/version-rows.ts';
+import { partTable, type StoredPart } from '../multipart/uploads.ts';
+import { bucketsByAccount, objectTable, type StoredBucket } from '../rows.ts';
+import { type StoredVersion, versionTable } from '../versions/version-rows.ts';
 
 export interface Usage {
   readonly objects: number;
@@ -25,9 +26,9 @@ export interface BucketUsage {
 export async function measureBucket(rows: Rows, bucket: string): Promise<BucketUsage> {
   const all = `${bucket}/`;
   return {
-    current: await sum(scanAll<StoredObject>(rows, 'object', all)),
-    older: await sum(scanAll<StoredVersion>(rows, 'object-version', all)),
-    parts: await sum(scanAll<StoredPart>(rows, 'upload-part', all)),
+    current: await sum(scanAll(rows, objectTable, all)),
+    older: await sum(scanAll(rows, versionTable, all)),
+    parts: await sum(scanAll(rows, partTable, all)),
   };
 }
 
@@ -47,7 +48,7 @@ export const bytesOf = ({ current, older, parts }: BucketUsage): number =>
 
 /** Yields the names of an account's buckets. */
 export async function* bucketsOf(rows: Rows, account: AccountId): AsyncGenerator<string> {
-  for await (const { id } of scanAll<Stored<unknown>>(rows, 'bucket-by-account', `${account}/`))
+  for await (const { id } of scanAll(rows, bucketsByAccount, `${account}/`))
     yield id.slice(account.length + 1);
 }
 
@@ -136,8 +137,7 @@ export class StorageLimits {
   }
 
   async #limitOf(account: AccountId): Promise<number | undefined> {
-    const row =
-      this.#rows.peek<Account>('account', account) ?? (await this.#rows.get<Account>('account', account));
+    const row = this.#rows.peek(accountTable, account) ?? (await this.#rows.get(accountTable, account));
     return row?.value.storageLimit;
   }
 

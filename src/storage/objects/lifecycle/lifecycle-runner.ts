@@ -2,14 +2,22 @@
  * Applies lifecycle rules to objects, older versions, delete markers and uploads. Each bucket is processed once a day,
  * as on S3, and soon after its rules change.
  */
+
 import { type Clock, DAY_MS } from '../../../core/clock.ts';
-import type { Table } from '../../../store/contract.ts';
+import { isConflict, retryConflicts } from '../../../store/conflict.ts';
 import type { RowsChange, Stored } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
-import { isConflict } from '../../../wire/errors.ts';
+import { joinChanges, type Table } from '../../../store/table.ts';
 import { isLocked } from '../lock.ts';
-import { dropParts, parseUploadName, type UploadRow } from '../multipart/uploads.ts';
-import { getBucket, getObject, type ObjectRow, type StoredBucket, type StoredObject } from '../rows.ts';
+import { dropParts, parseUploadName, uploadTable } from '../multipart/uploads.ts';
+import {
+  bucketTable,
+  getBucket,
+  getObject,
+  objectTable,
+  type StoredBucket,
+  type StoredObject,
+} from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { openHead } from '../stored-object.ts';
 import { commitVersions, VersionChange } from '../versions/version-change.ts';
@@ -18,9 +26,9 @@ import {
   keyOfVersion,
   orderOf,
   type StoredVersion,
-  type VersionRow,
   versionIdOf,
   versionsWithPrefix,
+  versionTable,
 } from '../versions/version-rows.ts';
 import { applies, type Expirable, expiryOf, midnightAfter, rulePrefix } from './expiry.ts';
 import type { LifecycleRule } from './lifecycle.ts';
@@ -61,9 +69,9 @@ export async function runLifecycles(parts: LifecycleParts, done = new Map<string
   const now = parts.clock.now();
   if (!(await parts.isTimeKnown(now))) return;
   let failure: Error | undefined;
-  for await (const bucket of scanAll<StoredBucket>(parts.s3.rows, 'bucket', '')) {
+  for await (const bucket of scanAll(parts.s3.rows, bucketTable, '')) {
     const rules = bucket.value.lifecycle?.rules.filter(({ isEnabled }) => isEnabled) ?? [];
-    const state = `${bucket.version}/${Math.floor(now / DAY_MS)}`;
+    const state = `${bucket.mac}/${Math.floor(now / DAY_MS)}`;
     if (rules.length === 0 || done.get(bucket.id) === state) continue;
     parts.s3.reclaimer.checkOpen();
     try {
@@ -87,8 +95,6 @@ interface Due {
 
 /** The number of versions to expire per commit. */
 const BATCH = 50;
-/** Other requests may change the same objects at the same time. */
-const TRIES = 3;
 
 class BucketRun {
   readonly #parts: LifecycleParts;
@@ -114,7 +120,7 @@ class BucketRun {
     const rules = this.#rules.filter(({ expires }) => expires !== undefined && !('markers' in expires));
     const { id } = this.#bucket;
     for (const prefix of prefixesOf(rules))
-      for await (const row of this.#scan<ObjectRow>('object', `${id}/${prefix}`)) {
+      for await (const row of this.#scan(objectTable, `${id}/${prefix}`)) {
         const key = row.id.slice(id.length + 1);
         const expiry = await expiryOf(rules, this.#expirable(key, row), row.value.modified);
         if (expiry !== undefined && expiry.at <= this.#now)
@@ -130,7 +136,7 @@ class BucketRun {
     for (const prefix of prefixesOf(rules)) {
       let history: History | undefined;
       const start = versionsWithPrefix(id, prefix);
-      for await (const row of this.#scan<VersionRow>('object-version', start)) {
+      for await (const row of this.#scan(versionTable, start)) {
         const key = keyOfVersion(id, row.id);
         if (history?.key !== key) {
           await this.#finishHistory(history);
@@ -188,7 +194,7 @@ class BucketRun {
     const { id } = this.#bucket;
     const rules = this.#rules.filter(({ abandoned }) => abandoned !== undefined);
     for (const prefix of prefixesOf(rules))
-      for await (const upload of this.#scan<UploadRow>('upload', `${id}/${prefix}`)) {
+      for await (const upload of this.#scan(uploadTable, `${id}/${prefix}`)) {
         const named = parseUploadName(upload.id.slice(id.length + 1));
         const rule = rules.find(
           (each) =>
@@ -198,11 +204,13 @@ class BucketRun {
         if (rule === undefined) continue;
         const ended = { name: 'AbortMultipartUpload', rules: [rule.id], objects: [named] } as const;
         try {
-          await commit(this.#bucket, ended, {
-            delete: [{ table: 'upload', id: upload.id, version: upload.version }],
-          });
+          await commit(
+            this.#bucket,
+            ended,
+            joinChanges(bucketTable.expect(this.#bucket), uploadTable.delete(upload)),
+          );
         } catch (error) {
-          // It was completed or aborted just now.
+          // It was completed or aborted just now, or the rules have changed.
           if (isConflict(error)) continue;
           throw error;
         }
@@ -210,9 +218,9 @@ class BucketRun {
       }
   }
 
-  async *#scan<T>(table: Table, prefix: string): AsyncGenerator<Stored<T>> {
+  async *#scan<T>(table: Table<T>, prefix: string): AsyncGenerator<Stored<T>> {
     const { rows, reclaimer } = this.#parts.s3;
-    for await (const row of scanAll<Stored<T>>(rows, table, prefix)) {
+    for await (const row of scanAll(rows, table, prefix)) {
       reclaimer.checkOpen();
       yield row;
     }
@@ -239,25 +247,15 @@ class BucketRun {
     const due = this.#due;
     this.#due = [];
     if (due.length === 0) return;
-    const { s3 } = this.#parts;
-    await s3.bucketLocks.withSharedLock(this.#bucket.id, async () => {
-      for (let tries = 1; ; tries++)
-        try {
-          await this.#expire(due);
-          return;
-        } catch (error) {
-          if (!isConflict(error) || tries === TRIES) throw error;
-        }
-    });
+    await retryConflicts(() => this.#expire(due));
   }
 
   /** Objects that changed since they were read are left to another run. */
   async #expire(due: readonly Due[]): Promise<void> {
     const { s3, commit } = this.#parts;
     const bucket = await getBucket(s3.rows, this.#bucket.id);
-    if (bucket === undefined || bucket.value.key !== this.#bucket.value.key) return;
     // The owner may have corrected the rules. The next run uses the new ones.
-    if (bucket.version !== this.#bucket.version) return;
+    if (bucket?.mac !== this.#bucket.mac) return;
     const changes: VersionChange[] = [];
     const ended: Due[] = [];
     for (const [key, ofKey] of Map.groupBy(due, (each) => each.key)) {
@@ -281,12 +279,8 @@ class BucketRun {
   }
 
   async #isUnchanged({ row, isCurrent }: Due, { current }: VersionChange): Promise<boolean> {
-    // New tags change only the row's version. A row that was deleted and created again may repeat that version.
-    if (isCurrent)
-      return (
-        current?.version === row.version && current.value.generation === (row.value as ObjectRow).generation
-      );
-    return (await this.#parts.s3.rows.get('object-version', row.id))?.version === row.version;
+    const now = isCurrent ? current : await this.#parts.s3.rows.get(versionTable, row.id);
+    return now?.mac === row.mac;
   }
 }
 

@@ -2,14 +2,14 @@
  * Removes multipart uploads that were never completed or aborted. Their parts use disk space, but do not appear in
  * object listings.
  */
-import type { Clock } from '../../../core/clock.ts';
-import { DAY_MS } from '../../../core/clock.ts';
+
+import { type Clock, DAY_MS } from '../../../core/clock.ts';
+import { isConflict } from '../../../store/conflict.ts';
 import type { RowsChange } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
-import { isConflict } from '../../../wire/errors.ts';
 import { getBucket, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { dropParts, type StoredUpload } from './uploads.ts';
+import { dropParts, type StoredUpload, uploadTable } from './uploads.ts';
 
 export interface AbandonedParts extends Pick<S3, 'rows' | 'files' | 'reclaimer'> {
   readonly clock: Clock;
@@ -36,13 +36,12 @@ export async function removeAbandoned(parts: AbandonedParts): Promise<void> {
   const { rows, clock, days } = parts;
   const now = clock.now();
   if (days === 0 || !(await parts.isTimeKnown(now))) return;
-  for await (const upload of scanAll<StoredUpload>(rows, 'upload', '')) {
+  for await (const upload of scanAll(rows, uploadTable, '')) {
     if (now - upload.value.created < days * DAY_MS) continue;
     const bucket = await getBucket(rows, upload.id.slice(0, upload.id.indexOf('/')));
     if (bucket === undefined) continue;
     try {
-      const { id, version } = upload;
-      await parts.commit(upload, bucket, { delete: [{ table: 'upload', id, version }] });
+      await parts.commit(upload, bucket, uploadTable.delete(upload));
     } catch (error) {
       // It was completed or aborted just now.
       if (isConflict(error)) continue;

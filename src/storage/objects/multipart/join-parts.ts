@@ -1,4 +1,5 @@
 /** Checks the parts that a client lists against the uploaded parts, and writes the part list. */
+
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -19,10 +20,12 @@ import { combineCrcs } from './crc-combine.ts';
 import {
   idOf,
   numberOf,
-  partRow,
+  partRowId,
+  partTable,
   type StoredPart,
   type StoredUpload,
   type UploadChecksum,
+  uploadTable,
 } from './uploads.ts';
 
 /** A part as listed in a CompleteMultipartUpload request. */
@@ -48,15 +51,13 @@ export interface Joined {
   readonly checksum: Checksum | undefined;
   readonly upload: StoredUpload;
   /** The part rows. They MUST be unchanged at the commit, because replacing a part removes its old file. */
-  readonly unchanged: readonly PartRef[];
+  readonly unchanged: readonly StoredPart[];
   /** The names of the part files that now belong to the object. */
   readonly kept: ReadonlySet<string>;
 }
 
-type PartRef = ReturnType<typeof partRow> & Pick<StoredPart, 'version'>;
-
 interface FoundPart extends ListedPart {
-  readonly version: number;
+  readonly row: StoredPart;
   readonly checksum: Checksum | undefined;
 }
 
@@ -121,7 +122,7 @@ export async function joinParts(
       etag: etagOfParts(asked.parts),
       checksum,
       upload,
-      unchanged: found.map(({ number, version }) => ({ ...partRow(upload.id, number), version })),
+      unchanged: found.map(({ row }) => row),
       kept: new Set(parts.map((part) => part.generation)),
     };
   } finally {
@@ -156,8 +157,7 @@ async function findParts(
   { rows, files }: S3,
 ): Promise<readonly FoundPart[]> {
   const stored = new Map<number, StoredPart>();
-  for await (const part of scanAll<StoredPart>(rows, 'upload-part', `${upload.id}/`))
-    stored.set(numberOf(part), part);
+  for await (const part of scanAll(rows, partTable, `${upload.id}/`)) stored.set(numberOf(part), part);
   const found: FoundPart[] = [];
   for (const [index, { number, etag, checksum }] of named.entries()) {
     if (index % PARTS_AT_ONCE === PARTS_AT_ONCE - 1) await turn();
@@ -179,7 +179,7 @@ async function findParts(
       checksum === undefined || (algorithm !== undefined && checksum.value === head.checksum?.value);
     if (head.etag !== etag || !isMatch) throw invalidPart(number, etag);
     if (size < PART_MIN && index < named.length - 1) throw entityTooSmall(number, etag, size, PART_MIN);
-    found.push({ generation, number, size, checksum: head.checksum, version: part.version });
+    found.push({ generation, number, size, checksum: head.checksum, row: part });
   }
   return found;
 }
@@ -191,9 +191,8 @@ async function checkUnchanged(
   part: StoredPart | undefined,
   rows: Rows,
 ): Promise<void> {
-  const { table, id } = partRow(upload.id, number);
-  const isOpen = (await rows.get('upload', upload.id)) !== undefined;
-  if (isOpen && (await rows.get(table, id))?.version === part?.version) return;
+  const isOpen = (await rows.get(uploadTable, upload.id)) !== undefined;
+  if (isOpen && (await rows.get(partTable, partRowId(upload.id, number)))?.mac === part?.mac) return;
   throw new StoreError('conflict', `part ${number} has changed`);
 }
 

@@ -1,6 +1,8 @@
 /** Encrypts and stores one part of an upload, for UploadPart and UploadPartCopy. */
+
 import { assertDefined } from '../../../core/ids.ts';
-import { isConflict } from '../../../wire/errors.ts';
+import { isConflict, retryConflicts } from '../../../store/conflict.ts';
+import { joinChanges } from '../../../store/table.ts';
 import { RestXmlError } from '../../../wire/rest-xml/error.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
@@ -15,9 +17,11 @@ import {
   keptAlgorithm,
   ownHeadKey,
   type PartRow,
-  partRow,
+  partRowId,
+  partTable,
   requireUpload,
   type StoredUpload,
+  uploadTable,
 } from './uploads.ts';
 
 export interface PartToPut {
@@ -26,9 +30,6 @@ export interface PartToPut {
   readonly payload: Body;
   readonly checks: BodyChecks;
 }
-
-/** The maximum number of commit attempts when concurrent calls write the same part. */
-const TRIES = 5;
 
 /** Resolves with the ETag and checksum for the response once the part is durable. The caller erases `objectKey`. */
 export async function putPart(
@@ -80,20 +81,13 @@ async function replacePart(
   call: S3Call,
   s3: S3,
 ): Promise<void> {
-  const { table, id } = partRow(upload.id, number);
-  const expect = [{ table: 'upload', id: upload.id, version: upload.version }] as const;
-  for (let tries = 1; ; tries++) {
-    const old = await s3.rows.get<PartRow>(table, id);
-    try {
-      await call.commit({ expect, put: [{ table, id, version: (old?.version ?? 0) + 1, value }] });
-    } catch (error) {
-      if (!isConflict(error)) throw error;
-      await requireUpload(target, upload.id.slice(-32), s3.rows);
-      if (tries === TRIES) throw error;
-      continue;
-    }
-    s3.limits.changed(target.name, value.size - (old?.value.size ?? 0));
-    if (old !== undefined) s3.files.remove([old.value.generation]);
-    return;
-  }
+  const id = partRowId(upload.id, number);
+  const old = await retryConflicts(async () => {
+    const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
+    const stored = await s3.rows.get(partTable, id);
+    await call.commit(joinChanges(uploadTable.expect(open), partTable.upsert(id, stored, value)));
+    return stored;
+  });
+  s3.limits.changed(target.name, value.size - (old?.value.size ?? 0));
+  if (old !== undefined) s3.files.remove([old.value.generation]);
 }

@@ -1,7 +1,9 @@
 /** Multipart uploads that are neither completed nor aborted (docs/formats/stored-object.md, "Row"). */
+
 import { takeRandom } from '../../../core/random-pool.ts';
+import { retryConflicts } from '../../../store/conflict.ts';
 import type { Rows, Stored } from '../../../store/rows-contract.ts';
-import { isConflict } from '../../../wire/errors.ts';
+import { defineTable, joinChanges } from '../../../store/table.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
@@ -33,6 +35,7 @@ export interface UploadRow {
   /** The lock of the object. */
   readonly lock?: ObjectLock;
 }
+export const uploadTable = defineTable<UploadRow>({ name: 'upload' });
 export type StoredUpload = Stored<UploadRow>;
 
 export interface PartRow {
@@ -41,6 +44,7 @@ export interface PartRow {
   readonly modified: number;
   readonly head: string;
 }
+export const partTable = defineTable<PartRow>({ name: 'upload-part' });
 export type StoredPart = Stored<PartRow>;
 
 /** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */
@@ -56,11 +60,11 @@ export const PARTS_MAX = 10_000;
 export const newUploadId = (time: number): string =>
   time.toString(16).padStart(TIME_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
 
-export const uploadRow = (bucket: string, key: string, id: string) =>
-  ({ table: 'upload', id: `${bucket}/${key}${SEPARATOR}${id}` }) as const;
+export const uploadRowId = (bucket: string, key: string, id: string): string =>
+  `${bucket}/${key}${SEPARATOR}${id}`;
 /** Returns the table and id of a part's row. `upload` is the upload's row id. The padding sorts parts by number. */
-export const partRow = (upload: string, number: number) =>
-  ({ table: 'upload-part', id: `${upload}/${String(number).padStart(PART_DIGITS, '0')}` }) as const;
+export const partRowId = (upload: string, number: number): string =>
+  `${upload}/${String(number).padStart(PART_DIGITS, '0')}`;
 
 /** Splits a row id, without its `<bucket>/`, into the object's key and the upload id. */
 export const parseUploadName = (name: string) => ({
@@ -87,7 +91,7 @@ export async function findUpload(
   id: string,
   rows: Rows,
 ): Promise<StoredUpload | undefined> {
-  return ID.test(id) ? rows.get<UploadRow>('upload', uploadRow(name, key, id).id) : undefined;
+  return ID.test(id) ? rows.get(uploadTable, uploadRowId(name, key, id)) : undefined;
 }
 
 /** Returns the upload, or throws NoSuchUpload. */
@@ -194,18 +198,16 @@ export async function dropParts(
   { rows, files, limits }: DropParts,
   kept: ReadonlySet<string> = new Set(),
 ): Promise<void> {
-  for (;;) {
-    const page = await rows.scan<PartRow>('upload-part', `${upload}/`, { limit: PAGE });
-    if (page.length === 0) return;
+  const dropPage = async (): Promise<number> => {
+    const page = await rows.scan(partTable, `${upload}/`, { limit: PAGE });
+    if (page.length === 0) return 0;
     const gone = page.map(({ value }) => value).filter(({ generation }) => !kept.has(generation));
     files.remove(gone.map(({ generation }) => generation));
-    try {
-      await rows.commit({ delete: page.map(({ id, version }) => ({ table: 'upload-part', id, version })) });
-      const bytes = gone.reduce((sum, { size }) => sum + size, 0);
-      limits?.changed(upload.slice(0, upload.indexOf('/')), -bytes);
-    } catch (error) {
-      // The startup sweep may be deleting the same rows.
-      if (!isConflict(error)) throw error;
-    }
-  }
+    await rows.commit(joinChanges(page.map(partTable.delete)));
+    const bytes = gone.reduce((sum, { size }) => sum + size, 0);
+    limits?.changed(upload.slice(0, upload.indexOf('/')), -bytes);
+    return page.length;
+  };
+  // The startup sweep may be deleting the same rows.
+  for (let dropped = PAGE; dropped === PAGE; ) dropped = await retryConflicts(dropPage);
 }

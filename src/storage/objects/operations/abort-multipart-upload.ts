@@ -1,4 +1,4 @@
-import { dropParts, requireUpload } from '../multipart/uploads.ts';
+import { dropParts, requireUpload, uploadTable } from '../multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has arrived. */
@@ -13,7 +13,7 @@ export const abortMultipartUpload = operation<string>({
   audit: (uploadId) => ({ uploadId }),
   async run(id, target, call, s3) {
     const upload = await requireUpload(target, id, s3.rows);
-    await call.commit({ delete: [{ table: 'upload', id: upload.id, version: upload.version }] });
+    await call.commit(uploadTable.delete(upload));
     s3.reclaimer.runInBackground(() => dropParts(upload.id, s3));
     return { status: 204 };
   },

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 import { bucketTagLimit, checkTags, type Tags } from '../tags.ts';
 
 export interface TagChange {
@@ -20,12 +20,12 @@ export const changeBucketTags = operation<TagChange>({
   removedBucketTags: ({ remove }) => remove,
   audit: ({ put, remove }) => ({ tagging: { ...put }, removedTagKeys: [...remove] }),
   async run({ put, remove }, { bucket }, call) {
-    const { id, version, value } = assertDefined(bucket, 'bucket');
-    const { tags: present = {}, ...rest } = value;
+    const stored = assertDefined(bucket, 'bucket');
+    const { tags: present = {}, ...rest } = stored.value;
     const kept = Object.entries(present).filter(([key]) => !remove.includes(key) && !Object.hasOwn(put, key));
     const tags = checkTags([...kept, ...Object.entries(put)], bucketTagLimit);
     const changed = Object.keys(tags).length === 0 ? rest : { ...rest, tags };
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: changed }] });
+    await call.commit(bucketTable.update(stored, changed));
     return { status: 204 };
   },
 });

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { isConflict } from '../../../wire/errors.ts';
+import { retryConflicts } from '../../../store/conflict.ts';
 import { malformedXml, parseXml, type XmlNode } from '../../../wire/rest-xml/xml.ts';
 import type { Checksum } from '../../envelope/manifest.ts';
 import { encryptionReply } from '../encryption.ts';
@@ -79,18 +79,9 @@ export const completeMultipartUpload = operation<Input>({
   }),
   alsoNeeds: ({ conditions }) => conditionActions(conditions),
   audit: ({ upload, parts }) => ({ uploadId: upload, completeMultipartUpload: { parts: parts.length } }),
-  async run(input, target, call, s3) {
-    for (let tries = 1; ; tries++)
-      try {
-        return await complete(input, target, call, s3);
-      } catch (error) {
-        // Another request may have replaced a part, or completed the upload, while this one read the parts.
-        if (!isConflict(error) || tries === TRIES) throw error;
-      }
-  },
+  // Another request may have replaced a part, or completed the upload, while this one read the parts.
+  run: (input, target, call, s3) => retryConflicts(() => complete(input, target, call, s3)),
 });
-
-const TRIES = 5;
 
 async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): Promise<S3Answer> {
   const { key } = target;

@@ -1,11 +1,12 @@
 import { parseRegion, type Region } from '../../../core/ids.ts';
+import { joinChanges } from '../../../store/table.ts';
 import { RestXmlError } from '../../../wire/rest-xml/error.ts';
 import { parseXml } from '../../../wire/rest-xml/xml.ts';
 import { DEFAULT_OWNERSHIP, isOwnership, OWNERSHIP, type Ownership } from '../buckets/acl.ts';
 import { bucketExists, bucketIsYours, invalidArgument, invalidBucketName } from '../errors.ts';
 import { operation, type S3Answer } from '../operation.ts';
 import { bucketArn, CONTEXT_KEY, isBucketName, PLACEHOLDER_REGIONS } from '../requests/names.ts';
-import { type BucketRow, bucketByAccountRow, bucketRow, getBucket } from '../rows.ts';
+import { type BucketRow, bucketByAccountRowId, bucketsByAccount, bucketTable, getBucket } from '../rows.ts';
 import type { S3Call } from '../s3.ts';
 import { bucketTagLimit, parseTagList, type Tags } from '../tags.ts';
 
@@ -77,12 +78,12 @@ export const createBucket = operation<Input>({
       ...(isLockable && { versioning: 'Enabled', lock: {} }),
     };
     // If a concurrent call creates the bucket first, this call is retried and finds it.
-    await call.commit({
-      put: [
-        { ...bucketRow(name), version: 1, value: row },
-        { ...bucketByAccountRow(call.account, name), version: 1, value: { region, created: call.time } },
-      ],
-    });
+    await call.commit(
+      joinChanges(
+        bucketTable.insert(name, row),
+        bucketsByAccount.insert(bucketByAccountRowId(call.account, name), { region, created: call.time }),
+      ),
+    );
     return created(name);
   },
 });

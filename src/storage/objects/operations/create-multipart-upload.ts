@@ -1,5 +1,6 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
+import { joinChanges } from '../../../store/table.ts';
 import { createObjectKey } from '../content/write.ts';
 import {
   chooseEncryption,
@@ -13,11 +14,17 @@ import { invalidRequest } from '../errors.ts';
 import { abortReply } from '../lifecycle/expiry.ts';
 import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../lock.ts';
 import { canCombine } from '../multipart/crc-combine.ts';
-import { newUploadId, type UploadChecksum, type UploadRow, uploadRow } from '../multipart/uploads.ts';
+import {
+  newUploadId,
+  type UploadChecksum,
+  type UploadRow,
+  uploadRowId,
+  uploadTable,
+} from '../multipart/uploads.ts';
 import { operation } from '../operation.ts';
 import { isAlgorithm } from '../requests/digests.ts';
 import { type KeptHeaders, keptHeaders } from '../requests/headers.ts';
-import { bindingOf, getObject } from '../rows.ts';
+import { bindingOf, bucketTable, getObject } from '../rows.ts';
 import { bucketKeyOf } from '../stored-object.ts';
 import { TAGGING, tagActions } from '../tags.ts';
 
@@ -61,39 +68,37 @@ export const createMultipartUpload = operation<Input>({
   lock: ({ lock }) => lock,
   alsoNeeds: ({ lock, kept: { tags } }) => [...lockActions(lock), ...tagActions(tags)],
   tags: ({ kept }) => kept.tags,
-  run: ({ asked, kept, checksum, lock }, { name, key, bucket: found }, call, s3) =>
-    s3.bucketLocks.withSharedLock(name, async () => {
-      const bucket = assertDefined(found, 'bucket');
-      checkLockable(bucket.value.lock, lock, call.time);
-      const { context } = asked;
-      const id = newUploadId(call.time);
-      const how = { encryption: chooseEncryption(asked, bucket.value.encryption), context };
-      const { objectKey, wrap } = createObjectKey(how, key, id, bucket, call, s3);
-      const head = { etag: '', ...kept, ...(context && { context }) };
-      const bucketKey = await bucketKeyOf(bucket, s3);
-      const value: UploadRow = {
-        ...(checksum && { checksum }),
-        created: call.time,
-        ...((await getObject(s3.rows, name, key)) && { existed: true }),
-        head: bucketKey.sealHead(bindingOf(name, key, id), head).toString('base64'),
-        ...(lock && { lock }),
-        wrap: await wrap.finally(() => objectKey.erase()),
-      };
-      await call.commit({
-        expect: [{ table: 'bucket', id: name, version: bucket.version }],
-        put: [{ ...uploadRow(name, key, id), version: 1, value }],
-      });
-      const sums = checksum ? [ALGORITHM, checksum.algorithm.toUpperCase(), TYPE, checksum.type] : [];
-      return {
-        headers: [
-          ...encryptionReply(value),
-          ...contextReply(asked),
-          ...abortReply(bucket, key, call.time),
-          ...sums,
-        ],
-        xml: ['InitiateMultipartUploadResult', { Bucket: name, Key: key, UploadId: id }],
-      };
-    }),
+  async run({ asked, kept, checksum, lock }, { name, key, bucket: found }, call, s3) {
+    const bucket = assertDefined(found, 'bucket');
+    checkLockable(bucket.value.lock, lock, call.time);
+    const { context } = asked;
+    const id = newUploadId(call.time);
+    const how = { encryption: chooseEncryption(asked, bucket.value.encryption), context };
+    const { objectKey, wrap } = createObjectKey(how, key, id, bucket, call, s3);
+    const head = { etag: '', ...kept, ...(context && { context }) };
+    const bucketKey = await bucketKeyOf(bucket, s3);
+    const value: UploadRow = {
+      ...(checksum && { checksum }),
+      created: call.time,
+      ...((await getObject(s3.rows, name, key)) && { existed: true }),
+      head: bucketKey.sealHead(bindingOf(name, key, id), head).toString('base64'),
+      ...(lock && { lock }),
+      wrap: await wrap.finally(() => objectKey.erase()),
+    };
+    await call.commit(
+      joinChanges(bucketTable.expect(bucket), uploadTable.insert(uploadRowId(name, key, id), value)),
+    );
+    const sums = checksum ? [ALGORITHM, checksum.algorithm.toUpperCase(), TYPE, checksum.type] : [];
+    return {
+      headers: [
+        ...encryptionReply(value),
+        ...contextReply(asked),
+        ...abortReply(bucket, key, call.time),
+        ...sums,
+      ],
+      xml: ['InitiateMultipartUploadResult', { Bucket: name, Key: key, UploadId: id }],
+    };
+  },
 });
 
 /** Parses the checksum headers. Only CRCs support FULL_OBJECT, and CRC64NVME supports nothing else. */

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 
 /** S3 API reference, "DeleteBucketCors". */
 export const deleteBucketCors = operation({
@@ -12,9 +12,9 @@ export const deleteBucketCors = operation({
   readOnly: false,
   decode: () => null,
   async run(_, { bucket }, call) {
-    const { id, version, value } = assertDefined(bucket, 'bucket');
-    const { cors: _cors, ...rest } = value;
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: rest }] });
+    const stored = assertDefined(bucket, 'bucket');
+    const { cors: _cors, ...rest } = stored.value;
+    await call.commit(bucketTable.update(stored, rest));
     return { status: 204 };
   },
 });

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 
 /** S3 API reference, "DeleteBucketEncryption". It resets the default encryption to SSE-S3. */
 export const deleteBucketEncryption = operation({
@@ -12,9 +12,9 @@ export const deleteBucketEncryption = operation({
   readOnly: false,
   decode: () => null,
   async run(_, { bucket }, call) {
-    const { id, version, value } = assertDefined(bucket, 'bucket');
-    const row = { ...value, encryption: { algorithm: 'AES256' }, hasDefaultEncryption: true };
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: row }] });
+    const stored = assertDefined(bucket, 'bucket');
+    const row = { ...stored.value, encryption: { algorithm: 'AES256' }, hasDefaultEncryption: true } as const;
+    await call.commit(bucketTable.update(stored, row));
     return { status: 204 };
   },
 });

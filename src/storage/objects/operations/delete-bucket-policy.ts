@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 
 /** S3 API reference, "DeleteBucketPolicy". It succeeds even if the bucket has no policy. */
 export const deleteBucketPolicy = operation({
@@ -12,9 +12,9 @@ export const deleteBucketPolicy = operation({
   readOnly: false,
   decode: () => null,
   async run(_, { bucket }, call) {
-    const { id, version, value } = assertDefined(bucket, 'bucket');
-    const { policy: _policy, ...row } = value;
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: row }] });
+    const stored = assertDefined(bucket, 'bucket');
+    const { policy: _policy, ...row } = stored.value;
+    await call.commit(bucketTable.update(stored, row));
     return { status: 204 };
   },
 });

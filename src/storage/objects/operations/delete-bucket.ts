@@ -1,9 +1,11 @@
-import { contentTables } from '../../../store/contract.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { scanAll } from '../../../store/scan-all.ts';
-import { bucketNotEmpty, noSuchBucket } from '../errors.ts';
-import { dropParts, type StoredUpload } from '../multipart/uploads.ts';
+import { joinChanges } from '../../../store/table.ts';
+import { bucketNotEmpty } from '../errors.ts';
+import { dropParts, uploadTable } from '../multipart/uploads.ts';
 import { operation } from '../operation.ts';
-import { bucketByAccountRow, bucketRow, getBucket } from '../rows.ts';
+import { bucketByAccountRowId, bucketsByAccount, bucketTable } from '../rows.ts';
+import { contentTables, versionTable } from '../versions/version-rows.ts';
 
 /** S3 API reference, "DeleteBucket". Incomplete uploads are deleted with the bucket. */
 export const deleteBucket = operation({
@@ -13,28 +15,28 @@ export const deleteBucket = operation({
   action: 's3:DeleteBucket',
   readOnly: false,
   decode: () => null,
-  run: (_, { name }, call, { rows, bucketLocks, keys, files, reclaimer }) =>
-    bucketLocks.withExclusiveLockAbortingOthers(name, async () => {
-      const bucket = await getBucket(rows, name);
-      if (bucket === undefined) throw noSuchBucket(name);
-      const { account } = bucket.value;
-      for (const table of contentTables) {
-        const [object] = await rows.scan(table, `${name}/`, { limit: 1 });
-        if (object !== undefined) throw bucketNotEmpty(name, table === 'object-version');
-      }
-      const uploads = await Array.fromAsync(scanAll<StoredUpload>(rows, 'upload', `${name}/`));
-      const listed = bucketByAccountRow(account, name);
-      await call.commit({
-        delete: [
-          { ...bucketRow(name), version: bucket.version },
-          { ...listed, version: 1 },
-          ...uploads.map(({ id, version }) => ({ table: 'upload', id, version }) as const),
-        ],
-      });
-      keys.release(bucket.value.key);
-      reclaimer.runInBackground(async () => {
-        for (const { id } of uploads) await dropParts(id, { rows, files });
-      });
-      return { status: 204 };
-    }),
+  async run(_, { name, bucket: found }, call, { rows, keys, files, reclaimer }) {
+    const bucket = assertDefined(found, 'bucket');
+    const prefix = `${name}/`;
+    for (const table of contentTables) {
+      const [object] = await rows.scan(table, prefix, { limit: 1 });
+      if (object !== undefined) throw bucketNotEmpty(name, table === versionTable);
+    }
+    const uploads = await Array.fromAsync(scanAll(rows, uploadTable, prefix));
+    await call.commit(
+      joinChanges(
+        bucketsByAccount.deleteWith(
+          bucketTable.delete(bucket),
+          bucketByAccountRowId(bucket.value.account, name),
+        ),
+        uploads.map(uploadTable.delete),
+        [...contentTables, uploadTable].map((table) => table.expectEmpty({ prefix })),
+      ),
+    );
+    keys.release(bucket.value.key);
+    reclaimer.runInBackground(async () => {
+      for (const { id } of uploads) await dropParts(id, { rows, files });
+    });
+    return { status: 204 };
+  },
 });

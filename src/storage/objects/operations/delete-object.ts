@@ -1,4 +1,5 @@
 import { ServiceError } from '../../../core/errors.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../lock.ts';
 import { operation } from '../operation.ts';
 import { conditionActions, deleteConditionHeaders, deleteConditions } from '../requests/conditions.ts';
@@ -21,9 +22,14 @@ export const deleteObject = operation<Omit<Removal, 'key'>>({
     bypasses: wantsBypass(request.head),
   }),
   alsoNeeds: (removal) => conditionActions(removal, removal.version),
-  async run(removal, { name, key, may }, call, s3) {
+  async run(removal, { bucket, key, may }, call, s3) {
     const bypasses = removal.bypasses === true && (await may(BYPASS_ACTION));
-    const [removed = {}] = await removeObjects(name, [{ ...removal, key, bypasses }], call, s3);
+    const [removed = {}] = await removeObjects(
+      assertDefined(bucket, 'bucket'),
+      [{ ...removal, key, bypasses }],
+      call,
+      s3,
+    );
     if (removed instanceof ServiceError) throw removed;
     const version = removed.version ?? removed.marker;
     return {

@@ -1,5 +1,6 @@
 import { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { malformedXml, parseXml, type XmlElement, type XmlNode } from '../../../wire/rest-xml/xml.ts';
 import { accessDenied } from '../errors.ts';
 import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../lock.ts';
@@ -37,7 +38,7 @@ export const deleteObjects = operation<Input>({
   },
   objects: ({ removals }) => removals,
   audit: ({ removals }) => ({ delete: { keys: removals.length } }),
-  async run({ head, body, removals, quiet }, { name, refused: undeletable, may }, call, s3) {
+  async run({ head, body, removals, quiet }, { bucket, refused: undeletable, may }, call, s3) {
     checkDocument(head, body, 'required');
     const refused = new Map(undeletable);
     for (const removal of removals)
@@ -50,7 +51,7 @@ export const deleteObjects = operation<Input>({
           allowed.map(async (removal) => ({ ...removal, bypasses: await may(BYPASS_ACTION, removal) })),
         )
       : allowed;
-    const removed = await removeObjects(name, asked, call, s3);
+    const removed = await removeObjects(assertDefined(bucket, 'bucket'), asked, call, s3);
     const outcomes = new Map(allowed.map((removal, i) => [removal, removed[i]]));
     const deleted: XmlElement[] = [];
     const failed: XmlElement[] = [];

@@ -1,5 +1,5 @@
 import { accountOperation, PUBLIC_ACCESS_BLOCK } from '../buckets/account-operation.ts';
-import { type AccountBlock, accountBlockRow, publicAccessBlockXml } from '../buckets/public-access.ts';
+import { accountBlockTable, publicAccessBlockXml } from '../buckets/public-access.ts';
 import { noSuchPublicAccessBlock } from '../errors.ts';
 import { operation } from '../operation.ts';
 
@@ -12,8 +12,7 @@ export const getAccountPublicAccessBlock = operation({
   readOnly: true,
   decode: () => null,
   async run(_input, _target, { account }, { rows }) {
-    const { table, id } = accountBlockRow(account);
-    const settings = (await rows.get<AccountBlock>(table, id))?.value.settings ?? undefined;
+    const settings = (await rows.get(accountBlockTable, account))?.value.settings ?? undefined;
     if (settings === undefined) throw noSuchPublicAccessBlock({ AccountId: account });
     return { xml: ['PublicAccessBlockConfiguration', publicAccessBlockXml(settings)] };
   },

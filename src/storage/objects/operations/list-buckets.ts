@@ -2,6 +2,7 @@ import type { Region } from '../../../core/ids.ts';
 import { invalidArgument } from '../errors.ts';
 import { operation } from '../operation.ts';
 import { countParameter } from '../requests/request.ts';
+import { bucketsByAccount } from '../rows.ts';
 
 interface Input {
   readonly prefix: string;
@@ -37,7 +38,7 @@ export const listBuckets = operation<Input>({
     let last = after;
     for (let full = true; full && found.length <= most; ) {
       const options = { limit: PAGE, ...(last !== undefined && { after: start + last }) };
-      const page = await rows.scan<Listed>('bucket-by-account', start + prefix, options);
+      const page = await rows.scan(bucketsByAccount, start + prefix, options);
       for (const { id, value } of page) {
         last = id.slice(start.length);
         if (region === undefined || value.region === region) found.push({ name: last, value });

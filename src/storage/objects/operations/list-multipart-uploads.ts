@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { XmlElement } from '../../../wire/rest-xml/xml.ts';
 import { commonPrefix, LAST, listRows } from '../listing.ts';
-import { parseUploadName, type UploadRow, uploadRow } from '../multipart/uploads.ts';
+import { parseUploadName, uploadRowId, uploadTable } from '../multipart/uploads.ts';
 import { operation } from '../operation.ts';
 import { checksumKindXml } from '../requests/checks.ts';
 import { encoderOf, type ListParameters, parseList, textParameter } from '../requests/list-reply.ts';
@@ -30,9 +30,9 @@ export const listMultipartUploads = operation<Input>({
     const { id: bucket, value } = assertDefined(target.bucket, 'bucket');
     const { prefix, delimiter, most, encoding, keyMarker, idMarker } = input;
     const encode = encoderOf(encoding);
-    const { entries, truncated } = await listRows<UploadRow>(
+    const { entries, truncated } = await listRows(
       rows,
-      { table: 'upload', bucket, keyOf: (name) => parseUploadName(name).key },
+      { table: uploadTable, bucket, keyOf: (name) => parseUploadName(name).key },
       { prefix, delimiter, most, after: afterMarkers(input) },
     );
     const Upload: XmlElement[] = [];
@@ -86,5 +86,5 @@ function afterMarkers({ keyMarker, idMarker, prefix, delimiter }: Input): string
   if (keyMarker === '') return '';
   const common = commonPrefix(keyMarker, prefix, delimiter);
   if (common !== undefined) return common;
-  return uploadRow('', keyMarker, idMarker === '' ? LAST : idMarker).id.slice(1);
+  return uploadRowId('', keyMarker, idMarker === '' ? LAST : idMarker).slice(1);
 }

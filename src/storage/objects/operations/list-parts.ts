@@ -4,8 +4,8 @@ import {
   numberOf,
   openPartHeadKey,
   PARTS_MAX,
-  type PartRow,
-  partRow,
+  partRowId,
+  partTable,
   requireUpload,
 } from '../multipart/uploads.ts';
 import { operation } from '../operation.ts';
@@ -45,8 +45,8 @@ export const listParts = operation<Input>({
     const upload = await requireUpload(target, id, s3.rows);
     const objectKey = await openPartHeadKey('list', bucket, key, upload, call, s3);
     try {
-      const after = partRow(upload.id, marker).id;
-      const found = await s3.rows.scan<PartRow>('upload-part', `${upload.id}/`, { after, limit: most + 1 });
+      const after = partRowId(upload.id, marker);
+      const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: most + 1 });
       const shown = found.slice(0, most);
       const last = shown.at(-1);
       const owner = { ID: bucket.value.account };

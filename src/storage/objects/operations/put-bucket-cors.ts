@@ -4,7 +4,7 @@ import { parseXml } from '../../../wire/rest-xml/xml.ts';
 import { type CorsRule, parseCors } from '../buckets/cors.ts';
 import { operation } from '../operation.ts';
 import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;
@@ -27,8 +27,8 @@ export const putBucketCors = operation<Input>({
   audit: ({ cors }) => ({ corsConfiguration: { rules: cors.length } }),
   async run({ head, body, cors }, { bucket }, call) {
     checkDocument(head, body, 'required');
-    const { id, version, value } = assertDefined(bucket, 'bucket');
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: { ...value, cors } }] });
+    const stored = assertDefined(bucket, 'bucket');
+    await call.commit(bucketTable.update(stored, { ...stored.value, cors }));
     return {};
   },
 });

@@ -3,7 +3,7 @@ import { assertDefined } from '../../../core/ids.ts';
 import { validateBucketPolicy } from '../buckets/bucket-policy.ts';
 import { operation } from '../operation.ts';
 import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;
@@ -29,8 +29,7 @@ export const putBucketPolicy = operation<Input>({
     const policy = await validateBucketPolicy(body.toString(), bucket, call, s3);
     // A restore needs the unique ids, because a name may belong to another user or role in the backup.
     if (policy !== body.toString()) call.record.additionalEventData = { storedPolicy: policy };
-    const { id, version, value } = bucket;
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: { ...value, policy } }] });
+    await call.commit(bucketTable.update(bucket, { ...bucket.value, policy }));
     return { status: 204 };
   },
 });

@@ -3,7 +3,7 @@ import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../wire/rest-xml/xml.ts';
 import { operation } from '../operation.ts';
 import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketRow } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 import { bucketTagLimit, parseTagging, type Tags } from '../tags.ts';
 
 interface Input {
@@ -28,8 +28,8 @@ export const putBucketTagging = operation<Input>({
   audit: ({ tags }) => ({ tagging: { ...tags } }),
   async run({ head, body, tags }, { bucket }, call) {
     checkDocument(head, body, 'required');
-    const { id, version, value } = assertDefined(bucket, 'bucket');
-    await call.commit({ put: [{ ...bucketRow(id), version: version + 1, value: { ...value, tags } }] });
+    const stored = assertDefined(bucket, 'bucket');
+    await call.commit(bucketTable.update(stored, { ...stored.value, tags }));
     return { status: 204 };
   },
 });

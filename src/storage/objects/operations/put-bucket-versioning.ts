@@ -1,10 +1,11 @@
 import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { RestXmlError } from '../../../wire/rest-xml/error.ts';
 import { malformedXml, parseXml } from '../../../wire/rest-xml/xml.ts';
-import { invalidBucketState, noSuchBucket, notImplemented } from '../errors.ts';
+import { invalidBucketState, notImplemented } from '../errors.ts';
 import { operation } from '../operation.ts';
 import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { type BucketRow, bucketRow, getBucket } from '../rows.ts';
+import { type BucketRow, bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;
@@ -37,18 +38,15 @@ export const putBucketVersioning = operation<Input>({
     return { head, body, status };
   },
   audit: ({ status }) => ({ VersioningConfiguration: { Status: status } }),
-  async run({ head, body, status }, { name }, call, { rows, bucketLocks }) {
+  async run({ head, body, status }, target, call) {
     checkDocument(head, body, 'required');
-    return bucketLocks.withExclusiveLock(name, async () => {
-      const bucket = await getBucket(rows, name);
-      if (bucket === undefined) throw noSuchBucket(name);
-      if (bucket.value.lock !== undefined && status !== 'Enabled')
-        throw invalidBucketState(
-          'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.',
-        );
-      const value = { ...bucket.value, versioning: status };
-      await call.commit({ put: [{ ...bucketRow(name), version: bucket.version + 1, value }] });
-      return {};
-    });
+    const bucket = assertDefined(target.bucket, 'bucket');
+    if (bucket.value.lock !== undefined && status !== 'Enabled')
+      throw invalidBucketState(
+        'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.',
+      );
+    const value = { ...bucket.value, versioning: status };
+    await call.commit(bucketTable.update(bucket, value));
+    return {};
   },
 });

@@ -1,10 +1,11 @@
 import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../wire/rest-xml/xml.ts';
-import { invalidBucketState, noSuchBucket } from '../errors.ts';
+import { invalidBucketState } from '../errors.ts';
 import { type BucketLock, parseBucketLock } from '../lock.ts';
 import { operation } from '../operation.ts';
 import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketRow, getBucket } from '../rows.ts';
+import { bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;
@@ -32,18 +33,15 @@ export const putObjectLockConfiguration = operation<Input>({
     lock: parseBucketLock(parseXml(body, 'ObjectLockConfiguration')),
   }),
   audit: ({ lock }) => ({ objectLock: { ...lock.default } }),
-  async run({ head, body, lock }, { name }, call, { rows, bucketLocks }) {
+  async run({ head, body, lock }, target, call) {
     checkDocument(head, body, 'required');
-    return bucketLocks.withExclusiveLock(name, async () => {
-      const bucket = await getBucket(rows, name);
-      if (bucket === undefined) throw noSuchBucket(name);
-      if (bucket.value.versioning !== 'Enabled')
-        throw invalidBucketState(
-          "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
-        );
-      const value = { ...bucket.value, lock };
-      await call.commit({ put: [{ ...bucketRow(name), version: bucket.version + 1, value }] });
-      return {};
-    });
+    const bucket = assertDefined(target.bucket, 'bucket');
+    if (bucket.value.versioning !== 'Enabled')
+      throw invalidBucketState(
+        "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
+      );
+    const value = { ...bucket.value, lock };
+    await call.commit(bucketTable.update(bucket, value));
+    return {};
   },
 });

@@ -3,7 +3,7 @@ import type { Content } from '../../envelope/content.ts';
 import { expirationReply } from '../lifecycle/expiry.ts';
 import { lockReply } from '../lock.ts';
 import type { S3Answer, S3Target } from '../operation.ts';
-import { objectRow } from '../rows.ts';
+import { objectRowId } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import { checkCustomerKey, openObject, useObject } from '../stored-object.ts';
 import type { Tags } from '../tags.ts';
@@ -34,7 +34,7 @@ export function answerObjectRead(
     const reply = objectReply(question, bucket, described, part);
     if (reply.status === 304) return reply;
     const { row, head } = described;
-    const isCurrent = row.id === objectRow(bucket.id, key).id;
+    const isCurrent = row.id === objectRowId(bucket.id, key);
     const headers = [
       ...reply.headers,
       ...(await lockReply(row.value, target)),

@@ -1,4 +1,5 @@
 /** Finds versions of an object: the current one in table `object`, all others in `object-version`. */
+
 import type { Rows } from '../../../store/rows-contract.ts';
 import { getObject, type StoredBucket } from '../rows.ts';
 import {
@@ -8,10 +9,10 @@ import {
   orderOf,
   orderOfId,
   type StoredVersion,
-  type VersionRow,
   versionAt,
   versionIdOf,
   versionsOf,
+  versionTable,
 } from './version-rows.ts';
 
 /** Returns the object version or delete marker, or undefined. It uses the bucket row as the request read it. */
@@ -27,7 +28,7 @@ export async function findVersion(
     if (current !== undefined && versionIdOf(current.value) === version) return current;
     if (value.versioning === undefined || !isVersionId(version)) return undefined;
     const place = version === NULL_VERSION ? nullVersion(id, key) : versionAt(id, key, orderOfId(version));
-    const older = await rows.get<VersionRow>(place.table, place.id);
+    const older = await rows.get(versionTable, place);
     if (older !== undefined && versionIdOf(older.value) === version) return older;
   }
   return undefined;
@@ -39,6 +40,8 @@ export interface NewestVersion {
   /** The highest order of all versions, including those that `isLeft` excludes. 0 if there is none. */
   readonly order: number;
   readonly nullVersion: StoredVersion | undefined;
+  /** The newest version other than `null`. */
+  readonly newestWithId: StoredVersion | undefined;
 }
 
 const FIRST_PAGE = 2;
@@ -52,23 +55,24 @@ export async function newestVersion(
   isLeft: (row: StoredVersion) => boolean = () => true,
 ): Promise<NewestVersion> {
   const prefix = versionsOf(bucket, key);
-  const nullId = nullVersion(bucket, key).id;
-  let [first, ...page] = await rows.scan<VersionRow>('object-version', prefix, { limit: FIRST_PAGE });
+  const nullId = nullVersion(bucket, key);
+  let [first, ...page] = await rows.scan(versionTable, prefix, { limit: FIRST_PAGE });
   const nullRow = first?.id === nullId ? first : undefined;
   if (nullRow === undefined && first !== undefined) page.unshift(first);
   const order = Math.max(0, ...[nullRow, page[0]].map((row) => (row === undefined ? 0 : orderOf(row.value))));
   let newest = page.find(isLeft);
   for (let after = page.at(-1)?.id; newest === undefined && after !== undefined; after = page.at(-1)?.id) {
-    page = [...(await rows.scan<VersionRow>('object-version', prefix, { limit: PAGE, after }))];
+    page = [...(await rows.scan(versionTable, prefix, { limit: PAGE, after }))];
     newest = page.find(isLeft);
   }
+  const newestWithId = newest;
   if (
     nullRow !== undefined &&
     isLeft(nullRow) &&
     orderOf(nullRow.value) > (newest ? orderOf(newest.value) : -1)
   )
     newest = nullRow;
-  return { newest, order, nullVersion: nullRow };
+  return { newest, order, nullVersion: nullRow, newestWithId };
 }
 
 /** Returns the delete marker that hides a key, if any. The key MUST have no current object. */

@@ -1,7 +1,7 @@
 /** Commits the row that makes written content the current version of its key. */
+import { isConflict, retryConflicts } from '../../../store/conflict.ts';
 import { isDiskFull } from '../../../store/disk-space.ts';
-import type { RowsChange } from '../../../store/rows-contract.ts';
-import { isConflict } from '../../../wire/errors.ts';
+import { joinChanges } from '../../../store/table.ts';
 import { RestXmlError } from '../../../wire/rest-xml/error.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
@@ -9,6 +9,7 @@ import type { WrittenContent } from '../content/write.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../errors.ts';
 import { lockFacts, newLock, type ObjectLock } from '../lock.ts';
 import type { Joined } from '../multipart/join-parts.ts';
+import { partTable, uploadTable } from '../multipart/uploads.ts';
 import type { S3Target } from '../operation.ts';
 import { checkWrite, type WriteConditions } from '../requests/conditions.ts';
 import {
@@ -55,7 +56,11 @@ export async function putRow(
 ): Promise<ObjectRow> {
   const { written } = put;
   try {
-    return await s3.bucketLocks.withSharedLock(target.name, () => replaceRow(put, target, call, s3));
+    // A multipart object may conflict on its parts, which only the caller can reread.
+    return await retryConflicts(
+      () => replaceRow(put, target, call, s3),
+      () => put.multipart === undefined,
+    );
   } catch (error) {
     // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start. Packed
     // content is always safe to discard, because compaction checks the rows first.
@@ -75,9 +80,6 @@ function discard({ generation, packed }: WrittenContent, { files, reclaimer }: S
   else reclaimer.addGarbage(packed.place.size);
 }
 
-/** A call loses to a concurrent change of the object at most once, because it holds the row after a conflict. */
-const TRIES = 3;
-
 async function replaceRow(
   { written, head, conditions, existed, lock: asked, multipart }: ObjectToPut,
   { name, key, bucket: known }: Pick<S3Target, 'name' | 'key' | 'bucket'>,
@@ -94,55 +96,45 @@ async function replaceRow(
   const sealed = await sealedHead(bucket, key, generation, described, s3);
   const wrap = await written.wrap;
   const lock = newLock(bucket.value.lock, asked, call.time);
-  const uploadRemoval: RowsChange = multipart
-    ? {
-        delete: [{ table: 'upload', id: multipart.upload.id, version: multipart.upload.version }],
-        expect: multipart.unchanged,
-      }
+  const uploadRemoval = multipart
+    ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.expect))
     : {};
-  for (let tries = 1; ; tries++) {
-    const versions = await VersionChange.begin(bucket, key, s3.rows);
-    await checkConditions(conditions, bucket, key, versions.current, s3);
-    if (existed && conditions.ifNoneMatch !== undefined) throw conditionalConflict('If-None-Match', key);
-    const modified = versions.current?.value.modified ?? 0;
-    if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)
-      throw conditionalConflict('If-Match', key);
-    const { order, version } = await versions.nextName();
-    const value: ObjectRow = {
-      generation,
-      head: sealed,
-      ...(lock && { lock }),
-      modified: call.time,
-      ...(order !== undefined && { order }),
-      ...(multipart && { parts: multipart.parts }),
-      ...(packed && { place: packed.place }),
-      size: multipart?.size ?? manifest.size,
-      ...(version !== undefined && { version }),
-      wrap,
+  const versions = await VersionChange.begin(bucket, key, s3.rows);
+  await checkConditions(conditions, bucket, key, versions.current, s3);
+  if (existed && conditions.ifNoneMatch !== undefined) throw conditionalConflict('If-None-Match', key);
+  const modified = versions.current?.value.modified ?? 0;
+  if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)
+    throw conditionalConflict('If-Match', key);
+  const { order, version } = await versions.nextName();
+  const value: ObjectRow = {
+    generation,
+    head: sealed,
+    ...(lock && { lock }),
+    modified: call.time,
+    ...(order !== undefined && { order }),
+    ...(multipart && { parts: multipart.parts }),
+    ...(packed && { place: packed.place }),
+    size: multipart?.size ?? manifest.size,
+    ...(version !== undefined && { version }),
+    wrap,
+  };
+  versions.put(value);
+  if (lock !== undefined)
+    call.record.additionalEventData = {
+      ...call.record.additionalEventData,
+      versionId: versionIdOf(value),
+      objectLock: lockFacts(lock),
     };
-    versions.put(value);
-    if (lock !== undefined)
-      call.record.additionalEventData = {
-        ...call.record.additionalEventData,
-        versionId: versionIdOf(value),
-        objectLock: lockFacts(lock),
-      };
-    try {
-      await commitVersions(
-        [versions],
-        { ...uploadRemoval, ...(packed && { after: packed.durable }) },
-        bucket,
-        call,
-        s3,
-      );
-    } catch (error) {
-      if (isConflict(error) && tries < TRIES) continue;
-      throw error;
-    }
-    // The parts of a multipart object were counted when they were uploaded.
-    if (multipart === undefined) s3.limits.changed(name, value.size);
-    return value;
-  }
+  await commitVersions(
+    [versions],
+    { ...uploadRemoval, ...(packed && { after: packed.durable }) },
+    bucket,
+    call,
+    s3,
+  );
+  // The parts of a multipart object were counted when they were uploaded.
+  if (multipart === undefined) s3.limits.changed(name, value.size);
+  return value;
 }
 
 async function checkConditions(

@@ -1,9 +1,9 @@
 /** Deletes objects and versions. All deletions of a request are committed together. */
 import type { ServiceError } from '../../../core/errors.ts';
-import { noSuchBucket, noSuchKey, preconditionFailed } from '../errors.ts';
+import { noSuchKey, preconditionFailed } from '../errors.ts';
 import { isLocked, lockedObject } from '../lock.ts';
 import { type DeleteConditions, failedCondition, isConditional } from '../requests/conditions.ts';
-import { getBucket, type StoredBucket } from '../rows.ts';
+import type { StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import { openHead } from '../stored-object.ts';
 import { findVersion } from './find-version.ts';
@@ -29,23 +29,19 @@ export interface Removed {
 
 /** Returns the outcome of each removal, in order. An unconditional removal of a missing object succeeds. */
 export async function removeObjects(
-  name: string,
+  bucket: StoredBucket,
   removals: readonly Removal[],
   call: S3Call,
   s3: S3,
 ): Promise<readonly (Removed | ServiceError)[]> {
-  return s3.bucketLocks.withSharedLock(name, async () => {
-    const bucket = await getBucket(s3.rows, name);
-    if (bucket === undefined) throw noSuchBucket(name);
-    const byKey = Map.groupBy(removals, ({ key }) => key);
-    const outcomes = new Map<Removal, Removed | ServiceError>();
-    const changes = await Promise.all(
-      [...byKey].map(([key, ofKey]) => removeVersions(bucket, key, ofKey, outcomes, call, s3)),
-    );
-    const written = changes.filter(({ change }) => change.put !== undefined);
-    if (written.length > 0) await commitVersions(written, {}, bucket, call, s3);
-    return removals.map((removal) => outcomes.get(removal) ?? {});
-  });
+  const byKey = Map.groupBy(removals, ({ key }) => key);
+  const outcomes = new Map<Removal, Removed | ServiceError>();
+  const changes = await Promise.all(
+    [...byKey].map(([key, ofKey]) => removeVersions(bucket, key, ofKey, outcomes, call, s3)),
+  );
+  const written = changes.filter(({ change }) => change.put !== undefined);
+  if (written.length > 0) await commitVersions(written, {}, bucket, call, s3);
+  return removals.map((removal) => outcomes.get(removal) ?? {});
 }
 
 /** Prepares the removals for one key: it removes the specified versions first, then adds any delete marker. */

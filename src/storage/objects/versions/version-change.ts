@@ -1,9 +1,18 @@
 /** Changes the versions of an object. Any two concurrent changes to the newest version of a key conflict. */
-import type { RowRef } from '../../../store/contract.ts';
+
 import type { Rows, RowsChange } from '../../../store/rows-contract.ts';
+import { joinChanges, type Table } from '../../../store/table.ts';
 import type { NamedContent } from '../content/content-rows.ts';
 import { isLocked, lockedObject } from '../lock.ts';
-import { getObject, type ObjectRow, objectRow, type StoredBucket, type StoredObject } from '../rows.ts';
+import {
+  bucketTable,
+  getObject,
+  type ObjectRow,
+  objectRowId,
+  objectTable,
+  type StoredBucket,
+  type StoredObject,
+} from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import { contentsOf, type ObjectName, requireObject } from '../stored-object.ts';
 import { newestVersion } from './find-version.ts';
@@ -16,16 +25,17 @@ import {
   placeOfVersion,
   type StoredVersion,
   type VersionRow,
-  versionAt,
+  versionsOf,
+  versionTable,
 } from './version-rows.ts';
 
 /** The row members that identify a new version. */
 export type VersionName = Pick<ObjectRow, 'order' | 'version'>;
 
-/** A row of table `object-version`. `version` is the row version that was read, or 0 if the row did not exist. */
-interface OlderVersion {
-  readonly ref: RowRef;
-  readonly version: number;
+/** A row that the change writes or depends on. */
+interface TrackedRow {
+  /** Undefined if the row did not exist. */
+  readonly read: StoredVersion | undefined;
   /** Undefined if the row does not exist after the change. */
   value: VersionRow | undefined;
   isChanged: boolean;
@@ -40,7 +50,9 @@ export class VersionChange {
   readonly #read: StoredObject | undefined;
   #current: ObjectRow | undefined;
   /** Keyed by row id. */
-  readonly #older = new Map<string, OlderVersion>();
+  readonly #older = new Map<string, TrackedRow>();
+  /** The condition that no other call has added a newer version, once the change depends on it. */
+  #noNewerVersion: RowsChange = {};
   /** The order of the newest version in `object-version`, once it is known. */
   #order: number | undefined;
   /** Content that no row refers to after the change. */
@@ -72,22 +84,18 @@ export class VersionChange {
    * requested a bypass of GOVERNANCE retention and is permitted it.
    */
   async remove(versions: readonly StoredVersion[], bypasses = false): Promise<void> {
-    for (const { id, version, value } of versions) {
+    for (const row of versions) {
+      const { value } = row;
       if (bypasses) this.#bypassed.add(value);
       if (!isMarker(value)) this.gone.push(this.#named(value));
-      if (id === this.#read?.id) this.#current = undefined;
-      else
-        this.#older.set(id, {
-          ref: { table: 'object-version', id },
-          version,
-          value: undefined,
-          isChanged: true,
-        });
+      // If the current object was replaced between the caller's read and ours, the MACs differ and the commit conflicts.
+      if (row.mac === this.#read?.mac) this.#current = undefined;
+      else this.#delete(row);
     }
     if (this.#current !== undefined || this.#bucket.value.versioning === undefined) return;
     const newest = await this.#findNewest();
     if (newest === undefined || isMarker(newest.value)) return;
-    this.#set(newest, undefined);
+    this.#delete(newest);
     this.moved.push(this.#named(newest.value));
     this.#current = newest.value;
   }
@@ -118,41 +126,30 @@ export class VersionChange {
   /** Adds a delete marker as the newest version. */
   putMarker(marker: MarkerRow): void {
     this.#displaceCurrent(marker);
-    const ref = placeOfVersion(this.#bucket.id, this.#key, marker);
-    const version = this.#older.get(ref.id)?.version ?? 0;
-    this.#older.set(ref.id, { ref, version, value: marker, isChanged: true });
+    this.#putOlder(marker);
     this.#current = undefined;
   }
 
   /** The rows of the commit. Empty if there is nothing to write. */
   get change(): RowsChange {
-    const ref = objectRow(this.#bucket.id, this.#key);
-    const version = this.#read?.version ?? 0;
-    const current: OlderVersion = {
-      ref,
-      version,
+    const current = {
+      read: this.#read,
       value: this.#current,
       isChanged: this.#current !== this.#read?.value,
     };
-    const all = [current, ...this.#older.values()];
-    if (all.every(({ isChanged }) => !isChanged)) return {};
-    return {
-      expect: all.filter(({ isChanged }) => !isChanged).map((row) => ({ ...row.ref, version: row.version })),
-      put: all.flatMap((row) =>
-        row.isChanged && row.value !== undefined
-          ? [{ ...row.ref, version: row.version + 1, value: row.value }]
-          : [],
-      ),
-      delete: all
-        .filter(({ isChanged, value, version: read }) => isChanged && value === undefined && read > 0)
-        .map((row) => ({ ...row.ref, version: row.version })),
-    };
+    const older = [...this.#older];
+    if (!current.isChanged && !older.some(([, row]) => row.isChanged)) return {};
+    return joinChanges(
+      changeOf(objectTable, objectRowId(this.#bucket.id, this.#key), current),
+      older.map(([id, row]) => changeOf(versionTable, id, row)),
+      this.#noNewerVersion,
+    );
   }
 
   /** Turns the current object into an older version. A new `null` version replaces any existing `null` version. */
   #displaceCurrent({ version }: VersionName): void {
     const replaced =
-      version === undefined ? this.#older.get(nullVersion(this.#bucket.id, this.#key).id) : undefined;
+      version === undefined ? this.#older.get(nullVersion(this.#bucket.id, this.#key)) : undefined;
     if (replaced?.value !== undefined) {
       if (!isMarker(replaced.value)) this.gone.push(this.#named(replaced.value));
       replaced.value = undefined;
@@ -164,9 +161,7 @@ export class VersionChange {
       this.gone.push(this.#named(old));
       return;
     }
-    const ref = placeOfVersion(this.#bucket.id, this.#key, old);
-    const read = this.#older.get(ref.id)?.version ?? 0;
-    this.#older.set(ref.id, { ref, version: read, value: old, isChanged: true });
+    this.#putOlder(old);
   }
 
   #named(value: ObjectRow): NamedContent {
@@ -182,30 +177,47 @@ export class VersionChange {
       (row) => this.#older.get(row.id)?.isChanged !== true,
     );
     this.#order = found.order;
-    // Make the commit conflict if another call adds the next version or changes the `null` version.
-    this.#expect(versionAt(id, this.#key, found.order + 1), 0, undefined);
-    this.#expect(nullVersion(id, this.#key), found.nullVersion?.version ?? 0, found.nullVersion?.value);
+    // Make the commit conflict if another call adds a newer version, or changes one that may be the newest.
+    const { newestWithId } = found;
+    const nullId = nullVersion(id, this.#key);
+    this.#noNewerVersion = versionTable.expectEmpty({
+      prefix: versionsOf(id, this.#key),
+      after: nullId,
+      before: newestWithId?.id,
+    });
+    if (newestWithId !== undefined) this.#expect(newestWithId.id, newestWithId);
+    this.#expect(nullId, found.nullVersion);
     return found.newest;
   }
 
   async #readNull(): Promise<void> {
-    const ref = nullVersion(this.#bucket.id, this.#key);
-    const found = await this.#rows.get<VersionRow>(ref.table, ref.id);
-    this.#expect(ref, found?.version ?? 0, found?.value);
+    const id = nullVersion(this.#bucket.id, this.#key);
+    this.#expect(id, await this.#rows.get(versionTable, id));
   }
 
-  #expect(ref: RowRef, version: number, value: VersionRow | undefined): void {
-    if (!this.#older.has(ref.id)) this.#older.set(ref.id, { ref, version, value, isChanged: false });
+  #expect(id: string, read: StoredVersion | undefined): void {
+    if (!this.#older.has(id)) this.#older.set(id, { read, value: read?.value, isChanged: false });
   }
 
-  #set({ id, version }: StoredVersion, value: VersionRow | undefined): void {
-    this.#older.set(id, { ref: { table: 'object-version', id }, version, value, isChanged: true });
+  #delete(read: StoredVersion): void {
+    this.#older.set(read.id, { read, value: undefined, isChanged: true });
   }
+
+  #putOlder(value: VersionRow): void {
+    const id = placeOfVersion(this.#bucket.id, this.#key, value);
+    this.#older.set(id, { read: this.#older.get(id)?.read, value, isChanged: true });
+  }
+}
+
+function changeOf(table: Table<VersionRow>, id: string, { read, value, isChanged }: TrackedRow): RowsChange {
+  if (isChanged && value !== undefined) return table.upsert(id, read, value);
+  if (read === undefined) return table.expectAbsent(id);
+  return isChanged ? table.delete(read) : table.expect(read);
 }
 
 /**
  * Commits the changes and `more` atomically, then reclaims the content that is no longer referenced. Throws
- * AccessDenied if a change removes a locked version.
+ * AccessDenied if a change removes a locked version. The commit conflicts if `bucket` was changed or deleted.
  */
 export async function commitVersions(
   changes: readonly VersionChange[],
@@ -214,27 +226,24 @@ export async function commitVersions(
   call: Pick<S3Call, 'commit'>,
   s3: S3,
 ): Promise<void> {
-  const all = [...changes.map(({ change }) => change), more];
+  const all = joinChanges(
+    bucketTable.expect(bucket),
+    changes.map(({ change }) => change),
+    more,
+  );
   for (const each of changes) await each.checkLocks(s3);
   const gone = changes.flatMap((each) => each.gone);
   // Read the part lists while their rows still exist.
   const contents = await Promise.all(gone.map(({ key, value }) => contentsOf(bucket, key, { value }, s3)));
   s3.reclaimer.content.recordMoves(changes.flatMap(({ moved }) => moved));
-  await call.commit({
-    expect: all.flatMap(({ expect = [] }) => expect),
-    put: all.flatMap(({ put = [] }) => put),
-    delete: all.flatMap((each) => each.delete ?? []),
-    ...(more.after && { after: more.after }),
-  });
+  await call.commit({ ...all, ...(more.after && { after: more.after }) });
   s3.limits.changed(bucket.id, -gone.reduce((sum, { value }) => sum + value.size, 0));
   s3.reclaimer.reclaim(contents);
 }
 
-/** Returns the table and id from which a version's row was read. */
-export function placeOfRow(bucket: string, key: string, { id }: StoredVersion): RowRef {
-  const current = objectRow(bucket, key);
-  return id === current.id ? current : { table: 'object-version', id };
-}
+/** Returns the table from which a version's row was read. */
+export const tableOfRow = (bucket: string, key: string, { id }: StoredVersion): Table<VersionRow> =>
+  id === objectRowId(bucket, key) ? objectTable : versionTable;
 
 /** Updates the row of a version in place, without touching its content. Throws like `requireObject`. */
 export async function changeObject(
@@ -246,7 +255,7 @@ export async function changeObject(
 ): Promise<ObjectRow> {
   const found = await requireObject(bucket, name, s3);
   const value = await change(found);
-  const place = placeOfRow(bucket.id, name.key, found);
-  await call.commit({ put: [{ ...place, version: found.version + 1, value }] });
+  const table = tableOfRow(bucket.id, name.key, found);
+  await call.commit(joinChanges(bucketTable.expect(bucket), table.update(found, value)));
   return value;
 }

@@ -1,8 +1,9 @@
 /** Lists all versions in a bucket: keys in UTF-8 byte order, and the versions of each key newest first. */
-import type { Table } from '../../../store/contract.ts';
+
 import type { Rows, Stored } from '../../../store/rows-contract.ts';
+import type { Table } from '../../../store/table.ts';
 import { LAST } from '../listing.ts';
-import { getObject, type ObjectRow } from '../rows.ts';
+import { getObject, type ObjectRow, objectTable } from '../rows.ts';
 import { newestVersion } from './find-version.ts';
 import {
   keyOfVersion,
@@ -13,6 +14,7 @@ import {
   versionAt,
   versionsOf,
   versionsWithPrefix,
+  versionTable,
 } from './version-rows.ts';
 
 export interface ReadVersion {
@@ -59,12 +61,10 @@ export class VersionReader {
     const start = `${bucket}/`;
     const object = after === '' ? undefined : start + after;
     const older =
-      order === undefined
-        ? versionsWithPrefix(bucket, after) + AFTER_KEY
-        : versionAt(bucket, after, order).id;
-    this.#objects = new Cursor(rows, 'object', start + prefix, object, page);
+      order === undefined ? versionsWithPrefix(bucket, after) + AFTER_KEY : versionAt(bucket, after, order);
+    this.#objects = new Cursor(rows, objectTable, start + prefix, object, page);
     const ofPrefix = versionsWithPrefix(bucket, prefix);
-    this.#older = new Cursor(rows, 'object-version', ofPrefix, after === '' ? undefined : older, page);
+    this.#older = new Cursor(rows, versionTable, ofPrefix, after === '' ? undefined : older, page);
   }
 
   static async open(rows: Rows, options: VersionReaderOptions): Promise<VersionReader> {
@@ -136,7 +136,7 @@ export class VersionReader {
     group.current = undefined;
     if (current !== undefined) return current;
     let older = await this.#olderOf(key);
-    if (older?.id === nullVersion(this.#bucket, key).id) {
+    if (older?.id === nullVersion(this.#bucket, key)) {
       this.#older.take();
       group.nullRow = older;
       older = await this.#olderOf(key);
@@ -164,7 +164,7 @@ const compareUtf8 = (a: string, b: string): number => Buffer.compare(Buffer.from
 /** The rows of one table, read a page at a time. */
 class Cursor<Row> {
   readonly #rows: Rows;
-  readonly #table: Table;
+  readonly #table: Table<Row>;
   readonly #prefix: string;
   readonly #limit: number;
   #after: string | undefined;
@@ -172,7 +172,7 @@ class Cursor<Row> {
   #at = 0;
   #isLast = false;
 
-  constructor(rows: Rows, table: Table, prefix: string, after: string | undefined, limit: number) {
+  constructor(rows: Rows, table: Table<Row>, prefix: string, after: string | undefined, limit: number) {
     this.#rows = rows;
     this.#table = table;
     this.#prefix = prefix;
@@ -183,7 +183,7 @@ class Cursor<Row> {
   async peek(): Promise<Stored<Row> | undefined> {
     if (this.#at === this.#page.length && !this.#isLast) {
       const options = { limit: this.#limit, ...(this.#after !== undefined && { after: this.#after }) };
-      this.#page = await this.#rows.scan<Row>(this.#table, this.#prefix, options);
+      this.#page = await this.#rows.scan(this.#table, this.#prefix, options);
       this.#at = 0;
       this.#after = this.#page.at(-1)?.id;
       this.#isLast = this.#page.length < this.#limit;

@@ -2,9 +2,11 @@
  * Rows of table `object-version` (docs/formats/stored-object.md, "Versions"). The versions of a key sort newest first.
  * The version `null` has a fixed place before them, so that it is found without an index.
  */
+
 import { takeRandom } from '../../../core/random-pool.ts';
 import type { Stored } from '../../../store/rows-contract.ts';
-import type { ObjectRow } from '../rows.ts';
+import { defineTable, type Table } from '../../../store/table.ts';
+import { type ObjectRow, objectTable } from '../rows.ts';
 
 /** A delete marker, which hides an object but keeps its older versions. */
 export interface MarkerRow {
@@ -15,7 +17,10 @@ export interface MarkerRow {
   readonly version?: string;
 }
 export type VersionRow = ObjectRow | MarkerRow;
+export const versionTable = defineTable<VersionRow>({ name: 'object-version' });
 export type StoredVersion = Stored<VersionRow>;
+/** The tables of `contentTableNames`, in the same order. */
+export const contentTables: readonly Table<VersionRow>[] = [objectTable, versionTable];
 
 export const isMarker = (row: VersionRow): row is MarkerRow => 'marker' in row;
 export const isObject = (row: StoredVersion): row is Stored<ObjectRow> => !isMarker(row.value);
@@ -56,14 +61,10 @@ export const versionsWithPrefix = (bucket: string, prefix: string): string =>
 export const versionsOf = (bucket: string, key: string): string => versionsWithPrefix(bucket, key) + END;
 
 /** Returns the table and id of a version's row. The order is inverted so that newer versions sort first. */
-export const versionAt = (bucket: string, key: string, order: number) =>
-  ({
-    table: 'object-version',
-    id: versionsOf(bucket, key) + (LAST_ORDER - order).toString(16).padStart(ORDER_DIGITS, '0'),
-  }) as const;
-/** Returns the table and id of the `null` version's row, which sorts before the other versions of its key. */
-export const nullVersion = (bucket: string, key: string) =>
-  ({ table: 'object-version', id: `${versionsOf(bucket, key)}-null` }) as const;
+export const versionAt = (bucket: string, key: string, order: number): string =>
+  versionsOf(bucket, key) + (LAST_ORDER - order).toString(16).padStart(ORDER_DIGITS, '0');
+
+export const nullVersion = (bucket: string, key: string): string => `${versionsOf(bucket, key)}-null`;
 /** Returns the table and id under which a noncurrent version or a delete marker is stored. */
 export const placeOfVersion = (bucket: string, key: string, row: VersionRow) =>
   row.version === undefined ? nullVersion(bucket, key) : versionAt(bucket, key, orderOf(row));

@@ -1,0 +1,33 @@
+/** Handles commits that lost to a concurrent change. Such a commit wrote nothing. */
+import { randomInt } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { StoreError } from './contract.ts';
+
+const MAX_ATTEMPTS = 10;
+/** The longest wait before an attempt grows by this much with each conflict. */
+const BACKOFF_MS = 4;
+
+/** Whether a commit failed because one of its conditions did not hold. */
+export const isConflict = (error: unknown): boolean =>
+  error instanceof StoreError && error.code === 'conflict';
+
+/** Rethrows any error but a conflict. Pass it to `catch` if the concurrent change does the same work. */
+export function ignoreConflict(error: unknown): void {
+  if (!isConflict(error)) throw error;
+}
+
+/**
+ * Runs `attempt`, and after a conflict runs it again with random backoff. `attempt` MUST reread the rows that it
+ * changes. Rejects with the last conflict after `MAX_ATTEMPTS`, or when `canRetry` returns false.
+ */
+export async function retryConflicts<T>(attempt: () => Promise<T>, canRetry?: () => boolean): Promise<T> {
+  for (let attempts = 1; ; attempts++) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isConflict(error) || attempts === MAX_ATTEMPTS || canRetry?.() === false) throw error;
+    }
+    // The first retry is immediate, because a call holds its rows by then and others wait for it.
+    if (attempts > 1) await delay(randomInt(attempts * BACKOFF_MS));
+  }
+}

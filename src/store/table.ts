@@ -1,0 +1,79 @@
+/**
+ * Typed tables. A table object gives reads their row type, and builds every change. A change of an existing row takes
+ * the row as it was read, so a commit cannot replace a row that its caller never saw.
+ */
+import type { IdRange, TableName } from './contract.ts';
+import type { RowsChange, Stored } from './rows-contract.ts';
+
+/** The methods write nothing. They return a change for `Rows.commit`, which conflicts unless its condition holds. */
+export interface Table<Row> {
+  readonly name: TableName;
+  /** Creates a row, which must not exist. */
+  insert(id: string, value: Row): RowsChange;
+  /** Replaces a row, which must be unchanged. */
+  update(stored: Stored<Row>, value: Row): RowsChange;
+  /** Updates the row that a read of `id` returned, or inserts one if it returned none. */
+  upsert(id: string, stored: Stored<Row> | undefined, value: Row): RowsChange;
+  /** Deletes a row, which must be unchanged. */
+  delete(stored: Stored<Row>): RowsChange;
+  /** Requires that a row is unchanged. */
+  expect(stored: Stored<Row>): RowsChange;
+  /** Requires that a row does not exist. */
+  expectAbsent(id: string): RowsChange;
+  /** Requires that a range has no rows, except those that the same commit deletes. */
+  expectEmpty(range: IdRange): RowsChange;
+}
+
+/** A table whose entries are never updated. Each is inserted and deleted with a change of the row that it points to. */
+export interface Index<Row> extends Table<Row> {
+  /** Adds the deletion of entries to `owner`, the change of that row. The entries therefore need not be read. */
+  deleteWith(owner: RowsChange, ...ids: readonly string[]): RowsChange;
+}
+
+export interface TableDefinition {
+  /** Several definitions share a name if the ids in that table distinguish several row types. */
+  readonly name: TableName;
+}
+
+/** Defines a table. Put the definition beside its row type. */
+export function defineTable<Row extends object>({ name: table }: TableDefinition): Table<Row> {
+  const upsert: Table<Row>['upsert'] = (id, read, value) => ({ put: [{ table, id, read, value }] });
+  return {
+    name: table,
+    insert: (id, value) => upsert(id, undefined, value),
+    update: (read, value) => upsert(read.id, read, value),
+    upsert,
+    delete: (read) => ({ delete: [{ table, id: read.id, read }] }),
+    expect: (read) => ({ expect: [{ table, id: read.id, read }] }),
+    expectAbsent: (id) => ({ expect: [{ table, id, read: undefined }] }),
+    expectEmpty: (range) => ({ expectEmpty: [{ table, ...range }] }),
+  };
+}
+
+/** Defines an index. Put the definition beside the table that it points to. */
+export const defineIndex = <Row extends object>(definition: TableDefinition): Index<Row> => ({
+  ...defineTable<Row>(definition),
+  deleteWith: (owner, ...ids) =>
+    joinChanges(owner, { delete: ids.map((id) => ({ table: definition.name, id, read: 'index-entry' })) }),
+});
+
+/** Returns a table for code that does not interpret its rows. */
+export const untypedTable = (name: TableName): Table<object> => defineTable({ name });
+
+/** Merges the rows and conditions of changes, so that they commit atomically. Pass a long list as an array. */
+export function joinChanges(...changes: readonly (RowsChange | readonly RowsChange[])[]): RowsChange {
+  const parts = changes.flat();
+  return {
+    expect: collect(parts, (part) => part.expect),
+    expectEmpty: collect(parts, (part) => part.expectEmpty),
+    put: collect(parts, (part) => part.put),
+    delete: collect(parts, (part) => part.delete),
+  };
+}
+
+/** `flatMap` is slow in V8 and every PutObject joins changes, so loop. */
+function collect<T>(parts: readonly RowsChange[], pick: (part: RowsChange) => readonly T[] | undefined): T[] {
+  const all: T[] = [];
+  for (const part of parts) for (const item of pick(part) ?? []) all.push(item);
+  return all;
+}
