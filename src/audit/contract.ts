@@ -13,7 +13,7 @@ export interface EncodedEvent {
   readonly envelope: Uint8Array;
   /** Salt (16 bytes) and body JSON. */
   readonly body: Uint8Array;
-  /** Copies for other accounts whose resources the call used. They are appended together with this event. */
+  /** Copies for other accounts whose resources the call used, and further parts. All are appended together. */
   readonly copies?: readonly EncodedEvent[];
 }
 

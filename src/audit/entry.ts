@@ -36,6 +36,8 @@ export interface Envelope {
 
 export interface Body {
   readonly additionalEventData?: JsonObject;
+  /** The size in bytes that the body of a failed call had before it was shortened. */
+  readonly clippedFrom?: number;
   readonly decision?: PolicyDecision | { readonly omitted: true; readonly size: number };
   readonly errorMessage?: string;
   readonly eventName?: string;

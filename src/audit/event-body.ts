@@ -8,6 +8,7 @@ import type { DecidingStatement } from '../core/call.ts';
 import { canonicalJson } from '../core/canonical-json.ts';
 import type { Json, JsonObject } from '../core/json.ts';
 import { MIB, memoize } from '../core/lru-cache.ts';
+import { clippedBody } from './clipped-body.ts';
 import { type EventFacts, isOwnerCopy, type PolicyDecision } from './contract.ts';
 import { foreignIdentityText, identityText } from './event-identity.ts';
 
@@ -48,7 +49,34 @@ export function bodyText(facts: EventFacts, overflow: Overflow | undefined): str
   text += `"sourceIPAddress":${commonText(facts.sourceIp)},"userAgent":${commonText(facts.userAgent)}`;
   text += `,"userIdentity":${isOwnerCopy(facts) ? foreignIdentityText(facts.caller) : identityText(facts.caller)}`;
   if (overflow?.uses !== undefined) text += `,"uses":${list(overflow.uses)}`;
-  return `${text}}`;
+  return facts.errorCode === undefined ? `${text}}` : clippedBody(`${text}}`);
+}
+
+/**
+ * Splits `additionalEventData` whose list `objects` would make it too large into numbered parts, one for each event.
+ * Returns undefined if one event is enough.
+ */
+export function splitObjects({
+  additionalEventData: data,
+  errorCode,
+}: EventFacts): readonly JsonObject[] | undefined {
+  if (data === null || !Array.isArray(data.objects) || errorCode !== undefined) return undefined;
+  const sizeOf = (value: Json): number => Buffer.byteLength(JSON.stringify(value));
+  const most = data.objects.length;
+  const capacity = ADDITIONAL_MAX - sizeOf({ ...data, objects: [], part: most, parts: most });
+  const lists: Json[][] = [];
+  let left = 0;
+  for (const object of data.objects) {
+    const size = sizeOf(object) + 1;
+    if (size > left) {
+      lists.push([]);
+      left = capacity;
+    }
+    lists.at(-1)?.push(object);
+    left -= size;
+  }
+  if (lists.length <= 1) return undefined;
+  return lists.map((objects, i) => ({ ...data, objects, part: i + 1, parts: lists.length }));
 }
 
 /** The same few statements allow most calls, so their JSON is cached. */

@@ -14,7 +14,7 @@ import type { KeyUse } from '../core/call.ts';
 import type { JsonObject } from '../core/json.ts';
 import { MIB, memoize } from '../core/lru-cache.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
-import { BODY_MAX, bodyText, type Overflow } from './event-body.ts';
+import { BODY_MAX, bodyText, type Overflow, splitObjects } from './event-body.ts';
 import { asciiBytes, saltedBytes } from './event-buffers.ts';
 
 export const ENVELOPE_MAX = 4096;
@@ -53,13 +53,25 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
       `,"type":"${facts.type}","uses":[${lists.uses}],"v":2}`;
     return { id: facts.id, envelope: asciiBytes(text), body, facts };
   };
-  return (facts) => {
+  const encodeWithCopies = (facts: EventFacts): FreshEvent => {
     const { owners = [], id } = facts;
     if (owners.length === 0) return encode(facts);
     const own = { ...facts, shared: id };
     const forOwner = { ...withoutNames(own), ...decisionForOwner(facts) };
     const copies = owners.map((account) => encode({ ...forOwner, account, id: randomUUID() }));
     return { ...encode(own), copies };
+  };
+  return (facts) => {
+    const parts = splitObjects(facts);
+    if (parts === undefined) return encodeWithCopies(facts);
+    const [first = null, ...rest] = parts;
+    const event = encodeWithCopies({ ...facts, additionalEventData: first });
+    const further = rest
+      .map((additionalEventData) =>
+        encodeWithCopies({ ...facts, id: randomUUID(), uses: [], additionalEventData }),
+      )
+      .flatMap(({ copies = [], ...part }) => [part, ...copies]);
+    return { ...event, copies: [...(event.copies ?? []), ...further] };
   };
 }
 

@@ -64,10 +64,13 @@ function domainText({ Domain }: Status): readonly string[] {
   ];
 }
 
-function journalText({ Journal: { Entries, LastEntry, MissingEntries } }: Status): readonly string[] {
+function journalText({
+  Journal: { Entries, LastEntry, MissingEntries, Throttled },
+}: Status): readonly string[] {
   const held = LastEntry === undefined ? 'empty' : `${Entries} entries, the last at ${LastEntry}`;
-  if (MissingEntries === undefined) return [held];
-  return [held, `CUT SHORT before this start: ${MissingEntries} entries are gone from its end`];
+  const lines = Throttled === undefined ? [held] : [held, `THROTTLED: ${Throttled}`];
+  if (MissingEntries === undefined) return lines;
+  return [...lines, `CUT SHORT before this start: ${MissingEntries} entries are gone from its end`];
 }
 
 function jobsText({ Jobs }: Status): readonly string[] {

@@ -40,4 +40,6 @@ export interface ServerFacts {
   readonly facts: () => readonly Declared[];
   /** Describes a disk that is full, or too full for uploads. */
   readonly diskProblem: () => string | undefined;
+  /** Describes the calls that are being throttled to save journal space. */
+  readonly throttling: () => string | undefined;
 }

@@ -162,6 +162,13 @@ export const settingRows: readonly SettingRow[] = [
     default: '256MiB',
     parse: size('64KiB', '4GiB'),
   }),
+  row('journalBudget', {
+    takes: '<size>',
+    description: 'daily journal space for the refused calls of an account, and for its unsigned ones',
+    default: '1GiB',
+    parse: size('1MiB', '65536GiB'),
+    reloads: true,
+  }),
   row('journalRetentionDays', {
     takes: '<days>',
     description: 'age at which segments of the journal are removed; 0 keeps them',

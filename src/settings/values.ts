@@ -29,6 +29,8 @@ export interface Settings {
   readonly logLevel: Level;
   /** Bytes. */
   readonly journalSegmentSize: number;
+  /** Bytes a day, for each budget of an account (wire/journal-budget.ts). */
+  readonly journalBudget: number;
   /** 0: events are kept for ever. */
   readonly journalRetentionDays: number;
   /** 0: the domain key is only rotated manually. */

@@ -2,8 +2,10 @@
  * Finds files in a data folder that other users can access. The folder's mode is not enough protection, because a
  * single `chmod` would expose them.
  */
+
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ignoreMissing } from './missing-files.ts';
 
 const OTHERS = 0o077;
 /** Names of the files that Lockholm creates. The seal is checked where it is read, because it may be elsewhere. */
@@ -16,7 +18,7 @@ export async function findFilesOpenToOthers(data: string): Promise<readonly stri
   const inJournal = names.includes('journal') ? await namesIn(join(data, 'journal')) : [];
   const found: string[] = [];
   for (const name of [...names, ...inJournal.map((inside) => join('journal', inside))]) {
-    const facts = await lstat(join(data, name)).catch(ifGone);
+    const facts = await lstat(join(data, name)).catch(ignoreMissing);
     if (facts !== undefined && !facts.isSymbolicLink() && (facts.mode & OTHERS) !== 0) found.push(name);
   }
   return found;
@@ -28,8 +30,3 @@ const namesIn = (folder: string): Promise<readonly string[]> =>
     if (error.code === 'ENOTDIR' || error.code === 'ENOENT') return [];
     throw error;
   });
-
-/** Ignores a file that another server removed in the meantime. */
-function ifGone(error: NodeJS.ErrnoException): undefined {
-  if (error.code !== 'ENOENT') throw error;
-}

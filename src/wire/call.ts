@@ -7,6 +7,7 @@ import { isConflict } from '../store/conflict.ts';
 import type { OutboxEvent } from '../store/contract.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
 import type { RequestBody } from './http/body-stream.ts';
+import type { Admission } from './journal-budget.ts';
 import type { HeldRows } from './row-queues.ts';
 import type { BoundOperation, Fields } from './services.ts';
 
@@ -23,6 +24,8 @@ export interface CallFacts {
   readonly tlsVersion: string | undefined;
   readonly stream?: RequestBody | undefined;
   readonly chosenId?: string;
+  /** Whether Lockholm makes the call, as a step of another call or of a job. */
+  readonly isInternal?: boolean;
 }
 
 /** Commits a change together with the success event of the call. */
@@ -56,6 +59,8 @@ export class PipelineCall implements Call<RowsChange> {
   record: CallRecord = emptyRecord();
   /** Set once the input is decoded and valid. */
   input: Fields | undefined;
+  /** `refused` until the call has been authorised. A `throttled` call does not run and has no event. */
+  admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
   committed: OutboxEvent | undefined;
   /** Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused. */
@@ -78,6 +83,8 @@ export class PipelineCall implements Call<RowsChange> {
     this.userAgent = facts.userAgent;
     this.tlsVersion = facts.tlsVersion;
     this.chosenId = facts.chosenId;
+    // An internal call is a step of work that was already admitted, so it is never throttled.
+    this.admission = facts.isInternal ? 'authorised' : 'refused';
     this.#stream = facts.stream;
     this.#commit = commit;
   }

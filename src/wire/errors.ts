@@ -5,6 +5,7 @@
 import { ServiceError } from '../core/errors.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
 import { isConflict } from '../store/conflict.ts';
+import type { Admission } from './journal-budget.ts';
 
 /** A service's error codes for server faults. */
 export interface FaultNames {
@@ -12,7 +13,8 @@ export interface FaultNames {
   readonly unavailable: string;
 }
 
-const kmsFaults: FaultNames = { internal: 'KMSInternalException', unavailable: 'KeyUnavailableException' };
+/** KeyUnavailableException would blame a key, and operations such as CreateKey do not have it. */
+const kmsFaults: FaultNames = { internal: 'KMSInternalException', unavailable: 'DependencyTimeoutException' };
 const cloudHsmFaults: FaultNames = {
   internal: 'CloudHsmInternalFailureException',
   unavailable: 'CloudHsmServiceException',
@@ -65,6 +67,15 @@ export const tooManyChanges = (cause?: unknown): ServiceError =>
 /** Returns the error for when the memory for incoming bodies is exhausted. SDKs retry it. */
 export const tooManyBodies = (): ServiceError =>
   new ServiceError('ThrottlingException', 'Too many requests are being received at once. Try again.');
+
+/** Returns the error for a call whose event exceeds the caller's journal budget. SDKs retry it. */
+export const tooManyEvents = (admission: Admission): ServiceError =>
+  new ServiceError(
+    'ThrottlingException',
+    admission === 'authorised'
+      ? 'Your calls write too much to the audit journal. Reduce their frequency, or ask the operator for more space.'
+      : 'Too many of your calls were refused. Correct them, or reduce their frequency to see the reason.',
+  );
 
 /** Returns the error for a body that exceeds its route's `bodyLimit`. */
 export const bodyTooLarge = (): ServiceError =>

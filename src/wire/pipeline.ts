@@ -16,11 +16,12 @@ import { isConflict, retryConflicts } from '../store/conflict.ts';
 import type { Rows, RowsChange } from '../store/rows-contract.ts';
 import { PipelineCall } from './call.ts';
 import { Counters } from './counters.ts';
-import { toServiceError } from './errors.ts';
+import { tooManyEvents, toServiceError } from './errors.ts';
 import { eventFacts } from './event-facts.ts';
 import { EventLoopBatch } from './event-loop-batch.ts';
 import type { RequestBody } from './http/body-stream.ts';
 import type { Client } from './http/trusted-proxies.ts';
+import type { Admission, JournalBudget } from './journal-budget.ts';
 import type { Log } from './log.ts';
 import type { Protocol, Reply, Route } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
@@ -29,6 +30,8 @@ import type { BoundOperation, Fields } from './services.ts';
 export interface PipelineParts {
   readonly rows: Rows;
   readonly journal: Journal;
+  /** Without it, no call is throttled for the size of its events. */
+  readonly budget?: JournalBudget;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly authorizer: Authorizer;
   readonly clock: Clock;
@@ -117,7 +120,7 @@ export class Pipeline {
     const from = caller.invokedBy ?? bound.service.eventSource;
     const time = this.#parts.clock.now();
     // Internal calls use no network, so policies that require TLS must not refuse them.
-    const common = { requestId: randomUUID(), time, tlsVersion: NEWEST_TLS };
+    const common = { requestId: randomUUID(), time, tlsVersion: NEWEST_TLS, isInternal: true };
     const facts = { sourceIp: from, userAgent: from, ...request, ...common };
     return this.#perform(new PipelineCall(facts, this.#commit), {
       read: () => input,
@@ -171,6 +174,7 @@ export class Pipeline {
       const output = await this.#retryConflicts(call, async () => {
         const { targets, resolved } = await operation.resolve(input, call);
         await this.#authorise(call, targets);
+        if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
         recordOwners(call, targets);
         return operation.run(input, call, resolved);
       });
@@ -199,6 +203,14 @@ export class Pipeline {
       if (deciding !== undefined) return deciding.then(() => this.#authorise(call, targets, i + 1));
     }
     return undefined;
+  }
+
+  /** Returns whether the journal has space for the call's event. A call that has begun to run always gets its event. */
+  #admit(call: PipelineCall, admission: Admission): boolean {
+    if (call.admission === 'authorised') return true;
+    const isAdmitted = this.#parts.budget?.admit(call, admission) !== false;
+    call.admission = isAdmitted ? admission : 'throttled';
+    return isAdmitted;
   }
 
   /** After a conflict with another change, the call runs again while it holds the rows that it changes. */
@@ -248,7 +260,7 @@ export class Pipeline {
     return event;
   };
 
-  /** Journals a failed call, and returns the error for the client. */
+  /** Journals a failed call unless it is throttled, and returns the error for the client. */
   async #fail(call: PipelineCall, thrown: unknown): Promise<ServiceError> {
     const error = toServiceError(thrown, call.bound.faults);
     const { requestId, service, operation } = call;
@@ -257,6 +269,8 @@ export class Pipeline {
     } else if (isConflict(error.cause)) {
       this.#parts.log.warn('a call failed on write conflicts', { requestId, service, operation });
     }
+    if (call.admission === 'throttled') return error;
+    if (!this.#admit(call, 'refused')) return tooManyEvents('refused');
     try {
       // A committed change took effect, so the journal must record its success.
       await this.#append(call, call.committed ?? this.#parts.encodeEvent(eventFacts(call, error)));
@@ -268,6 +282,7 @@ export class Pipeline {
 
   /** Resolves when the event is durable. Rejects with ServiceError. */
   async #append(call: PipelineCall, event: EncodedEvent): Promise<void> {
+    if (call.admission !== 'throttled') this.#parts.budget?.charge(call, call.admission, event);
     try {
       await this.#parts.journal.append(event);
     } catch (error) {

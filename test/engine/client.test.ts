@@ -1,4 +1,5 @@
 /** The client against one engine end in this process, where each fault can be placed exactly. */
+
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
 import { afterEach, test } from 'node:test';
@@ -7,11 +8,13 @@ import { Domain } from '../../src/engine/domain.ts';
 import { helloHandler, type Routes, routesOf, serveFront } from '../../src/engine/front-connection.ts';
 import { fastLane } from '../../src/engine/lanes/fast.ts';
 import { slowLane } from '../../src/engine/lanes/slow.ts';
+import { encodeBinding } from '../../src/engine/protocol/binding.ts';
 import { EngineClient, type EngineClientOptions } from '../../src/engine/protocol/client.ts';
 import type { Lane } from '../../src/engine/protocol/ipc.ts';
 import type { EndedSession } from '../../src/engine/protocol/session-counters.ts';
 import { makePair } from '../../src/processes/socket-pair.ts';
-import { createKey } from '../support/bindings.ts';
+import { faultNames, statusOf, toServiceError } from '../../src/wire/errors.ts';
+import { createKey, keyBinding } from '../support/bindings.ts';
 import { rounds, seeded } from '../support/random.ts';
 
 const cleanups: (() => void)[] = [];
@@ -242,4 +245,23 @@ test('arbitrary bytes from a front get a reply or close its socket pair, and the
   assert.equal((await client.call('random', { length: 4 })).value.length, 4);
   assert.ok(logged.filter((event) => event === 'front-pair-closed').length > 20);
   assert.equal(logged.includes('request-failed'), false);
+});
+
+test('generating an RSA key gets more time, and KMS reports a timeout as a 503', async (t) => {
+  let now = 0;
+  t.mock.method(performance, 'now', () => now);
+  const { client } = setUp();
+  const failed: string[] = [];
+  const create = (keySpec: string) =>
+    client.call('createMaterial', { binding: encodeBinding({ ...keyBinding, keySpec }) }).catch((thrown) => {
+      const error = toServiceError(thrown, faultNames('kms'));
+      failed.push(`${keySpec} ${statusOf(error)} ${error.code}`);
+    });
+  const [rsa, symmetric] = [create('RSA_4096'), create('SYMMETRIC_DEFAULT')];
+  now = 39_000;
+  await symmetric;
+  assert.deepEqual(failed, ['SYMMETRIC_DEFAULT 503 DependencyTimeoutException']);
+  now = 41_000;
+  await rsa;
+  assert.equal(failed[1], 'RSA_4096 503 DependencyTimeoutException');
 });

@@ -43,9 +43,9 @@ for (const [name, Statement] of Object.entries(hostile))
   });
 
 test('a cached substring does not keep its source alive', () => {
+  const cached = memoize(MIB, (text) => text);
   const bytes = retainedBy(() => {
-    const cached = memoize(MIB, (text) => text);
-    for (let i = 0; i < 500; i += 1) cached(`${i}`.padEnd(50_000).slice(0, 40));
+    for (let i = 0; i < 500; i += 1) cached(Buffer.alloc(50_000, `${i} `).toString().slice(0, 40));
     return cached;
   });
   assert.ok(bytes < MIB, `${bytes} bytes`);

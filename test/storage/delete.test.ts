@@ -1,7 +1,12 @@
 /** Deletions: exactly the objects that a request names go, and under its conditions alone. */
+
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { parseBody, parseEnvelope } from '../../src/audit/entry.ts';
+import { readJournalFiles } from '../../src/audit/journal/read-files.ts';
+import { journalPath } from '../../src/operator/data-files.ts';
+import { collect } from '../audit/sample.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import {
   expectPut,
@@ -138,4 +143,21 @@ test('the size limit of a delete request fits the longest keys, and larger bodie
   assert.equal((await remove(1000)).status, 200);
   const tooLong = await remove(1300);
   assert.deepEqual([tooLong.status, tooLong.code], [400, 'EntityTooLarge']);
+});
+
+test('the journal names every object that was removed, however long the list', async () => {
+  const keys = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(1000, 'k'));
+  await Promise.all(keys.map((key) => put(pathTo('bucket', key), 'x')));
+  const { headers } = await removeKeys('never-there', ...keys);
+  const parts = (await collect(readJournalFiles(journalPath(server.data))))
+    .filter((entry) => parseEnvelope(entry).requestId === headers['x-amz-request-id'])
+    .map((entry) => parseBody(entry)?.additionalEventData);
+  assert.deepEqual(
+    parts.map((data) => `${data?.part}/${data?.parts}`),
+    ['1/2', '2/2'],
+  );
+  assert.deepEqual(
+    parts.flatMap((data) => data?.objects),
+    keys.map((key) => ({ key })),
+  );
 });

@@ -1,7 +1,8 @@
 /** Files that no row names any more are kept for a while, and never in the way. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { readSmallFile } from '../../src/storage/envelope/small-file.ts';
@@ -103,4 +104,28 @@ test('a removed pack is restored if the index refers to its content', async () =
   await second.close();
   await aside.close();
   assert.deepEqual(readdirSync(folder.path('packs')), [gone.pack]);
+});
+
+test('files can be listed and restored while their folders expire', async () => {
+  await using folder = await temporaryFolder();
+  const hours = Array.from({ length: 40 }, (_, hour) => `${hour}`);
+  for (const hour of hours) {
+    mkdirSync(folder.path(`removed/${hour}`), { recursive: true });
+    for (const name of ['a', 'b', 'c']) writeFileSync(folder.path(`removed/${hour}/${name}`), 'x');
+  }
+  const failures: unknown[] = [];
+  const failed = (error: unknown) => failures.push(error);
+  const files = await RemovedFiles.open({
+    folder: folder.path('removed'),
+    days: () => 7,
+    trustedTime: async () => NOW,
+    failed,
+  });
+  const running: Promise<unknown>[] = [];
+  while (failures.length === 0 && readdirSync(folder.path('removed')).length > 0) {
+    running.push(files.names('').catch(failed), files.restore('c', folder.path('c')).catch(failed));
+    await stat(folder.path('removed'));
+  }
+  await Promise.all([...running, files.close()]);
+  assert.deepEqual(failures, []);
 });

@@ -93,6 +93,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       seal: join(data, 'seal'),
       facts: () => options.facts ?? [],
       diskProblem: () => undefined,
+      throttling: () => undefined,
     },
     engines: () => watch.states(),
     hsms: async () => ({ HsmClusters: [], KeyStores: [] }),

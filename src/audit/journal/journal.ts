@@ -162,7 +162,8 @@ export class FileJournal implements Journal {
         yield entry;
         next = entry.index + 1;
       }
-      if (next === before) throw new JournalError('corrupt', `entry ${next} of the journal cannot be found`);
+      if (next === before && next >= this.first)
+        throw new JournalError('corrupt', `entry ${next} of the journal cannot be found`);
     }
   }
 
@@ -179,7 +180,13 @@ export class FileJournal implements Journal {
     const isLast = index >= writer.first || info === undefined;
     const { first, marks } = isLast ? writer : info;
     const sizes = (): Sizes => (isLast ? writer.sizes : info);
-    const reader = await SegmentReader.open(this.#folder, first, markBefore(marks, index), sizes);
+    const reader = await SegmentReader.open(this.#folder, first, markBefore(marks, index), sizes).catch(
+      (error: unknown) => {
+        // Retention may have removed the segment in the meantime.
+        if (first >= this.first) throw error;
+      },
+    );
+    if (reader === undefined) return;
     try {
       for await (const record of reader.records()) {
         if (record.index < index) continue;

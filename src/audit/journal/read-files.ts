@@ -2,10 +2,12 @@
  * Reads a journal from its files alone, with or without a running server. It checks every hash and writes nothing. The
  * last entries may not be durable yet, so a server that is killed may not have acknowledged them.
  */
+
 import { readdir, stat } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type JournalEntry, JournalError } from '../contract.ts';
 import { eventId } from '../entry.ts';
+import { isExpired } from './retention.ts';
 import { HEADER_SIZE, segmentPath, segmentsAmong } from './segment-file.ts';
 import { readSegmentIndex, type SegmentInfo } from './segment-index.ts';
 import { type Mark, SegmentReader, type SegmentRecord, type Sizes } from './segment-reader.ts';
@@ -109,7 +111,13 @@ async function* readSegment(
   for (;;) {
     // Check this before reading, because a segment is complete only once there is a later one.
     const isClosed = (await journalSegments(folder)).some((index) => index > first);
-    const end: PartEnd = yield* readPart(folder, first, from, mark);
+    let end: PartEnd;
+    try {
+      end = yield* readPart(folder, first, from, mark);
+    } catch (error) {
+      if (await isExpired(folder, first)) return true;
+      throw error;
+    }
     if (isClosed && !end.isWhole) throw end.damage;
     if (isClosed) return true;
     if (!end.isWhole) await checkEnd(folder, first, end.mark);

@@ -29,6 +29,10 @@ export async function readRetentionStart(folder: string): Promise<RetentionStart
   return kept;
 }
 
+/** Whether retention has removed the segment, or is removing it. A reader asks this when it cannot open one. */
+export const isExpired = async (folder: string, first: number): Promise<boolean> =>
+  first < (await readRetentionStart(folder)).first;
+
 function parseKept(text: string): RetentionStart | undefined {
   try {
     const { first, chain } = JSON.parse(text) as Partial<RetentionStart>;

@@ -55,7 +55,6 @@ const SWEEP_MS = 100;
 export class ClientLane {
   readonly #hooks: LaneHooks;
   readonly #limits: LaneLimits;
-  /** Ordered by call time, and therefore by deadline. */
   readonly #pending = new Map<number, Pending>();
   readonly #measure = new Writer();
   #pendingBytes = 0;
@@ -95,7 +94,7 @@ export class ClientLane {
     this.#greet();
   }
 
-  call(name: MessageName, request: unknown): Promise<unknown> {
+  call(name: MessageName, request: unknown, deadlineMs = this.#limits.deadlineMs): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const refusal = this.#refusal();
       if (refusal !== undefined) {
@@ -111,7 +110,7 @@ export class ClientLane {
         reject(new EngineError('refused', error instanceof Error ? error.message : 'cannot be encoded'));
         return;
       }
-      const due = performance.now() + this.#limits.deadlineMs;
+      const due = performance.now() + deadlineMs;
       this.#pending.set(id, { name, request, size, due, resolve, reject, sent: sendNow });
       this.#pendingBytes += size;
       this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref();
@@ -234,9 +233,10 @@ export class ClientLane {
   #sweep(): void {
     const now = performance.now();
     for (const [id, call] of this.#pending) {
-      if (call.due > now) return;
+      if (call.due > now) continue;
       this.#take(id)?.reject(new EngineError('unavailable', 'no answer from the engine in time'));
     }
+    if (this.#pending.size > 0) return;
     clearInterval(this.#sweeper);
     this.#sweeper = undefined;
   }

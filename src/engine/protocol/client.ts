@@ -42,6 +42,11 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 
 /** The limit of concurrent RSA key generations, each of which can occupy a processor for seconds. */
 const GENERATED_AT_ONCE = 2;
+/**
+ * RSA key generation gets this many times the deadline. The engine cannot abandon it, so after an early timeout each
+ * retry would wait behind it. With the time in the queue, the default stays below the 60 s that SDKs wait.
+ */
+const GENERATION_DEADLINES = 4;
 const SLOW_AT_ONCE = 16;
 
 interface Bound {
@@ -104,9 +109,11 @@ export class EngineClient implements Engine {
   #callInTurn(name: MessageName, request: Bound): Promise<unknown> {
     const { deadlineMs = DEADLINE_MS } = this.#options;
     const due = performance.now() + deadlineMs;
-    const queue = generatesRsaKey(name, request) ? this.#generating : this.#slow;
+    const isGeneration = generatesRsaKey(name, request);
+    const timeoutMs = isGeneration ? GENERATION_DEADLINES * deadlineMs : deadlineMs;
+    const queue = isGeneration ? this.#generating : this.#slow;
     return queue.run(fieldOf(request.binding, 'account'), () => {
-      if (performance.now() <= due) return this.#lanes.slow.call(name, request);
+      if (performance.now() <= due) return this.#lanes.slow.call(name, request, timeoutMs);
       return Promise.reject(new EngineError('unavailable', 'too many slow calls wait for the engine'));
     });
   }

@@ -27,8 +27,9 @@ const KEPT = 'kept.json';
  * entry. Rejects with JournalError.
  */
 export async function journalUpTo(folder: string, end: number): Promise<JournalCut> {
+  const kept = await readRetentionStart(folder);
   const names = await readdir(folder);
-  const firsts = segmentsAmong(names).filter((first) => first < end);
+  const firsts = segmentsAmong(names).filter((first) => first >= kept.first && first < end);
   const last = firsts.at(-1);
   if (last === undefined) throw damaged(folder, 0, `it has no entry ${end - 1}`);
   const files: JournalFile[] = [];

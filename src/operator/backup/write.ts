@@ -3,10 +3,12 @@
  * so that it covers every change in the copied store. The folder gets its final name only when it is complete and
  * durable.
  */
+
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Journal } from '../../audit/contract.ts';
+import { isExpired, readRetentionStart } from '../../audit/journal/retention.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Store } from '../../store/contract.ts';
@@ -132,7 +134,19 @@ async function writeParts(source: BackupSource, options: WriteOptions, folder: s
   return manifest;
 }
 
-async function copyJournal(from: string, to: string, end: number, { progress, signal }: WriteOptions) {
+/** Starts again if retention removes segments meanwhile, because they would be missing or contradict `kept.json`. */
+export async function copyJournal(from: string, to: string, end: number, options: WriteOptions) {
+  for (;;) {
+    const { first } = await readRetentionStart(from);
+    const copying = copyJournalFiles(from, to, end, options);
+    await Promise.allSettled([copying]);
+    if (first >= end || !(await isExpired(from, first))) return copying;
+    await rm(to, { recursive: true });
+    await makeFolder(to);
+  }
+}
+
+async function copyJournalFiles(from: string, to: string, end: number, { progress, signal }: WriteOptions) {
   const cut = await journalUpTo(from, end);
   const total = cut.files.reduce((sum, { size }) => sum + size, 0);
   const files: BackupFile[] = [];

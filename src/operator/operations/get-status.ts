@@ -46,8 +46,10 @@ const output = structure(
         LastEntry: text,
         /** How many entries are missing from the journal's end, if it was truncated before the start. */
         MissingEntries: count,
+        /** Present if calls were throttled in the last minute to save disk space. */
+        Throttled: text,
       },
-      ['LastEntry', 'MissingEntries'],
+      ['LastEntry', 'MissingEntries', 'Throttled'],
     ),
     Accounts: count,
     Jobs: structure(
@@ -83,6 +85,7 @@ export const getStatus = (parts: OperatorParts): Operation =>
         parts.hsms(),
       ]);
       const diskProblem = server.diskProblem();
+      const throttling = server.throttling();
       return {
         Version: server.version,
         NodeVersion: process.version,
@@ -102,6 +105,7 @@ export const getStatus = (parts: OperatorParts): Operation =>
         })),
         Journal: {
           Entries: journal.size,
+          ...(throttling === undefined ? {} : { Throttled: throttling }),
           ...(journal.size === 0 ? {} : { LastEntry: isoTime(journal.lastTime) }),
           ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
         },

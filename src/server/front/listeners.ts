@@ -1,4 +1,5 @@
 /** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
+
 import { lockholmVersion } from '../../cli/version.ts';
 import { cloudHsmService } from '../../cloudhsm/service.ts';
 import { metadata as iam } from '../../core/shapes/iam.ts';
@@ -37,11 +38,12 @@ import { recordDeclarations } from '../../operator/record-declarations.ts';
 import { operatorService } from '../../operator/service.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
 import type { StorageCheck } from '../../storage/objects/content/storage-check.ts';
-import { DiskSpaceMonitor } from '../../store/disk-space.ts';
+import { DiskSpaceMonitor, freeSpace } from '../../store/disk-space.ts';
 import { AwsJson } from '../../wire/aws-json.ts';
 import { AwsQuery } from '../../wire/aws-query/protocol.ts';
 import { HttpListener, type ListenerLimits } from '../../wire/http/listener.ts';
 import { addressMatcher, clientOf } from '../../wire/http/trusted-proxies.ts';
+import { JournalBudget } from '../../wire/journal-budget.ts';
 import { OperatorJson, operatorCaller } from '../../wire/operator-json.ts';
 import { Pipeline } from '../../wire/pipeline.ts';
 import type { Protocol } from '../../wire/protocol.ts';
@@ -92,8 +94,15 @@ export async function startListening(
     rows,
     bindsRoot: () => enforcement.isOn,
   });
+  const budget = new JournalBudget({
+    bytesPerDay: () => live.current.journalBudget,
+    freeBytes: () => freeSpace(journalPath(data)).bytes,
+    clock,
+    log,
+  });
   const pipeline = new Pipeline({
     ...storage.events,
+    budget,
     rows,
     authorizer,
     log,
@@ -136,6 +145,7 @@ export async function startListening(
       region,
       facts: () => live.current.facts,
       diskProblem: () => disks.problem ?? s3.disk.problem,
+      throttling: () => budget.problem,
     },
     live,
     s3.check,

@@ -198,14 +198,14 @@ export async function openS3(
     s3,
     clock,
     isTimeKnown,
-    commit: ({ id, value: { account, region } }, { name, ...ended }, change) =>
+    commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
       own.commit(change, {
         ...own.begin(),
         account,
         region,
         name,
         resources: [bucketArn(id)],
-        additionalEventData: { bucketName: id, lifecycle: { ...ended } },
+        additionalEventData: { bucketName: id, lifecycle: { rules }, objects },
       }),
   });
   closing.defer(stopLifecycles);

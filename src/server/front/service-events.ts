@@ -71,7 +71,7 @@ export function serviceEvents<Name extends string = ServiceEvent['name']>({
       });
       await rows.commit({ ...change, event });
       await journal.append(event);
-      journalled(eventId);
+      for (const { id } of [event, ...(event.copies ?? [])]) journalled(id);
     },
   };
 }

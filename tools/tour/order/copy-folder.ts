@@ -1,19 +1,25 @@
 /** Takes a point-in-time copy of a running server's data folder, like a disk snapshot. */
+
 import { cpSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { journalPath, storePath } from '../../../src/operator/data-files.ts';
+import { ignoreMissing } from '../../../src/store/missing-files.ts';
 
 const TRIES = 50;
 const PAUSE_MS = 100;
 
-/** Retries if the store or journal was written during the copy, because the copy could be inconsistent. */
+/** Retries if the store or journal was written or a file was removed, because the copy could be inconsistent. */
 export async function copyFolder(data: string, to: string): Promise<void> {
   for (let tries = 0; tries < TRIES; tries += 1) {
     const before = written(data);
-    cpSync(data, to, { recursive: true, filter: (source) => !lstatSync(source).isSocket() });
-    if (written(data) === before) return;
-    rmSync(to, { recursive: true });
+    try {
+      cpSync(data, to, { recursive: true, filter: (source) => !lstatSync(source).isSocket() });
+      if (written(data) === before) return;
+    } catch (error) {
+      ignoreMissing(error);
+    }
+    rmSync(to, { recursive: true, force: true });
     await wait(PAUSE_MS);
   }
   throw new Error(`${data} was written to whenever it was copied`);

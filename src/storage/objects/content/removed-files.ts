@@ -3,9 +3,11 @@
  * `objects/removed`, in one folder per hour. They are limited to a share of the free disk space, so that they never
  * fill the disk.
  */
-import { link, mkdir, readdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
+
+import { link, mkdir, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DAY_MS } from '../../../core/clock.ts';
+import { ignoreMissing, isMissingFile, listIfExists } from '../../../store/missing-files.ts';
 import { spaceForObjects } from './disk-reserve.ts';
 
 const HOUR_MS = 3_600_000;
@@ -73,7 +75,7 @@ export class RemovedFiles {
   async names(suffix: string): Promise<Set<string>> {
     const names = new Set<string>();
     for (const hour of await this.#hours())
-      for (const name of await readdir(join(this.#parts.folder, hour)))
+      for (const name of await listIfExists(join(this.#parts.folder, hour)))
         if (name.endsWith(suffix)) names.add(name);
     return names;
   }
@@ -85,7 +87,7 @@ export class RemovedFiles {
         await rename(join(this.#parts.folder, hour, name), path);
         return true;
       } catch (error) {
-        if (!isAbsent(error)) throw error;
+        if (!isMissingFile(error)) throw error;
       }
     return false;
   }
@@ -121,15 +123,14 @@ export class RemovedFiles {
       const { blocks } = await stat(path);
       const hour = String(Math.floor((await this.#parts.trustedTime()) / HOUR_MS));
       const folder = join(this.#parts.folder, hour);
-      const target = join(folder, name);
-      await move(path, target).catch(async (error: unknown) => {
-        if (!isAbsent(error)) throw error;
+      // The folder may be new, or may have been emptied and removed just now.
+      while (!(await move(path, join(folder, name)).then(() => true, ignoreMissing))) {
+        await stat(path);
         await mkdir(folder, { recursive: true, mode: FOLDER_MODE });
-        await move(path, target);
-      });
+      }
       this.#bytes += blocks * STAT_BLOCK_SIZE;
     } catch (error) {
-      if (isAbsent(error)) return;
+      if (isMissingFile(error)) return;
       // The disk may be too full for a directory entry, or the file system may lack hard links.
       await otherwise(path);
     }
@@ -159,12 +160,12 @@ export class RemovedFiles {
 
   async #empty(hour: string, isEnough: () => boolean): Promise<void> {
     const folder = join(this.#parts.folder, hour);
-    for (const name of await readdir(folder)) {
+    for (const name of await listIfExists(folder)) {
       if (isEnough() || this.#closed) return;
       const path = join(folder, name);
-      const { blocks } = await stat(path);
-      await rm(path);
-      this.#bytes -= blocks * STAT_BLOCK_SIZE;
+      const bytes = await allocatedBytes(path);
+      await rm(path, { force: true });
+      this.#bytes -= bytes;
     }
     // This fails if a file was added in the meantime.
     await rmdir(folder).catch(() => undefined);
@@ -172,16 +173,16 @@ export class RemovedFiles {
 
   async #measure(): Promise<void> {
     for (const hour of await this.#hours())
-      for (const name of await readdir(join(this.#parts.folder, hour))) {
+      for (const name of await listIfExists(join(this.#parts.folder, hour))) {
         if (this.#closed) return;
-        const { blocks } = await stat(join(this.#parts.folder, hour, name));
-        this.#bytes += blocks * STAT_BLOCK_SIZE;
+        const bytes = await allocatedBytes(join(this.#parts.folder, hour, name));
+        this.#bytes += bytes;
       }
   }
 
   /** Returns the names of the hourly folders, oldest first. */
   async #hours(): Promise<readonly string[]> {
-    const names = (await readdir(this.#parts.folder)).filter((name) => /^\d+$/.test(name));
+    const names = (await listIfExists(this.#parts.folder)).filter((name) => /^\d+$/.test(name));
     return names.sort((a, b) => Number(a) - Number(b));
   }
 
@@ -198,4 +199,6 @@ export class RemovedFiles {
   }
 }
 
-const isAbsent = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
+/** Returns the disk space that a file takes, or 0 if it has been removed or restored. */
+const allocatedBytes = async (path: string): Promise<number> =>
+  ((await stat(path).catch(ignoreMissing))?.blocks ?? 0) * STAT_BLOCK_SIZE;

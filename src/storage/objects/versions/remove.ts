@@ -1,5 +1,6 @@
 /** Deletes objects and versions. All deletions of a request are committed together. */
-import type { ServiceError } from '../../../core/errors.ts';
+import { ServiceError } from '../../../core/errors.ts';
+import { type JsonObject, withoutUndefined } from '../../../core/json.ts';
 import { noSuchKey, preconditionFailed } from '../errors.ts';
 import { isLocked, lockedObject } from '../lock.ts';
 import { type DeleteConditions, failedCondition, isConditional } from '../requests/conditions.ts';
@@ -40,8 +41,27 @@ export async function removeObjects(
     [...byKey].map(([key, ofKey]) => removeVersions(bucket, key, ofKey, outcomes, call, s3)),
   );
   const written = changes.filter(({ change }) => change.put !== undefined);
+  const changed = new Set([...byKey.keys()].filter((_, i) => changes[i]?.change.put !== undefined));
+  call.record.additionalEventData = { objects: listRemoved(removals, outcomes, changed) };
   if (written.length > 0) await commitVersions(written, {}, bucket, call, s3);
   return removals.map((removal) => outcomes.get(removal) ?? {});
+}
+
+/** Returns the removals that succeeded, as the journal names them. Keys that do not change are left out. */
+function listRemoved(
+  removals: readonly Removal[],
+  outcomes: ReadonlyMap<Removal, Removed | ServiceError>,
+  changed: ReadonlySet<string>,
+): readonly JsonObject[] {
+  return removals.flatMap<JsonObject>((removal) => {
+    const outcome = outcomes.get(removal);
+    if (outcome instanceof ServiceError || !changed.has(removal.key)) return [];
+    return withoutUndefined({
+      key: removal.key,
+      versionId: removal.version,
+      deleteMarkerVersionId: outcome?.marker,
+    });
+  });
 }
 
 /** Prepares the removals for one key: it removes the specified versions first, then adds any delete marker. */
