@@ -38,11 +38,11 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
     const reached = address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'ADDRESS-OF-THIS-MACHINE:');
     print(
       `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n` +
-        `The server that is to use them needs a copy of ${keyFile}, and:\n` +
+        `To use them, a server needs a copy of ${keyFile}, and:\n` +
         `  lockholm serve --hsm-host ${reached} --hsm-host-key COPY\n` +
         'Anyone with that file can create and remove HSMs here, but cannot open them.' +
         (sealBesideData
-          ? '\n\nThe seal lies beside the HSMs: it opens those in unattended mode. Keep it elsewhere with --seal.'
+          ? '\n\nThe seal is stored beside the HSMs, and unlocks those in unattended mode. Keep it elsewhere with --seal.'
           : ''),
     );
     const { exitCode, refusal } = await stopped;

@@ -86,7 +86,7 @@ function registerKeys(key: Command): void {
   registerSharing(key, {
     name: 'share',
     message: 'shareKey',
-    description: 'let another crypto user use a key: not delete, wrap or share it',
+    description: 'let another crypto user use a key, but not delete, wrap or share it',
     done: 'may use',
   });
   registerSharing(key, {

@@ -13,7 +13,7 @@ export function registerInit(program: Command): void {
     .addHelpText('after', '\nThe form of the file: schemas/init.json and docs/init.md.')
     .action((path: string) => {
       const documents = check(path);
-      print(`${path} is in order: ${documents} ${documents === 1 ? 'document' : 'documents'}.`);
+      print(`${path} is valid: ${documents} ${documents === 1 ? 'document' : 'documents'}.`);
     });
 }
 

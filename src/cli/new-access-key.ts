@@ -91,7 +91,7 @@ async function writeProfiles({ file, profile }: ProfileLocation, made: NewKey): 
 /** Explains when to use the administrator's key and when the root's. */
 const advice = (profile: string): string =>
   `For daily work use profile ${profile}: the user administrator.\n` +
-  `Keep ${rootProfile(profile)}, the account's root, for the day when the administrator is locked out.\n`;
+  `Keep ${rootProfile(profile)}, the account's root, in case the administrator is locked out.\n`;
 
 function showKey(profile: string, made: NewKey): void {
   const { accountId, root, endpoint, region } = made;

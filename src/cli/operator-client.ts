@@ -137,7 +137,7 @@ function unreachable(data: string, error: NodeJS.ErrnoException): Failure {
     case 'ECONNRESET':
     case 'EPIPE':
       return new Failure(
-        'The server stopped before it answered. Whether the command took effect is in its journal: lockholm audit tail',
+        'The server stopped before it answered. To see whether the command took effect: lockholm audit tail',
       );
     default:
       return new Failure(`The server on ${data} cannot be reached: ${error.message}`, undefined, error);

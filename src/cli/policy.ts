@@ -8,7 +8,7 @@ import { registerWhoCan } from './policy/who-can.ts';
 export function registerPolicy(program: Command): void {
   const policy = program
     .command('policy')
-    .description('explain, enforce, reset and test policies, and list whom they let use a key');
+    .description('explain, enforce, reset and test policies, and list who can use a key');
   registerWhoCan(policy);
   registerExplain(policy);
   registerEnforce(policy);

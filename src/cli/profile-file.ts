@@ -16,7 +16,7 @@ export interface ProfileLocation {
 /** Returns the name, or throws a Failure if it is not a valid profile name. */
 export function requireProfileName(name: string): string {
   if (isProfileName(name)) return name;
-  throw new Failure('A profile has letters, digits and . _ @ - in its name, 128 at most.', EXIT_USAGE);
+  throw new Failure('A profile name may have up to 128 letters, digits and . _ @ - characters.', EXIT_USAGE);
 }
 
 /** Rejects with a Failure if the file is not writable, already has the profile, or is accessible to other users. */

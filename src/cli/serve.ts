@@ -70,7 +70,7 @@ function showReady(served: ServerSummary): void {
   if (caBundle !== undefined) {
     lines.push(
       '',
-      'These two make clients trust its certificate: AWS SDKs and the aws command, and programs on Node:',
+      'To trust its certificate, set the first variable for AWS SDKs and the aws command, the second for Node programs:',
       `  export AWS_CA_BUNDLE=${quoteForShell(caBundle)}`,
       `  export NODE_EXTRA_CA_CERTS=${quoteForShell(caBundle)}`,
     );
@@ -78,9 +78,9 @@ function showReady(served: ServerSummary): void {
   if (sealBesideData && !dev) {
     lines.push(
       '',
-      `The seal ${seal} lies beside the data: whoever takes this folder can read everything that it protects.`,
-      'For more than a trial keep it where a thief of the data does not get it, on another disk or a stick: stop the',
-      'server, move the file, and start again with --seal and where it is now.',
+      `The seal ${seal} is stored beside the data: anyone with this folder can read everything that it protects.`,
+      'For real data, keep it on another disk or a USB drive, so that the two cannot be stolen together: stop the',
+      'server, move the file, and start again with --seal set to its new path.',
     );
   }
   print(lines.join('\n'));

@@ -49,7 +49,7 @@ const factsOf = (status: Status): readonly Fact[] => [
 ];
 
 function sealText({ Seal, Sealed }: Status): string {
-  const beside = Seal.BesideData ? ', beside the data: who takes both can read everything' : '';
+  const beside = Seal.BesideData ? ', beside the data: anyone with both can read everything' : '';
   return `${Sealed ? 'SEALED' : 'open'}, a ${Seal.Kind} (${Seal.Path}${beside})`;
 }
 
@@ -70,7 +70,7 @@ function journalText({
   const held = LastEntry === undefined ? 'empty' : `${Entries} entries, the last at ${LastEntry}`;
   const lines = Throttled === undefined ? [held] : [held, `THROTTLED: ${Throttled}`];
   if (MissingEntries === undefined) return lines;
-  return [...lines, `CUT SHORT before this start: ${MissingEntries} entries are gone from its end`];
+  return [...lines, `TRUNCATED before this start: ${MissingEntries} entries are gone from its end`];
 }
 
 function jobsText({ Jobs }: Status): readonly string[] {

@@ -23,23 +23,23 @@ export function registerWait(program: Command): void {
     .action(({ endpoint, timeout }: Options) => untilReady(endpoint, Number(timeout) * 1000));
 }
 
-async function untilReady(endpoint: string, patienceMs: number): Promise<void> {
+async function untilReady(endpoint: string, timeoutMs: number): Promise<void> {
   if (!URL.canParse(endpoint)) throw new Failure(`${endpoint} is not a URL.`, EXIT_USAGE);
-  if (!(patienceMs > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
-  const deadline = performance.now() + patienceMs;
+  if (!(timeoutMs > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
+  const deadline = performance.now() + timeoutMs;
   for (;;) {
     const problem = await problemOf(new URL('/healthz', endpoint), deadline - performance.now());
     if (problem === undefined) return;
     if (performance.now() + POLL_MS > deadline)
-      throw new Failure(`The server at ${endpoint} is not ready after ${patienceMs / 1000} s: ${problem}`);
+      throw new Failure(`The server at ${endpoint} is not ready after ${timeoutMs / 1000} s: ${problem}`);
     await delay(POLL_MS);
   }
 }
 
 /** Undefined if the server is ready. */
-async function problemOf(health: URL, patienceMs: number): Promise<string | undefined> {
+async function problemOf(health: URL, timeoutMs: number): Promise<string | undefined> {
   try {
-    const response = await fetch(health, { signal: AbortSignal.timeout(Math.max(1, Math.ceil(patienceMs))) });
+    const response = await fetch(health, { signal: AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs))) });
     const text = await response.text();
     return response.ok ? undefined : text;
   } catch (error) {

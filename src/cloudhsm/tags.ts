@@ -25,7 +25,7 @@ export function chosenMode(tags: readonly Tag[]): Mode | undefined {
   const chosen = tags.find(({ Key }) => Key === MODE_TAG)?.Value;
   if (chosen === undefined) return undefined;
   const mode = modes.find((each) => each === chosen);
-  if (mode === undefined) throw tagError(`The value of ${MODE_TAG} is ${modes.join(' or ')}.`);
+  if (mode === undefined) throw tagError(`The value of ${MODE_TAG} must be ${modes.join(' or ')}.`);
   return mode;
 }
 

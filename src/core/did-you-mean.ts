@@ -6,14 +6,14 @@ export function didYouMean(name: string, known: readonly string[]): string {
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
 }
 
-/** Returns up to `most` known names that are similar to `name`, closest first. */
-export function nearest(name: string, known: readonly string[], most = 1): readonly string[] {
+/** Returns up to `max` known names that are similar to `name`, closest first. */
+export function nearest(name: string, known: readonly string[], max = 1): readonly string[] {
   const allowed = Math.max(2, Math.floor(name.length / 4));
   return known
     .map((other) => ({ other, distance: editDistance(name, other) }))
     .filter(({ distance }) => distance <= allowed)
     .sort((a, b) => a.distance - b.distance)
-    .slice(0, most)
+    .slice(0, max)
     .map(({ other }) => other);
 }
 

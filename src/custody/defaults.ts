@@ -40,7 +40,11 @@ function roots(facts: readonly Fact[]): readonly Fact[] {
       ? assume('the operator has a root', { fact: 'party', party, kind: 'root', owner: OPERATOR })
       : []),
     ...bare.flatMap((host = '') =>
-      assume('nobody says whose host this is: the operator’s', { fact: 'root', party, host }),
+      assume('nobody declared who owns this host, so it counts as the operator’s', {
+        fact: 'root',
+        party,
+        host,
+      }),
     ),
   ];
 }
@@ -59,7 +63,7 @@ function users(facts: readonly Fact[]): readonly Fact[] {
     ),
     ...open.flatMap(({ process }) =>
       [...holders].flatMap((party) =>
-        assume('nobody says that the process has a user of its own', {
+        assume('nobody declared that the process has a user of its own', {
           fact: 'account',
           party,
           user: shared(process),
@@ -83,7 +87,7 @@ function wrapping(facts: readonly Fact[]): readonly Fact[] {
           .flatMap(({ material }) => {
             const known = answers.filter((one) => one.process === process && one.material === material);
             if (known.length > 0 && known.every(({ answer }) => answer === 'no')) return [];
-            return assume('nobody says that the material cannot be wrapped out', {
+            return assume('nobody declared that the material cannot be exported', {
               fact: 'accepts',
               process,
               credential,
@@ -106,7 +110,7 @@ function origins(facts: readonly Fact[]): readonly Fact[] {
     ...[...new Set(materials)]
       .filter((material) => !known.has(material))
       .flatMap((material) =>
-        assume('nobody says where the material was made', { fact: 'came', material, from: 'outside' }),
+        assume('nobody declared where the material was made', { fact: 'came', material, from: 'outside' }),
       ),
   ];
 }
@@ -145,7 +149,7 @@ function openNetwork(facts: readonly Fact[]): readonly Fact[] {
     ...open.flatMap(({ process, state, host = OPERATORS_HOST }) => {
       const wire = `network before ${process}`;
       return assume(
-        'nobody says that calls are encrypted',
+        'nobody declared that calls are encrypted',
         { fact: 'proc', process: wire, role: 'network', host, user: wire, state },
         { fact: 'account', party: NETWORK, user: wire },
         ...factsOfKind(facts, 'passes')
@@ -154,7 +158,7 @@ function openNetwork(facts: readonly Fact[]): readonly Fact[] {
       );
     }),
     ...(open.length > 0
-      ? assume('nobody says who carries the calls', {
+      ? assume('nobody declared who carries the calls', {
           fact: 'party',
           party: NETWORK,
           kind: 'network',
@@ -172,7 +176,7 @@ function parties(facts: readonly Fact[]): readonly Fact[] {
     ...partiesIn(facts)
       .filter((party) => !known.has(party))
       .flatMap((party) =>
-        assume('nobody says whose this party is: the operator’s', {
+        assume('nobody declared whom this party belongs to, so it counts as the operator’s', {
           fact: 'party',
           party,
           kind: 'party',

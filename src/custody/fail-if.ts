@@ -57,11 +57,11 @@ export function parseCondition(text: string): Condition {
   const question = Object.hasOwn(questionWords, word) ? questionWords[word] : undefined;
   if (match === null) throw invalidCondition(text, 'a condition has three words: ACTOR QUESTION ANSWER');
   if (question === undefined)
-    throw invalidCondition(text, `QUESTION is one of ${Object.keys(questionWords).join(', ')}`);
+    throw invalidCondition(text, `QUESTION must be one of ${Object.keys(questionWords).join(', ')}`);
   if (holdsFor(answer) === undefined)
     throw invalidCondition(
       text,
-      `ANSWER is one of ${Object.keys(answers).join(', ')}, or needs- with letters of ${LETTERS.join(', ')} joined by +`,
+      `ANSWER must be one of ${Object.keys(answers).join(', ')}, or needs- with letters of ${LETTERS.join(', ')} joined by +`,
     );
   return { text, actor, question, answer };
 }

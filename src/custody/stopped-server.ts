@@ -2,7 +2,7 @@
 import { assumed } from './basis.ts';
 import type { Fact, Facts } from './facts.ts';
 
-const supposed = assumed('the question is what holds while it is stopped');
+const supposed = assumed('the report was requested for a stopped server');
 
 const RUNNING_MACHINE = 'thief-of-running-machine';
 const STOPPED_MACHINE = 'thief-of-stopped-machine';

@@ -84,7 +84,8 @@ export function serveFront(socket: Socket, routes: Routes, log: Log): void {
   };
   const run = (id: number, route: Route, request: unknown): void => {
     try {
-      if (route.handle === undefined) throw new EngineError('refused', 'this lane answers no such message');
+      if (route.handle === undefined)
+        throw new EngineError('refused', 'this lane does not handle this message');
       const reply = route.handle(request, session);
       if (reply instanceof Promise) wait(id, route, reply);
       else answer(id, route, reply);

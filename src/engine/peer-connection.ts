@@ -97,7 +97,7 @@ export class PeerConnection {
     if (rootKey.length !== ROOT_KEY_SIZE) throw new FrameError('the root key has the wrong size');
     const knew = this.#domain.root !== undefined;
     if (!this.#domain.setRootKey(rootKey as Buffer))
-      throw new FrameError('another root key than the one held');
+      throw new FrameError('the root key differs from the loaded one');
     if (!knew) this.#events.rootHeld();
     this.#takeState(blob);
   }

@@ -7,8 +7,8 @@ import type { HostedHsm } from './hosted-hsm.ts';
 const connecting: readonly (HsmState | undefined)[] = ['behind', 'active'];
 
 /** Both ends report a lost connection, so wait a moment and make one new pair for both reports. */
-const FIRST_MS = 200;
-const MOST_MS = 2_000;
+const FIRST_DELAY_MS = 200;
+const MAX_DELAY_MS = 2_000;
 
 interface Connection {
   readonly ends: readonly [HostedHsm, HostedHsm];
@@ -31,7 +31,7 @@ export class PeerSockets {
     const connection = this.#connections.get(keyOf(one, other));
     if (connection === undefined) return;
     this.#connectAfter(connection, connection.waitMs);
-    connection.waitMs = Math.min(MOST_MS, connection.waitMs * 2);
+    connection.waitMs = Math.min(MAX_DELAY_MS, connection.waitMs * 2);
   }
 
   remove(hsm: HostedHsm): void {
@@ -43,7 +43,7 @@ export class PeerSockets {
     if (!canConnect(one, other)) {
       this.#drop(key);
     } else if (!this.#connections.has(key)) {
-      const connection: Connection = { ends: [one, other], timer: undefined, waitMs: FIRST_MS };
+      const connection: Connection = { ends: [one, other], timer: undefined, waitMs: FIRST_DELAY_MS };
       this.#connections.set(key, connection);
       this.#connectAfter(connection, 0);
     }

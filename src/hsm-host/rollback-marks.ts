@@ -65,7 +65,7 @@ export class RollbackMarks {
       throw error;
     }
     const mark = FORM.exec(text);
-    if (mark === null) throw new Error(`${this.#path(hsmId)} is not a mark of an HSM`);
+    if (mark === null) throw new Error(`${this.#path(hsmId)} is not an HSM rollback mark`);
     const [records = 0, changes = 0, saved = 0] = [mark[1], mark[3], mark[4]].map(Number);
     return { records, tag: Buffer.from(mark[2] ?? '', 'hex'), changes, saved };
   }

@@ -167,13 +167,13 @@ export class ClientConnections {
         return {};
       },
       login: async (request) => {
-        if (session !== undefined) throw new HsmError('state', 'this connection has a login');
+        if (session !== undefined) throw new HsmError('state', 'this connection is already logged in');
         const caller = { source, hasUnlockCode: proof.isProven };
         const begun = await this.#login(request, caller, socket, forget);
         // The connection may have been closed, or have logged in, while the password was checked.
         if (link.closed || session !== undefined) {
           machine.sessions.remove(begun);
-          throw new HsmError('state', 'this connection is closed, or has a login');
+          throw new HsmError('state', 'this connection is closed or already logged in');
         }
         session = begun;
         return { role: userRoles.indexOf(begun.role), session: machine.session };

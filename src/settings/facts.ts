@@ -79,7 +79,7 @@ function declaredFact(item: unknown, path: readonly (string | number)[]): Declar
   const fact = names.find((name) => name === fields.fact);
   if (fact === undefined) {
     const hint = didYouMean(String(fields.fact), names);
-    throw new NotAllowed(`fact is one of ${names.join(', ')}${hint}`, [...path, 'fact']);
+    throw new NotAllowed(`fact must be one of ${names.join(', ')}${hint}`, [...path, 'fact']);
   }
   refuseUnknown(fields, fact, path);
   const value = (key: string) => textOf(fields, key, fact, path);
@@ -89,11 +89,11 @@ function declaredFact(item: unknown, path: readonly (string | number)[]): Declar
   );
   for (const [key, allowed] of Object.entries(words)) {
     if (about[key] !== undefined && !allowed.includes(about[key]))
-      throw new NotAllowed(`${key} is one of ${allowed.join(', ')}`, [...path, key]);
+      throw new NotAllowed(`${key} must be one of ${allowed.join(', ')}`, [...path, key]);
   }
   if (about.until !== undefined) dateOf(about.until, 'until', path);
   if (about.k !== undefined && !/^[1-9][0-9]{0,3}$/.test(about.k))
-    throw new NotAllowed('k is a whole number from 1 to 9999', [...path, 'k']);
+    throw new NotAllowed('k must be an integer from 1 to 9999', [...path, 'k']);
   return {
     fact,
     about,
@@ -120,7 +120,7 @@ function groupOf({ group }: Fields, path: readonly (string | number)[]): string 
     typeof item === 'string' && item.trim() !== '' && item.length <= MAX_TEXT && !item.includes(',');
   if (Array.isArray(group) && group.length > 0 && group.length <= MAX_GROUP && group.every(isName))
     return group.join(', ');
-  throw new NotAllowed('group is a list of parties, whose names have no comma', [...path, 'group']);
+  throw new NotAllowed('group must be a list of parties whose names have no comma', [...path, 'group']);
 }
 
 function textOf(fields: Fields, key: string, fact: FactName, path: readonly (string | number)[]): string {
@@ -128,7 +128,7 @@ function textOf(fields: Fields, key: string, fact: FactName, path: readonly (str
   if (value === undefined) throw new NotAllowed(`${fact} needs ${key}`, path);
   if (typeof value !== 'string' || value.trim() === '' || value.length > MAX_TEXT) {
     throw new NotAllowed(
-      `${key} is a text of 1 to ${MAX_TEXT} characters (quote it if YAML takes it for a number)`,
+      `${key} must be a string of 1 to ${MAX_TEXT} characters (quote it if YAML takes it for a number)`,
       [...path, key],
     );
   }
@@ -137,5 +137,5 @@ function textOf(fields: Fields, key: string, fact: FactName, path: readonly (str
 
 function dateOf(value: string, key: string, path: readonly (string | number)[]): string {
   if (ISO.test(value) && !Number.isNaN(Date.parse(value))) return value;
-  throw new NotAllowed(`${key} is a date such as 2026-11-24 or 2026-11-24T09:30:00Z`, [...path, key]);
+  throw new NotAllowed(`${key} must be a date such as 2026-11-24 or 2026-11-24T09:30:00Z`, [...path, key]);
 }

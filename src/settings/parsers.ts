@@ -113,9 +113,9 @@ export const networks: Parser<readonly string[]> = (raw) => {
   const found = list(raw, allowed);
   for (const network of found) {
     const [address = '', bits, ...more] = network.split('/');
-    const most = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;
-    const isNetwork = bits === undefined || (/^[0-9]{1,3}$/.test(bits) && Number(bits) <= most);
-    if (most === -1 || !isNetwork || more.length > 0) throw new NotAllowed(allowed);
+    const max = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;
+    const isNetwork = bits === undefined || (/^[0-9]{1,3}$/.test(bits) && Number(bits) <= max);
+    if (max === -1 || !isNetwork || more.length > 0) throw new NotAllowed(allowed);
   }
   return found;
 };
@@ -133,7 +133,7 @@ export const regions: Parser<readonly Region[]> = (raw) => {
 /** Parses issuer URLs as in a token's `iss`. Signing keys are fetched from them, so only loopback may use HTTP. */
 export const issuers: Parser<readonly string[]> = (raw) => {
   const allowed =
-    'issuers such as https://token.actions.githubusercontent.com, as a YAML list or with commas between them';
+    'issuers such as https://token.actions.githubusercontent.com, as a YAML list or separated by commas';
   return list(raw, allowed).map((issuer) => {
     const url = URL.parse(issuer);
     const isSafe =

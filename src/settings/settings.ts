@@ -251,7 +251,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('webIdentityIssuers', {
     takes: '<urls>',
-    description: 'OpenID Connect issuers whose tokens can be exchanged for a role, with commas between them',
+    description: 'OpenID Connect issuers whose tokens can be exchanged for a role, separated by commas',
     default: '',
     defaultText: 'none',
     parse: issuers,
@@ -324,7 +324,7 @@ export function loadSettings(sources: SettingSources): Settings {
     }
   }
   if ((values.tlsCert === null) !== (values.tlsKey === null))
-    problems.push('tls-cert and tls-key belong together: give both');
+    problems.push('tls-cert and tls-key must be set together');
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
   if (problems.length > 0) throw new SettingsError(problems);

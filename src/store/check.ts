@@ -23,7 +23,7 @@ export const isId = (id: string): boolean =>
 /** Throws unless `isId` accepts the id. */
 export function checkId(id: string): void {
   if (!isId(id))
-    throw new RangeError(`a row id is 1 to ${ID_BYTES} bytes of well-formed Unicode without NUL`);
+    throw new RangeError(`a row id must be 1 to ${ID_BYTES} bytes of well-formed Unicode without NUL`);
 }
 
 /** Like `checkId`, but also accepts the empty string. */
@@ -33,17 +33,18 @@ export function checkPrefix(prefix: string): void {
 
 /** Throws unless the limit is a positive integer. */
 export function checkLimit(limit: number): void {
-  if (!Number.isSafeInteger(limit) || limit < 1) throw new RangeError('a limit is a positive integer');
+  if (!Number.isSafeInteger(limit) || limit < 1) throw new RangeError('a limit must be a positive integer');
 }
 
 /** Throws unless the position is a decimal of at most 18 digits, which fits SQLite's and PostgreSQL's 64 bits. */
 export function checkPosition(position: string): void {
-  if (!/^(?:0|[1-9][0-9]{0,17})$/.test(position)) throw new RangeError('a position is a decimal integer');
+  if (!/^(?:0|[1-9][0-9]{0,17})$/.test(position))
+    throw new RangeError('a position must be a decimal integer');
 }
 
-function checkVersion(version: number, least: number): void {
-  if (!Number.isSafeInteger(version) || version < least)
-    throw new RangeError(`a row version is an integer from ${least}`);
+function checkVersion(version: number, min: number): void {
+  if (!Number.isSafeInteger(version) || version < min)
+    throw new RangeError(`a row version must be an integer from ${min}`);
 }
 
 /** Throws if a change has an invalid table, id or version, or writes the same row twice. */

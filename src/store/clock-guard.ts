@@ -107,7 +107,7 @@ export function explainDoubt({ known, seen }: ClockDoubt): string {
       ? 'and this cannot be checked: the journal is empty, though there are keys'
       : `more than a day past ${time(known)}, the last time that is known`;
   return (
-    `the clock stood at ${time(seen)}, ${compared}. Destructive jobs (such as deleting keys) wait. If the clock is ` +
+    `the clock read ${time(seen)}, ${compared}. Destructive jobs (such as deleting keys) wait. If the clock is ` +
     'right, as when the server was off that long, acknowledge it. If it is wrong, correct it: the jobs then resume ' +
     'automatically'
   );

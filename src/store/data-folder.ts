@@ -84,7 +84,7 @@ async function createIfAbsent(path: string): Promise<void> {
   } catch (error) {
     throw new DataFolderError(
       'permissions',
-      `data folder ${path} cannot be made (${(error as NodeJS.ErrnoException).code}): make it, owned by the user ` +
+      `data folder ${path} cannot be created (${(error as NodeJS.ErrnoException).code}): make it, owned by the user ` +
         'that runs Lockholm, or name another folder',
       undefined,
       error,

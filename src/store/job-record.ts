@@ -39,7 +39,8 @@ export function schedule({ id, kind, due, payload }: JobRequest): RowsChange {
 
 /** Returns the change that inserts a job due at `at`. Throws RangeError for an invalid kind or time. */
 export function putJob(at: number, value: JobRecord): RowsChange {
-  if (!KIND.test(value.kind)) throw new RangeError('a job kind is lower-case letters, digits and hyphens');
+  if (!KIND.test(value.kind))
+    throw new RangeError('a job kind must be lower-case letters, digits and hyphens');
   return jobTable.insert(`${kindPrefix(value.kind)}${sortable(at)}/${value.id}/${randomUUID()}`, value);
 }
 
@@ -54,6 +55,6 @@ export const dueTimeOf = (rowId: string): number => {
 
 function sortable(due: number): string {
   if (!Number.isSafeInteger(due) || due < 0 || due >= 10 ** DUE_DIGITS)
-    throw new RangeError('a due time is milliseconds since the epoch');
+    throw new RangeError('a due time must be milliseconds since the epoch');
   return String(due).padStart(DUE_DIGITS, '0');
 }

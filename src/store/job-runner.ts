@@ -58,8 +58,8 @@ export interface JobStatus {
 
 const PAGE = 32;
 const RETRY_FIRST_MS = 1000;
-const RETRY_MOST_MS = 3_600_000;
-const retryAfter = (failures: number): number => Math.min(RETRY_FIRST_MS * 2 ** failures, RETRY_MOST_MS);
+const RETRY_MAX_MS = 3_600_000;
+const retryAfter = (failures: number): number => Math.min(RETRY_FIRST_MS * 2 ** failures, RETRY_MAX_MS);
 
 /** Polls for due jobs and runs each under a lease. Failures are retried with exponential backoff of up to an hour. */
 export class JobRunner {

@@ -188,7 +188,7 @@ test('an unusable credentials file is refused before the key is created', async 
     '--profile-file',
     join(folder, 'no', 'file'),
   );
-  await fails(2, /A profile has letters/, 'account', 'create', '--profile', 'a]b');
+  await fails(2, /A profile name may have/, 'account', 'create', '--profile', 'a]b');
   assert.equal((await json<{ Accounts: readonly object[] }>('account', 'list')).Accounts.length, before);
 });
 

@@ -91,7 +91,7 @@ test('an altered audit log is detected', async () => {
   const stop = whole[last]?.split('\t')[0]?.replace(/"opcode":"[A-Z_]+"/, '"opcode":"STOP"');
   commands.write('altered.log', whole.with(last, `${stop}\t-`).join('\n'));
   const { stdout, stderr } = await verified('altered.log', '--public-key', 'audit.log.pem');
-  assert.match(stdout, new RegExp(`entries after ${last} are covered by no signature`), stderr);
+  assert.match(stdout, new RegExp(`entries after ${last} are not covered by a signature`), stderr);
 });
 
 /** Without anything of the HSM. */

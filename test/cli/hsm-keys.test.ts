@@ -60,7 +60,7 @@ test('a new key is not extractable unless requested', async () => {
   assert.equal((await generate('wrapper', '--usage', 'wrap')).attributes.wrap, true);
   await commands.fails(
     1,
-    /a label has|printable ASCII/,
+    /a label must have|printable ASCII/,
     'key',
     'generate-symmetric',
     'aes',
@@ -75,7 +75,7 @@ test('a new key is not extractable unless requested', async () => {
   ])
     assert.equal((await commands.run([...other, ...wrong])).code, 2);
   const admin = [...other.slice(0, 5), '--user', 'admin', '--password-file', 'admin.txt'];
-  await commands.fails(1, /a crypto user keys: log in as the other/, ...admin);
+  await commands.fails(1, /a crypto user manages keys\. Switch users/, ...admin);
 });
 
 test('keys are listed, and found by label or reference', async () => {
@@ -253,7 +253,7 @@ test('an extractable key is exported under an RSA key, with a receipt', async ()
   );
   const printed = await commands.alice('key', 'wrap', 'rsa-aes', ...wrap, '--path', 'second.bin');
   assert.match(printed, /lockholm custody receipt add second\.bin\.receipt/);
-  assert.match(await commands.alice('key', 'list'), /leaves +data +alice +- +left 2 times/);
+  assert.match(await commands.alice('key', 'list'), /leaves +data +alice +- +exported 2 times/);
 });
 
 test('receipts are kept by the HSM, and checked without it', async () => {
@@ -282,7 +282,7 @@ test('receipts are kept by the HSM, and checked without it', async () => {
   assert.deepEqual([foreign.code, /the trust anchor did not sign/.test(foreign.stderr)], [1, true]);
   // The customer's CA may have signed for another cluster too.
   const unlike = await verify('--cluster-certificate', anchor);
-  assert.deepEqual([unlike.code, /another certificate/.test(unlike.stderr)], [1, true]);
+  assert.deepEqual([unlike.code, /does not chain to/.test(unlike.stderr)], [1, true]);
 });
 
 test('a key is wrapped and unwrapped under an AES key', async () => {
@@ -330,7 +330,7 @@ test('a label shared by two keys is ambiguous', async () => {
   await generate('twin');
   await commands.fails(
     1,
-    /2 keys have the label twin\. Say which.*key-reference=0x/,
+    /2 keys have the label twin\. Specify which.*key-reference=0x/,
     'key',
     'delete',
     '--filter',

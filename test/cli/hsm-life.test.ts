@@ -32,7 +32,7 @@ test('an HSM without a certificate is shown but not trusted', async () => {
     [[hsm.plan.hsmId, 'uninitialized', false, identityFingerprint(identity)]],
   );
   const shown = await commands.run(['info']);
-  assert.match(shown.stdout, /proven +NO: anybody could say this/);
+  assert.match(shown.stdout, /proven +NO: these details could be forged/);
   await commands.fails(1, /Nothing was sent to it/, 'activate', '--password-file', 'admin.txt');
 });
 
@@ -62,7 +62,7 @@ test('unattended activation must be requested explicitly, and the mode is shown'
     assert.ok(!existsSync(commands.path('code.txt')), 'no empty file is left');
     const done = await commands.run([...given, '--unattended']);
     assert.equal(done.code, 0, done.stderr);
-    assert.match(done.stdout, /It is unattended\. .*whoever operates the server can open/);
+    assert.match(done.stdout, /It is unattended\. .*the server’s operator can decrypt/);
   } finally {
     await other.remove();
   }
@@ -72,7 +72,7 @@ test('activation writes the unlock code to a new file, and only once', async () 
   await cluster.initialize(hsm);
   await commands.fails(
     1,
-    /password has 7 to 32/,
+    /password must have 7 to 32/,
     'activate',
     '--password-file',
     commands.write('weak.txt', 'short'),
@@ -123,7 +123,7 @@ test('users are made, listed, given passwords and deleted', async () => {
       LOCKHOLM_HSM_NEW_PASSWORD: 'bob-password',
     },
   });
-  assert.equal(byEnvironment.stdout, 'bob was made, as admin.\n');
+  assert.equal(byEnvironment.stdout, 'bob was created with the role admin.\n');
   const { users } = await commands.aliceJson<{ users: readonly Record<string, unknown>[] }>('user', 'list');
   assert.deepEqual(
     users.map(({ username, role, locked }) => [username, role, locked]),
@@ -138,7 +138,7 @@ test('users are made, listed, given passwords and deleted', async () => {
   const alice = ['--user', 'alice', '--password-file', 'alice.txt'];
   await commands.fails(
     1,
-    /for administrators only.*log in as the other/,
+    /for administrators only.*Switch users/,
     'user',
     'delete',
     '--username',
@@ -214,10 +214,7 @@ test('the unlock code is replaced, and the mode is changed', async () => {
   await commands.admin('mode', 'unattended');
   await hsm.kill();
   await hsm.start();
-  assert.match(
-    await commands.admin('mode', 'attended'),
-    /ciphertext until somebody gives it the unlock code/,
-  );
+  assert.match(await commands.admin('mode', 'attended'), /encrypted until it receives the unlock code/);
   await commands.admin('tamper-answer', 'halt');
   const { code: exit, stderr } = await commands.run(['mode', 'asleep']);
   assert.deepEqual([exit, /attended or unattended/.test(stderr)], [2, true]);
@@ -306,5 +303,5 @@ test('zeroizing needs confirmation, and zeroizing a cluster needs all its HSMs',
   assert.equal(shown.code, 0, shown.stderr);
   await cluster.reaches(hsm, 'zeroized');
   await cluster.reaches(joined, 'zeroized');
-  await commands.fails(1, /holds nothing any more|Nothing was sent/, 'key', 'list', ...login);
+  await commands.fails(1, /has been erased|Nothing was sent/, 'key', 'list', ...login);
 });

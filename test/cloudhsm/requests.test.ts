@@ -98,8 +98,8 @@ test('invalid certificates are refused, and the cluster does not change', async 
   await refused(initialize('x', ca.certificate), /SignedCert is not one certificate/);
   await refused(initialize(ca.sign(csr), 'x'), /TrustAnchor is not one certificate/);
   await refused(initialize(other.sign(csr), ca.certificate), /not signed by TrustAnchor/);
-  await refused(initialize(ca.certificate, ca.certificate), /public key is another/);
-  await refused(initialize(ca.sign(csr), ca.sign(csr)), /TrustAnchor does not sign itself/);
+  await refused(initialize(ca.certificate, ca.certificate), /public keys differ/);
+  await refused(initialize(ca.sign(csr), ca.sign(csr)), /TrustAnchor is not self-signed/);
   await refused(initialize(ca.sign(csr), ca.certificate + ca.certificate), /one certificate/);
   assert.equal((await user.cluster(id))?.State, 'UNINITIALIZED');
 });

@@ -185,7 +185,7 @@ test('an exported key is judged separately, with an unknown holder until its des
     assert.match(found?.rows.find(({ actor }) => actor.id === 'staff')?.cells.M.text ?? '', /not known/);
     assert.match(
       found?.notes.join() ?? '',
-      /wrapped the key out .* arrived in no key of this server.*fact: sole/,
+      /exported the key at .* not imported into this server.*fact: sole/,
     );
   }
   assert.deepEqual(await server.cells(id, ['staff']), ['O or T. / O or T.'], 'what never left');

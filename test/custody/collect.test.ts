@@ -257,7 +257,10 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
     assert.match(shown, /imported \S+Z from HSM hsm-1 of cluster-1, by its receipt for .* [0-9a-f]{64}/);
   const unheard = { ...noHsms, clustersWithMaterial: async () => [{ ...kept, mayHaveUnknownExports: true }] };
   assert.match((await cells(KeyId, { hsm: unheard }))[0] ?? '', /^O or (?:T or )?not known/);
-  assert.match((await judged(KeyId, { hsm: unheard })).notes.join(), /removed before it told.*fact: sole/);
+  assert.match(
+    (await judged(KeyId, { hsm: unheard })).notes.join(),
+    /removed before it reported.*fact: sole/,
+  );
   // If this server does not know the HSMs, it cannot say who has their content.
   assert.match((await cells(KeyId, { backups }))[0] ?? '', /^O or (?:T or )?not known/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });

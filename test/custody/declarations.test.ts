@@ -151,7 +151,7 @@ test('a restart with different facts keeps the parties declared earlier', async 
       server = await serve('bob');
       const condition = ['--fail-if', 'operator-as-one material anybody'];
       const check = await lockholm(['custody', 'report', '--json', ...condition, '--data', data]);
-      assert.match(unpackReport(JSON.parse(check.stdout)).warnings.join(), /is missing from the database/);
+      assert.match(unpackReport(JSON.parse(check.stdout)).warnings.join(), /are missing from the database/);
       assert.equal(check.code, 1);
       assert.match(check.stderr, /Some subjects could not be evaluated/);
     } finally {

@@ -131,7 +131,7 @@ test('the HTML page is complete, escapes every name, and loads no external resou
     '<details><summary>',
     '@page { size: A4',
     'prefers-color-scheme: dark',
-    'Commonly said',
+    'Common claims',
     'no legal advice',
   ])
     assert.ok(page.includes(wanted), wanted);
@@ -171,10 +171,10 @@ test('a matching failure condition has its own exit code, and unknown terms are 
     [3, ['release use alone'], /release use alone/],
     [2, ['somebody material alone'], /no actor somebody/],
     [2, ['host-provider material alone'], /nobody of kind host-provider is declared/],
-    [2, ['staff matter alone'], /QUESTION is one of material, use, plaintext/],
-    [2, ['staff material lonely'], /ANSWER is one of/],
+    [2, ['staff matter alone'], /QUESTION must be one of material, use, plaintext/],
+    [2, ['staff material lonely'], /ANSWER must be one of/],
     [2, ['staff material'], /three words/],
-    [2, ['staff material constructor'], /ANSWER is one of/],
+    [2, ['staff material constructor'], /ANSWER must be one of/],
   ];
   for (const [expected, conditions, said] of codes) {
     const flags = conditions.flatMap((condition) => ['--fail-if', condition]);

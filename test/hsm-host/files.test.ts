@@ -63,7 +63,7 @@ test('rollback marks have exactly the documented format', async () => {
 test('a damaged rollback mark is refused, not treated as missing', () => {
   for (const text of notMarks) {
     placeMark(text);
-    assert.throws(() => new RollbackMarks(folder).get(HSM), /is not a mark/);
+    assert.throws(() => new RollbackMarks(folder).get(HSM), /is not an HSM rollback mark/);
   }
 });
 

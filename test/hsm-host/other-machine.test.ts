@@ -108,7 +108,7 @@ test('clusters stay on the machine where they were created', async () => {
   const other = await startHsmMachine(join(folder.path, 'other-hsms'));
   try {
     await startAgain(withHsmsAt(other));
-    const isOther = /It is on another machine than localhost, which --hsm-host names now/;
+    const isOther = /It is not on localhost, the current --hsm-host/;
     await user.hsmReaches(made.id, made.hsm, 'DEGRADED', isOther);
     await assert.rejects(remove(made.id, made.hsm), isOther);
     // Even with the tag for a lost HSM, it is deleted only when its machine is back.

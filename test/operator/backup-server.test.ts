@@ -161,7 +161,7 @@ test('a domain key rotation is shown, and continues after its command is interru
   const joining = waitForRotation();
   const left = once(joining, 'close');
   const [notice] = await once(joining.stderr.setEncoding('utf8'), 'data');
-  assert.match(notice, /^A rotation is under way already: waiting/);
+  assert.match(notice, /^A rotation is already running; waiting/);
   joining.kill('SIGINT');
   assert.deepEqual(await left, [130, null]);
 });

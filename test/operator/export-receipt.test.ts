@@ -126,12 +126,12 @@ test('a receipt under a forged cluster key is refused, even if the CA certified 
     clusterCertificate,
     signature: signWith(key)(Buffer.from(RECEIPT_PREFIX + forged)),
   });
-  await assert.rejects(add(receipt), { message: /another certificate than that of the cluster/ });
+  await assert.rejects(add(receipt), { message: /does not chain to the certificate of the cluster/ });
 });
 
 test('a receipt that cannot prove the origin of an import is refused', async () => {
   await assert.rejects(add(made.broughtIn), { message: /was unwrapped: it was elsewhere before/ });
-  await assert.rejects(add(made.byAes), { message: /nothing can be imported that way/ });
+  await assert.rejects(add(made.byAes), { message: /so it cannot be imported/ });
   await assert.rejects(add(made.deletion), { message: /another kind \(deletion\)/ });
   await assert.rejects(add(made.wrapped, '999900000000'), { message: /no account 999900000000/ });
   await putCluster(record('cluster-uninitialized'));

@@ -47,7 +47,7 @@ test('each problem of an init file is reported with its line', async () => {
     '4: keys.0.rotate must be boolean',
   ]);
   assert.deepEqual(problems('keys:\n  - description: a\n'), [
-    '2: keys.0 needs an alias or an id, by which it is found again',
+    '2: keys.0 needs an alias or an id, to identify it on later starts',
   ]);
   assert.deepEqual(problems('users:\n  - name: a\n    policies:\n      p:\n        Statement: []\n'), [
     '5: users.0.policies.p: A policy must have at least one statement.',

@@ -137,6 +137,6 @@ test('with --tls auto, clients get a CA certificate to trust', async () => {
 
 test('contradictory TLS settings are refused', () => {
   const load = (flags: Record<string, string>) => loadSettings({ flags, env: {}, cwd: folder });
-  assert.throws(() => load({ tlsCert: 'a.pem' }), /belong together/);
+  assert.throws(() => load({ tlsCert: 'a.pem' }), /must be set together/);
   assert.throws(() => load({ tls: 'auto', tlsCert: 'a.pem', tlsKey: 'a.key' }), /do not combine it/);
 });

@@ -54,7 +54,7 @@ test('an account can store up to its limit, and its usage is reported', async ()
 
   const shown = await run('usage', ACCOUNT);
   assert.match(shown.stdout, /000000000000 +limited +1 +600\.0 KiB +0 bytes +100\.0 KiB/);
-  assert.match(shown.stdout, /has stored 1000\.0 KiB of the 1\.0 MiB that it may/);
+  assert.match(shown.stdout, /has stored 1000\.0 KiB of the 1\.0 MiB allowed/);
   // Deleted objects no longer count.
   assert.equal((await s3('DELETE', `/limited/parts?uploadId=${upload}`)).status, 204);
   assert.equal((await s3('DELETE', '/limited/a')).status, 204);

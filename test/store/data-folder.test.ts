@@ -112,7 +112,7 @@ describe('a data folder', () => {
     timeout: 30_000,
   }, async () => {
     path = '/proc/lockholm/data';
-    await assert.rejects(openDataFolder(path), refusal('permissions', /cannot be made \(ENOENT\)/));
+    await assert.rejects(openDataFolder(path), refusal('permissions', /cannot be created \(ENOENT\)/));
   });
 
   it('is refused when it belongs to another user', async () => {

@@ -152,7 +152,7 @@ describe('the listener', () => {
 
   test('sends heartbeats during a long operation', async () => {
     await server.close();
-    server = await startServer({ ...limits, signOfLifeMs: 100 });
+    server = await startServer({ ...limits, heartbeatMs: 100 });
     const gate = Promise.withResolvers<void>();
     server.notes.gate = gate.promise;
     const socket = await open();

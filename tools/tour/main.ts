@@ -40,7 +40,7 @@ try {
   // A step fails if a stop interrupts it.
   if (!ended)
     console.error(
-      `\nThe tour failed: ${(error as Error).stack ?? error}\n\nSaid last:\n${lastLines().join('\n')}`,
+      `\nThe tour failed: ${(error as Error).stack ?? error}\n\nLast output:\n${lastLines().join('\n')}`,
     );
   await end(1, false);
 }

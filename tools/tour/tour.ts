@@ -36,7 +36,7 @@ export async function tour({ folder, pages }: TourOptions): Promise<readonly str
   const disconnected = { ...inStore, number: '5', name: 'the same, disconnected' };
   const after = await stage.order('disconnected', [disconnected]);
 
-  title('ACT 3. The HSMs stop, as with the machine, and the order is served again.');
+  title('ACT 3. The HSMs stop, as in a shutdown, and the order is served again.');
   await stage.restart();
   step('the server runs again; its HSMs wait for the customer’s unlock code');
   const stopped = await stage.order('stopped', [

@@ -145,7 +145,7 @@ const rowPrefix = ({ account, region, resource }: KmsArn): string =>
 function principalOf(entry: JournalEntry, { caller }: { readonly caller?: EventFacts['caller'] }): string {
   if (caller !== undefined) return caller.arn;
   const { arn } = parseBody(entry)?.userIdentity ?? {};
-  return typeof arn === 'string' ? arn : 'somebody whose name was erased';
+  return typeof arn === 'string' ? arn : 'a principal whose name was erased';
 }
 
 const add = (map: Map<string, number>, name: string, n: number): void => {

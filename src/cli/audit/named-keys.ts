@@ -28,7 +28,7 @@ export async function namedKeys(data: string, name: string): Promise<NamedKeys> 
   for (const { Arn, KeyArn } of found?.Aliases ?? []) history.addCurrent(Arn, KeyArn);
   if (history.isKnown) return history;
   throw new Failure(
-    `There is no alias ${name}, and the journal knows of none${didYouMean(name, history.others)}.`,
+    `There is no alias ${name}, and none is recorded in the journal${didYouMean(name, history.others)}.`,
   );
 }
 

@@ -35,14 +35,14 @@ export function registerDeclare(custody: Command): void {
   custody
     .command('declare')
     .description(
-      'declare who provides the machine, who administers it, where the seal is, and who is under which law',
+      'declare who provides the machine, who administers it, where the seal is, and each party’s jurisdiction',
     )
     .option('--provider <name>', `who rents the machine out; ${NOBODY} if it is your own`)
-    .option('--root <names>', 'who administers the machine, with commas between them')
+    .option('--root <names>', 'who administers the machine, separated by commas')
     .option('--seal <name>', `who took the seal out of the machine; ${IN_MACHINE} if it stays there`)
     .option(
       '--law <name=law>',
-      'the law that a party is under, such as "Acme=US"; operator and owner are names, too; may be repeated',
+      'a party’s jurisdiction, such as "Acme=US"; operator and owner are valid names; may be repeated',
       (value: string, before: readonly string[]) => [...before, value],
       [],
     )
@@ -85,7 +85,7 @@ export async function declare(
   if (options.json) printJson(file.facts);
   else
     print(
-      `${file.facts.length} facts are declared in ${path}.\nThey count after: lockholm ${file.isNew ? 'serve' : 'reload'} --config ${quoteForShell(path)}`,
+      `${file.facts.length} facts are declared in ${path}.\nTo apply them: lockholm ${file.isNew ? 'serve' : 'reload'} --config ${quoteForShell(path)}`,
     );
 }
 
@@ -93,7 +93,7 @@ type Answers = Pick<Options, 'provider' | 'root' | 'seal' | 'law'>;
 
 /** Prompts for each answer. An empty answer keeps the current declaration. */
 async function promptForAnswers(file: DeclarationsFile, host: string, on: Terminal): Promise<Answers> {
-  const instead = 'There is no terminal to ask on: give the answers as options (--help).';
+  const instead = 'There is no terminal to prompt on: give the answers as options (--help).';
   const declared = (fact: string, wanted: DeclaredItem) =>
     file.facts.filter(
       (known) => known.fact === fact && Object.entries(wanted).every(([k, v]) => known[k] === v),
@@ -102,14 +102,14 @@ async function promptForAnswers(file: DeclarationsFile, host: string, on: Termin
     (await ask(`${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `, instead, on)).trim();
   const parties = (fact: string, wanted: DeclaredItem) =>
     declared(fact, wanted).flatMap(({ party }) => party ?? []);
-  on.output.write('Enter leaves an answer as it is.\n');
+  on.output.write('Press Enter to keep the current answer.\n');
   const provider = await question(
     `Who rents out this machine, ${host}? A name, or ${NOBODY} if it is your own`,
     parties('provider', { host }),
   );
-  const root = await question('Who administers it? Names, with commas', parties('root', { host }));
+  const root = await question('Who administers it? Names, separated by commas', parties('root', { host }));
   const seal = await question(
-    `Where is the seal while the server runs? ${IN_MACHINE}, or the name of who keeps it elsewhere`,
+    `Where is the seal while the server runs? ${IN_MACHINE}, or the name of the party that keeps it elsewhere`,
     parties('keeper', { secret: 'seal' }),
   );
   const law: string[] = [];
@@ -117,7 +117,7 @@ async function promptForAnswers(file: DeclarationsFile, host: string, on: Termin
   for (const name of [...(provider === '' || provider === NOBODY ? [] : [provider]), ...groups]) {
     const known = membersOf(name, file.facts, host).flatMap(({ party }) => lawsOf(party, file.facts));
     const who = name === 'operator' || name === 'owner' ? called[name] : name;
-    const answer = await question(`Under which law: ${who}? Such as US, or US, EU`, [...new Set(known)]);
+    const answer = await question(`Jurisdiction of ${who}? Such as US, or US, EU`, [...new Set(known)]);
     if (answer !== '') law.push(`${name}=${answer}`);
   }
   return { provider, root, seal, law };

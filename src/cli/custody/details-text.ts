@@ -5,7 +5,7 @@ import { cellWords } from '../../custody/report/verdict-words.ts';
 import { exposureLines, origins } from '../../custody/report/words.ts';
 import { textTable, wrapText } from './table.ts';
 
-const HEAD = ['FOR COMMANDS', 'HAS THE KEY', 'HAS IT USED', 'SEES DATA PASS'];
+const HEAD = ['FOR COMMANDS', 'HAS THE KEY', 'CAN USE IT', 'SEES DATA PASS'];
 
 export const formatMoney = (usd: number): string => `$${usd.toFixed(2)}`;
 

@@ -55,7 +55,7 @@ function linesOf(found: CustodyExplanation, actor: string, question: string): re
 
 const pathLines = (paths: readonly CustodyPath[]): readonly string[] =>
   paths.length === 0
-    ? ['', 'Nobody on record gets there.']
+    ? ['', 'No party on record can do this.']
     : paths.flatMap(({ Others, Lines }) => [
         '',
         Others.length === 0 ? 'Alone:' : `With ${Others.join(', ')}:`,

@@ -39,7 +39,7 @@ export function registerReport(custody: Command): void {
     .option('--html <file>', 'write the report as a self-contained HTML page')
     .option(
       '--fail-if <condition>',
-      "exit with 3 if it holds: 'ACTOR QUESTION ANSWER', such as 'operator-as-one material alone'; may be repeated",
+      "exit with 3 if this condition is met: 'ACTOR QUESTION ANSWER', such as 'operator-as-one material alone'; may be repeated",
       (value: string, before: readonly string[]) => [...before, value],
       [],
     );
@@ -53,7 +53,7 @@ export function registerReport(custody: Command): void {
       if (html !== undefined) {
         // The report is confidential, so only the file's owner may read it.
         await replaceFileDurably(resolve(html), reportPage(report), 0o600);
-        if (!json) print(`The page is ${resolve(html)}.`);
+        if (!json) print(`The report was written to ${resolve(html)}.`);
       }
       check(report, conditions);
     },
@@ -114,7 +114,7 @@ function check(report: Report, conditions: readonly Condition[]): void {
   const lines = breaches.map(
     ({ condition, subject, actor, verdict }) => `${condition}: ${subject}: ${actor}: ${verdict}`,
   );
-  throw new Failure(`A condition holds:\n${lines.map(printable).join('\n')}`, EXIT_BREACH);
+  throw new Failure(`A condition is met:\n${lines.map(printable).join('\n')}`, EXIT_BREACH);
 }
 
 function findBreaches(report: Report, conditions: readonly Condition[]) {

@@ -30,9 +30,9 @@ function columnWidths(cells: readonly (readonly string[])[], room: number): read
     columns.map((i) => Math.max(...cells.flatMap((row) => parts(row[i] ?? '').map(({ length }) => length))));
   const words = longest((cell) => cell.split(' ')).map((size) => Math.min(size, LONG_WORD));
   const widths = longest((cell) => [cell]);
-  for (const least of [words, columns.map(() => 1)])
+  for (const min of [words, columns.map(() => 1)])
     for (let over = sum(widths) - room; over > 0; over -= 1) {
-      const spare = widths.map((size, i) => (size > (least[i] ?? 1) ? size : 0));
+      const spare = widths.map((size, i) => (size > (min[i] ?? 1) ? size : 0));
       const widest = spare.indexOf(Math.max(...spare));
       if (spare[widest] === 0) break;
       widths[widest] = (widths[widest] ?? 0) - 1;

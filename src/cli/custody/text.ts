@@ -44,10 +44,10 @@ export function reportText(report: Report, columns: number, withDetails = false)
 const ending = (report: Report, width: number): readonly string[] =>
   [
     ...assumedWords(report),
-    `As of ${report.validAt.time}. What is technically possible, and no legal advice. Confidential.`,
+    `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
-      ? 'One of them: lockholm custody report NAME. Everything: --details'
-      : 'All that is behind it: --details',
+      ? 'For one subject: lockholm custody report NAME. Everything: --details'
+      : 'For the full report: --details',
   ].flatMap((line) => paragraph(line, width));
 
 function details(report: Report, width: number): readonly string[] {
@@ -72,7 +72,7 @@ function details(report: Report, width: number): readonly string[] {
       legend.map(([sign, meaning]) => `${sign}: ${meaning}`),
     ),
     ...also(
-      'Commonly said, and here',
+      'Common claims, and what applies here',
       crosswalk.flatMap((row) => [
         `${row.arrangement}`,
         `  said: ${row.commonlySaid}`,
@@ -89,7 +89,7 @@ function details(report: Report, width: number): readonly string[] {
       'Declared',
       declared.map(({ fact, by, at }) => `${fact}, by ${by}, ${at}`),
     ),
-    ...also('Declared before, and not now', before(report)),
+    ...also('Former declarations', before(report)),
     ...also(UNDECLARED, unknown.length === 0 ? [] : [...undeclared(report), HOW_TO_DECLARE]),
     ...also('Received plaintext or data keys', receivers(report)),
     ...wrapText(validity(report), width),

@@ -30,8 +30,7 @@ export function registerRotate(domain: Command): void {
     }
     const begun = await begin(data).catch(ignoreRotationInProgress);
     const after = await untilInterrupted((interrupt) => {
-      if (begun === undefined)
-        printNotice('A rotation is under way already: waiting for the end of that one.');
+      if (begun === undefined) printNotice('A rotation is already running; waiting for it to finish.');
       return waitForRotation(data, interrupt);
     });
     if (json) printJson(after);

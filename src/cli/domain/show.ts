@@ -22,7 +22,7 @@ export function registerShow(domain: Command): void {
 
 function show({ Epoch, CurrentKey, Keys, Rotation }: DomainDescription): void {
   const lines = Keys.map(({ Id, Created, AgeDays }) => {
-    const role = Id === CurrentKey ? 'current' : 'until no key is under it';
+    const role = Id === CurrentKey ? 'current' : 'until all keys are re-encrypted';
     return `${Id}  made ${Created} (${AgeDays} days ago), ${role}`;
   });
   printFacts([
@@ -42,7 +42,7 @@ const phases: Readonly<Record<Rotation['Phase'], string>> = {
   rotate: 'about to begin',
   're-encrypt': 're-encrypting what is stored',
   settle: 'waiting until nothing uses the old key',
-  erase: 'erasing what was under the old key',
+  erase: 'erasing ciphertexts of the old key',
 };
 
 function rotationLines(rotation: Rotation): readonly string[] {

@@ -26,7 +26,7 @@ export function registerActivate(hsm: Command): void {
     .option('--user <name>', 'the administrator', 'admin')
     .option(
       '--password-file <file>',
-      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: asked)`,
+      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
     )
     .option(
       '--unlock-code-file <file>',
@@ -79,7 +79,7 @@ async function modeOf(connection: HsmConnection): Promise<Mode> {
 const notAttended = (where: string): Failure =>
   new Failure(
     `${where}: This HSM is unattended. ${modeDescription.unattended} Nothing was activated. If you did not ask for that, make the ` +
-      'cluster again without the tag lockholm:mode; if you did, say --unattended.',
+      'cluster again without the tag lockholm:mode; if you did, pass --unattended.',
   );
 
 function answer(user: string, mode: Mode, made: Readonly<Record<string, string>>): Answer {

@@ -5,10 +5,10 @@ import { Failure } from '../failure.ts';
 
 const byCode: Partial<Record<HsmErrorCode, string>> = {
   'not-allowed':
-    'An administrator manages users and members, a crypto user keys: log in as the other with --user.',
+    'An administrator manages users and members; a crypto user manages keys. Switch users with --user.',
   'user-not-found': 'To list the users: lockholm hsm user list',
   'too-many-tries':
-    'Others may have given them, from the same address or from many. A user with the unlock code need not wait: ' +
+    'The failed logins may come from other clients, at this address or at many. A user with the unlock code need not wait: ' +
     '--with-unlock-code FILE. Nor does a user whose password has 32 characters.',
   'members-down':
     'Nothing was changed. Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
@@ -17,22 +17,22 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
   'key-usage': 'To see what each key is for: lockholm hsm key list --verbose',
   untrusted:
     'Nothing was sent to it. Check --trust-anchor (the customerCA.crt of this cluster), --cluster-id and the address. ' +
-    'One that is restored from a backup has no certificate yet: lockholm hsm unlock --identity',
+    'An HSM restored from a backup has no certificate yet: lockholm hsm unlock --identity',
   unavailable:
     'For the HSMs’ addresses: aws cloudhsmv2 describe-clusters. For their state: lockholm hsm info',
   busy: 'Try again in a moment.',
   tampered: 'To see how it responded: lockholm hsm info, and lockholm hsm audit list',
-  internal: 'The log of the server says more.',
+  internal: 'See the server log for details.',
 };
 
 const byState: Partial<Record<HsmState, string>> = {
   uninitialized: 'Sign its request and initialize the cluster: aws cloudhsmv2 initialize-cluster',
   initialized: 'Activate the cluster: lockholm hsm activate',
-  joining: 'An administrator lets it join: lockholm hsm member approve',
+  joining: 'An administrator must approve it: lockholm hsm member approve',
   restoring: 'Its backup is being restored: try again in a moment.',
   locked: 'Give it the unlock code: lockholm hsm unlock',
-  behind: 'It catches up with the other HSMs: try again in a moment.',
-  zeroized: 'It holds nothing any more. Delete it and make another: aws cloudhsmv2 delete-hsm, create-hsm',
+  behind: 'It is catching up with the other HSMs: try again in a moment.',
+  zeroized: 'It has been erased. Delete it and create another: aws cloudhsmv2 delete-hsm, create-hsm',
 };
 
 /** The state of an HSM that refused a call. */

@@ -40,7 +40,9 @@ export async function writeNewFile<T>(path: string, work: (write: WriteOnce) => 
 
 function cannotCreate(path: string, error: unknown): Failure {
   const taken = (error as NodeJS.ErrnoException).code === 'EEXIST';
-  const why = taken ? 'already exists: name another, or move it away' : `cannot be made (${reason(error)})`;
+  const why = taken
+    ? 'already exists: name another, or move it away'
+    : `cannot be created (${reason(error)})`;
   return new Failure(`The file ${path} ${why}. Nothing was done.`, EXIT_USAGE, error);
 }
 

@@ -59,7 +59,7 @@ function showAll(hsms: readonly Found[]): void {
         ['state', hsm.state],
         ['mode', hsm.mode],
         ['identity', hsm.identity],
-        ['proven', hsm.proven ? 'yes, by the trust anchor' : 'NO: anybody could say this'],
+        ['proven', hsm.proven ? 'yes, by the trust anchor' : 'NO: these details could be forged'],
         ['reason', hsm.reason],
       ].filter(([, value]) => value !== '') as [string, string][],
     );

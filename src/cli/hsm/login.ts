@@ -29,7 +29,7 @@ export const addLoginOptions = (command: Command): Command =>
     .addOption(new Option('--user <name>', 'the user to log in as').env(HSM_USER))
     .option(
       '--password-file <file>',
-      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: asked)`,
+      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
     )
     .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause');
 
@@ -57,7 +57,7 @@ export interface Credentials {
 /** Reads the user name, the password and the optional unlock code. Prompts for the password if it was not supplied. */
 export async function credentials(options: LoginOptions): Promise<Credentials> {
   const { user, passwordFile, withUnlockCode: codeFile } = options;
-  if (user === undefined) throw new Failure(`Say who logs in: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
+  if (user === undefined) throw new Failure(`Specify a user: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
   const password = await readSecret({
     name: 'password',
     option: '--password-file',

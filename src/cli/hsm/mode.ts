@@ -4,8 +4,8 @@ import { setAnswerAction } from './answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from './login.ts';
 
 export const modeDescription: Readonly<Record<Mode, string>> = {
-  attended: 'A stopped HSM stays ciphertext until somebody gives it the unlock code.',
-  unattended: 'HSMs start and join by themselves: whoever operates the server can open what they store.',
+  attended: 'A stopped HSM stays encrypted until it receives the unlock code.',
+  unattended: 'HSMs start and join automatically: the server’s operator can decrypt their files.',
 };
 
 export function registerMode(hsm: Command): void {
@@ -23,6 +23,6 @@ export function registerMode(hsm: Command): void {
 
 function parseMode(given: string): Mode {
   const found = modes.find((mode) => mode === given);
-  if (found === undefined) throw new InvalidArgumentError(`It is ${modes.join(' or ')}.`);
+  if (found === undefined) throw new InvalidArgumentError(`It must be ${modes.join(' or ')}.`);
   return found;
 }

@@ -11,7 +11,7 @@ export interface NewPasswordOptions {
 export const addNewPasswordOptions = (command: Command): Command =>
   command.option(
     '--new-password-file <file>',
-    `the new password, or - for a further line of standard input (${HSM_NEW_PASSWORD}; default: asked)`,
+    `the new password, or - for a further line of standard input (${HSM_NEW_PASSWORD}; default: prompt)`,
   );
 
 /** Reads the new password from a file or the environment, or else prompts for it twice. */

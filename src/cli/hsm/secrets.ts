@@ -56,7 +56,7 @@ async function nextLine(): Promise<string | undefined> {
 async function promptForSecret({ question, name, option, variable, twice }: Secret): Promise<string> {
   const instead =
     `Give the ${name} with ${option} FILE (- for standard input) or in ${variable}: ` +
-    'there is no terminal to ask on.';
+    'there is no terminal to prompt on.';
   const first = await askHidden(`${question}: `, instead);
   if (twice && (await askHidden(`${question}, again: `, instead)) !== first)
     throw new Failure(`The entries do not match; nothing was done.`, EXIT_USAGE);

@@ -43,7 +43,7 @@ export const addHsmOptions = (command: Command): Command =>
     .addOption(
       new Option(
         '--cluster-id <id>',
-        'its cluster: checked, and without --hsm looked up at the running server',
+        'the expected cluster; without --hsm, the running server supplies its addresses',
       ).env(HSM_CLUSTER_ID),
     )
     .addOption(trustAnchorOption());
@@ -79,7 +79,7 @@ export async function targetsOf({ hsm, clusterId, data }: Selection): Promise<re
   if (clusterId !== undefined) return findClusterHsms(data, clusterId);
   throw new Failure(
     'Name an HSM with --hsm HOST:PORT (aws cloudhsmv2 describe-clusters shows each as EniIp; the port is ' +
-      `${PORT}), or on the server’s machine its cluster with --cluster-id.`,
+      `${PORT}), or use --cluster-id on the server’s machine.`,
     EXIT_USAGE,
   );
 }
@@ -89,7 +89,7 @@ async function findClusterHsms(data: string, clusterId: string): Promise<readonl
   const found = Clusters.find(({ ClusterId }) => ClusterId === clusterId);
   if (found === undefined)
     throw new Failure(
-      `The server on ${data} has no cluster ${clusterId}. To see what there is: aws cloudhsmv2 describe-clusters`,
+      `The server on ${data} has no cluster ${clusterId}. To list the clusters: aws cloudhsmv2 describe-clusters`,
     );
   if (found.Hsms.length === 0)
     throw new Failure(

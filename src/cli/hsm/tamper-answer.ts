@@ -16,13 +16,13 @@ export function registerTamperAnswer(hsm: Command): void {
     await withUserSession(options, ({ connection }) => connection.call('setTamperAnswer', { answer: index }));
     return {
       data: { 'tamper-answer': answer },
-      text: `An altered store is answered by ${answer} from now on.`,
+      text: `The response to an altered store is now ${answer}.`,
     };
   });
 }
 
 function parseAnswer(given: string): TamperAnswer {
   const found = tamperAnswers.find((answer) => answer === given);
-  if (found === undefined) throw new InvalidArgumentError(`It is one of ${tamperAnswers.join(', ')}.`);
+  if (found === undefined) throw new InvalidArgumentError(`It must be one of ${tamperAnswers.join(', ')}.`);
   return found;
 }

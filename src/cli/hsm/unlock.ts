@@ -24,7 +24,7 @@ export function registerUnlock(hsm: Command): void {
     )
     .option(
       '--unlock-code-file <file>',
-      `the unlock code, or - for a line of standard input (${HSM_UNLOCK_CODE}; default: asked)`,
+      `the unlock code, or - for a line of standard input (${HSM_UNLOCK_CODE}; default: prompt)`,
     )
     .option(
       '--identity <fingerprint>',
@@ -67,9 +67,9 @@ interface Opened {
 
 const advices: Partial<Record<HsmErrorCode, string>> = {
   'wrong-credential':
-    'An HSM that is restored from a backup takes the code that was valid when that backup was made, any other the newest.',
+    'A restored HSM needs the code that was valid when its backup was made. Other HSMs need the newest code.',
   untrusted:
-    'It got neither the code nor a key. Its files were altered or put back, or something poses as it: put them back as ' +
+    'It got neither the code nor a key. Its files were altered or rolled back, or it is being impersonated: put them back as ' +
     'they were, or delete this HSM and create another one.',
   refused: 'If you know where the backup comes from, add --old-backup.',
 };

@@ -67,14 +67,14 @@ async function decideAll(sources: readonly Source[], out: { write(text: string):
     }
   }
   if (malformed > 0) throw new Failure(`${malformed} malformed: see "error" above.`, EXIT_USAGE);
-  if (unexpected > 0) throw new Failure(`${unexpected} decided otherwise than expected.`);
+  if (unexpected > 0) throw new Failure(`${unexpected} did not get the expected decision.`);
 }
 
 function decideLine(line: string): DecisionResult | { readonly error: string } {
   try {
     const document: unknown = JSON.parse(line);
     const repeated = findDuplicateKey(line);
-    if (repeated !== undefined) return { error: `The member ${printable(repeated)} is there twice.` };
+    if (repeated !== undefined) return { error: `The member ${printable(repeated)} appears twice.` };
     return decideCase(document);
   } catch (error) {
     if (error instanceof SyntaxError) return { error: `Not a JSON document on one line: ${error.message}` };

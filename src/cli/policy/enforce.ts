@@ -35,6 +35,6 @@ function show({ Enforced, WereEnforced, Refusing }: EnforcedPolicies): void {
       Refusing.map(({ KeyArn, Actions }) => [KeyArn, Actions.join(' ')]),
     );
   }
-  if (WereEnforced) print('Policies bind root users already.');
-  else if (Enforced) print('Policies bind root users from now on.');
+  if (WereEnforced) print('Policies already apply to root users.');
+  else if (Enforced) print('Policies now apply to root users.');
 }

@@ -62,7 +62,7 @@ function reasonsOf({
   if (Missing === undefined)
     return Statements.length === 0
       ? [`A policy of another account denies ${what}. Only that account can see the statement.`]
-      : [`Denied is ${what}, by:`, ...Statements.flatMap(detailsOf)];
+      : [`${what} is denied by:`, ...Statements.flatMap(detailsOf)];
   return [
     `No ${policyKindNames[Missing]} allows ${what}.`,
     ...(Statements.length === 0 ? [] : ['It would be allowed under other conditions by:']),

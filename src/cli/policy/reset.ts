@@ -6,7 +6,7 @@ import { addServerOptions } from '../program.ts';
 export function registerReset(policy: Command): void {
   const command = policy
     .command('reset')
-    .description('restore the default policy of a key whose policy nobody can change any more')
+    .description('restore the default policy of a key whose policy no principal can change')
     .argument('<key>', 'its ARN, id or alias');
   addServerOptions(command).action(async (Key: string, { data, json }: { data: string; json?: boolean }) => {
     const reset = await callOperator<{ readonly KeyArn: string }>(data, 'ResetKeyPolicy', { Key });

@@ -14,7 +14,7 @@ export function registerWhoCan(policy: Command): void {
     async (Action: string, Key: string, { data, json }: { data: string; json?: boolean }) => {
       const listed = await callOperator<ListedKeyAccess>(data, 'ListKeyAccess', { Action, Key });
       if (json) printJson(listed);
-      else if (listed.Access.length === 0) print(`Nobody can do ${Action} with ${listed.KeyArn}.`);
+      else if (listed.Access.length === 0) print(`No principal can perform ${Action} on ${listed.KeyArn}.`);
       else
         printTable(
           ['PRINCIPAL', 'CONDITIONS'],

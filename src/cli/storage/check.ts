@@ -23,13 +23,13 @@ export function registerCheck(storage: Command): void {
   addServerOptions(command).action(async ({ data, json }: Options) => {
     await callOperator(data, 'StartStorageCheck', {}).catch((error: unknown) => {
       if (!(error instanceof OperatorFailure && error.code === 'CheckInProgressException')) throw error;
-      printNotice('A check is under way already: this shows that one.');
+      printNotice('A check is already running; showing its progress.');
     });
     const found = await waitForCheck(data);
     if (json) printJson(found);
     else show(found);
     if (found.Failure !== undefined)
-      throw new Failure(`The check ended early: ${found.Failure}. The log of the server says more.`);
+      throw new Failure(`The check ended early: ${found.Failure}. See the server log for details.`);
     if (found.Damaged > 0) process.exitCode = EXIT_FAILURE;
   });
 }
@@ -57,10 +57,10 @@ function show({ Done, Unread, Repaired, Damaged, Problems }: StorageCheckDescrip
   );
   if (Unread > 0)
     print(
-      `${Unread} of them are under keys of KMS or of clients, which the server does not use for this: their files are ` +
+      `${Unread} of them are encrypted with KMS or customer-provided keys, which this check does not use: their files are ` +
         'there, with a valid header and a plausible size. Other damage shows only when they are read.',
     );
-  if (Repaired > 0) print(`${Repaired} were missing, and are back.`);
+  if (Repaired > 0) print(`${Repaired} were missing and have been restored.`);
   if (Damaged === 0) {
     print('No damage was found.');
     return;

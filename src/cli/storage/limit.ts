@@ -33,5 +33,7 @@ function parseLimit(text: string): number | 'none' {
   const match = /^([0-9]{1,15}) ?(|[KMGT]iB)$/.exec(text);
   const bytes = match ? Number(match[1]) * 1024 ** UNITS.indexOf(match[2] ?? '') : Number.NaN;
   if (Number.isSafeInteger(bytes)) return bytes;
-  throw new InvalidArgumentError('It is a number of bytes, or one with KiB, MiB, GiB or TiB; or `none`.');
+  throw new InvalidArgumentError(
+    'It must be a number of bytes, optionally with KiB, MiB, GiB or TiB; or `none`.',
+  );
 }

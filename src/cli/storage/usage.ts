@@ -35,7 +35,5 @@ function show({ Accounts }: StorageUsage): void {
   else printTable(['ACCOUNT', 'BUCKET', 'OBJECTS', 'SIZE', 'OLDER VERSIONS', 'OPEN UPLOADS'], buckets);
   for (const { AccountId, Bytes, Limit } of Accounts)
     if (Limit !== undefined)
-      print(
-        `Account ${AccountId} has stored ${readableSize(Bytes)} of the ${readableSize(Limit)} that it may.`,
-      );
+      print(`Account ${AccountId} has stored ${readableSize(Bytes)} of the ${readableSize(Limit)} allowed.`);
 }

@@ -5,7 +5,7 @@ import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { formatAddress } from '../rules/addresses.ts';
 import { machineProblem } from '../rules/machine.ts';
 
-const LONGEST = 300;
+const MAX_LENGTH = 300;
 
 type Advice = (hsm: HsmRecord, reason: string, address: string) => string | undefined;
 const nothing: Advice = () => undefined;
@@ -15,12 +15,12 @@ const advice: Readonly<Record<HsmState, Advice>> = {
   initialized: nothing,
   active: nothing,
   joining: ({ id }) =>
-    `Waits until an administrator approves it: lockholm hsm member approve ${id}. If no other ` +
+    `Waiting for an administrator to approve it: lockholm hsm member approve ${id}. If no other ` +
     'HSM is left to approve it, delete it and create another one, which is restored from the newest backup.',
   restoring: () => 'The backup is being restored.',
   locked: (_hsm, _reason, address) =>
     `Locked: its keys are encrypted until it gets the unlock code: lockholm hsm unlock --hsm ${address}`,
-  behind: () => 'Receives the latest changes from the other HSMs of the cluster.',
+  behind: () => 'Receiving the latest changes from the other HSMs of the cluster.',
   halted: (_hsm, reason) => `Halted: ${reason}`,
   zeroized: () => 'Zeroized: its keys are erased. Delete it and create another HSM.',
 };
@@ -41,4 +41,4 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HostCli
 }
 
 /** Fits the text into StateMessage, whose pattern in the service model (`.*`) allows only one line. */
-const shortened = (text: string): string => text.replaceAll(/\s+/g, ' ').slice(0, LONGEST);
+const shortened = (text: string): string => text.replaceAll(/\s+/g, ' ').slice(0, MAX_LENGTH);

@@ -37,7 +37,9 @@ export const createCluster = onAccount<CreateClusterRequest, CreateClusterRespon
     const cluster = await newCluster(input, call, parts);
     const counted = await parts.clusters.counted(call);
     if (counted.clusters >= MAX_CLUSTERS)
-      throw invalidRequest(`There are ${MAX_CLUSTERS} clusters in this account and Region, the limit.`);
+      throw invalidRequest(
+        `There are ${MAX_CLUSTERS} clusters in this account and Region, which is the limit.`,
+      );
     const { account, region, id, created } = cluster;
     call.record.resources.push(clusterArn(call, id));
     call.record.responseElements = { clusterId: id };

@@ -28,7 +28,7 @@ export const createHsm = onCluster<CreateHsmRequest, CreateHsmResponse>({
     requireMachine(placed, parts.host);
     const counted = await parts.clusters.counted(call);
     if (counted.hsms >= MAX_HSMS)
-      throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, the limit.`);
+      throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
     const id = newId('hsm');
     const taken = await allocateAddress(id, IpAddress, parts);
     const hsm = {

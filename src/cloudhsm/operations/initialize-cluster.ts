@@ -14,7 +14,7 @@ export const initializeCluster = onCluster<InitializeClusterRequest, InitializeC
     const { account, region, id, state, csr } = cluster.value;
     if (state !== 'UNINITIALIZED')
       throw invalidRequest(
-        `The cluster ${id} is in state ${state}; only an UNINITIALIZED one is initialized.`,
+        `The cluster ${id} is in state ${state}; only an UNINITIALIZED cluster can be initialized.`,
       );
     if (csr === undefined)
       throw invalidRequest(`The cluster ${id} has no certificate signing request yet: create its first HSM.`);

@@ -35,7 +35,9 @@ export async function allocateAddress(
       throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
     const ours = wanted.startsWith(`${network.prefix}.`) && isHost(wanted);
     if (!ours)
-      throw invalidRequest(`IpAddress is one of ${network.prefix}.0.1 to ${network.prefix}.255.254.`);
+      throw invalidRequest(
+        `IpAddress must be in the range ${network.prefix}.0.1 to ${network.prefix}.255.254.`,
+      );
     if (!(await isFree(wanted))) throw invalidRequest(`The address ${wanted} is in use.`);
     return taken(wanted, hsmId);
   }

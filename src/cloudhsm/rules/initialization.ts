@@ -11,7 +11,7 @@ import type { Initialization } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 
 /** "SignedCert", "TrustAnchor": at most 5,000 characters, whatever the shape allows. */
-const LONGEST = 5000;
+const MAX_PEM_LENGTH = 5000;
 
 /** Validates both certificates against the signing request. Throws CloudHsmInvalidRequestException with the reason. */
 export function initializationOf(
@@ -21,20 +21,20 @@ export function initializationOf(
 ): Initialization {
   const anchor = parse(TrustAnchor, 'TrustAnchor');
   const signed = parse(SignedCert, 'SignedCert');
-  require_(isIssuedBy(anchor, anchor), 'TrustAnchor does not sign itself');
+  require_(isIssuedBy(anchor, anchor), 'TrustAnchor is not self-signed');
   require_(
     signed.publicKey.equals(requestedKey(csr)),
-    "SignedCert is not of this cluster's certificate signing request: its public key is another one",
+    "SignedCert does not match this cluster's certificate signing request: the public keys differ",
   );
   require_(isIssuedBy(signed, anchor), 'SignedCert is not signed by TrustAnchor');
-  require_(isOfCluster(signed), 'SignedCert has another subject than the certificate signing request');
+  require_(isOfCluster(signed), 'SignedCert has a different subject from the certificate signing request');
   require_(isValid(anchor, now), 'TrustAnchor is not valid now');
   require_(isValid(signed, now), 'SignedCert is not valid now');
   return { clusterCertificate: signed.toString(), trustAnchor: anchor.toString() };
 }
 
 function parse(pem: string, what: string): X509Certificate {
-  require_(pem.length <= LONGEST, `${what} has more than ${LONGEST} characters`);
+  require_(pem.length <= MAX_PEM_LENGTH, `${what} has more than ${MAX_PEM_LENGTH} characters`);
   require_(pem.split('-----BEGIN CERTIFICATE-----').length === 2, `${what} is not one certificate in PEM`);
   try {
     return new X509Certificate(pem);

@@ -21,17 +21,17 @@ export interface PageRequest {
   readonly NextToken?: string | undefined;
 }
 
-/** Returns up to `most` items, resuming after the last one returned even if it has since been removed. */
+/** Returns up to `max` items, resuming after the last one returned even if it has since been removed. */
 export function pageOf<T>(
   items: readonly T[],
   listing: string,
   { MaxResults, NextToken }: PageRequest,
-  most: number,
+  max: number,
   keyOf: (item: T) => string,
 ): { readonly items: readonly T[]; readonly next: { readonly NextToken?: string } } {
   const last = NextToken === undefined ? undefined : parseToken(listing, NextToken);
   const from = last === undefined ? 0 : startAfter(items.map(keyOf), last);
-  const limit = Math.min(MaxResults ?? most, most);
+  const limit = Math.min(MaxResults ?? max, max);
   const given = items.slice(from, from + limit);
   const end = given.at(-1);
   const more = from + limit < items.length && end !== undefined;
@@ -52,5 +52,5 @@ function startAfter(keys: readonly string[], { key, position }: Last): number {
 function parseToken(listing: string, token: string): Last {
   const [key, position] = parsePageToken(listing, token) ?? [];
   if (typeof key === 'string' && Number.isSafeInteger(position)) return { key, position: Number(position) };
-  throw invalidRequest('The NextToken is not one of this listing.');
+  throw invalidRequest('The NextToken does not belong to this listing.');
 }

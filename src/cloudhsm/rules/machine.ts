@@ -19,7 +19,7 @@ export function machineProblem({ elsewhere }: OnMachine, { machine, machineId, p
   if (machineId === undefined) return problem ?? `The HSM machine ${machine} cannot be reached yet.`;
   return elsewhere === machineId
     ? undefined
-    : `It is on another machine than ${machine}, which --hsm-host names now, or in another folder there.`;
+    : `It is not on ${machine}, the current --hsm-host, or it is in a different folder there.`;
 }
 
 /** Throws CloudHsmInvalidRequestException unless the server is using the machine that holds the resource. */

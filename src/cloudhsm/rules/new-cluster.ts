@@ -13,7 +13,7 @@ export const MAX_CLUSTERS = 4;
 export const MAX_HSMS = 6;
 
 const DEFAULT_RETENTION_DAYS = 90;
-const RETENTION_DAYS = { least: 7, most: 379 } as const;
+const RETENTION_DAYS = { min: 7, max: 379 } as const;
 
 const modesByType: ReadonlyMap<string, readonly ClusterMode[]> = new Map([
   ['hsm1.medium', ['FIPS']],
@@ -45,10 +45,10 @@ export function requireNetworkType(type: CreateClusterRequest['NetworkType']): v
 export function retentionDays(policy: BackupRetentionPolicy | undefined): number {
   if (policy === undefined) return DEFAULT_RETENTION_DAYS;
   const days = Number(policy.Value);
-  const { least, most } = RETENTION_DAYS;
-  if (policy.Type !== 'DAYS' || policy.Value === undefined || days < least || days > most)
+  const { min, max } = RETENTION_DAYS;
+  if (policy.Type !== 'DAYS' || policy.Value === undefined || days < min || days > max)
     throw invalidRequest(
-      `A backup retention policy has Type DAYS and a Value of ${least} to ${most}, both of which are required.`,
+      `A backup retention policy must have Type DAYS and a Value of ${min} to ${max}, both of which are required.`,
     );
   return days;
 }

@@ -70,9 +70,9 @@ function answerOf(who: string, { ability, ways }: ReadAccess, what: string): str
 }
 
 function safeguardSentence({ ability, ways }: ReadAccess, isLawUnknown: boolean): string {
-  if (isLawUnknown) return 'To know it, declare who is under which law: lockholm custody declare';
+  if (isLawUnknown) return 'To find out, declare each party’s jurisdiction: lockholm custody declare';
   if (ability === 'with others') return `${capitalize(othersWords(ways))} can stop it by not helping.`;
   return ability === 'no'
-    ? 'It stays so until somebody gives it the key or an access key.'
+    ? 'This holds until somebody gives it the key or an access key.'
     : 'To stop it for certain, encrypt again under a new key that is made here.';
 }

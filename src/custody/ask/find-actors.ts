@@ -84,14 +84,16 @@ function authority(
   const authorities = all.filter(({ kind }) => kind === 'authority');
   const undeclared = authorities.filter(({ id }) => id === `authority:${UNDECLARED_LAW}`);
   const counted =
-    undeclared.length === 0 ? [] : ['People of whom no law is declared count as under any law.'];
+    undeclared.length === 0
+      ? []
+      : ['Parties with no declared jurisdiction are assumed to be under every law.'];
   if (asked === '') return { actors: authorities, notes: counted };
   const declared = declaredLaws(judged.world);
   const known = declared.find((law) => normalizeName(law) === asked);
   const law = known ?? (asked.length <= 3 ? asked.toUpperCase() : capitalize(asked));
   const actor = authorityUnder(judged, law);
   const isUnsure = known === undefined && declared.length > 0;
-  const none = `Nobody is declared to be under ${law} law; declared are ${joinWords(declared)}.`;
+  const none = `Nobody is declared to be under ${law} law; the declared jurisdictions are ${joinWords(declared)}.`;
   return { actors: [actor], notes: counted, ...(isUnsure && { unsure: none }) };
 }
 
@@ -135,7 +137,7 @@ function supposition(
     return {
       parties: parties('host-provider'),
       facts: [...declared('host-provider'), ...provides],
-      note: `Nobody declared who rents out ${[...open].join(', ')}: this supposes that they do.`,
+      note: `Nobody declared who rents out ${[...open].join(', ')}: the answer assumes that they do.`,
     };
   }
   if (!kinds.includes('backup-provider') || found.length > 0) return undefined;

@@ -12,14 +12,14 @@ import { ruleNumbers } from '../rules/clause.ts';
 export function reasonSentence(judged: Judged, actor: Actor, access: ReadAccess): string {
   if (actor.kind === 'tenant') return 'The key is yours.';
   if (access.ability === 'no' && needsBackup(actor) && !hasBackup(judged))
-    return 'No backup is on record; one that somebody made otherwise is not known here.';
+    return 'No backup is on record; backups made by other means are not tracked.';
   if (access.ability === 'no')
     return 'It has nothing that would help: neither the key, nor what opens it, nor a way to have it used.';
   const former = exposuresToFormerParties((name) => judged.world.each(name));
   if (access.ability === 'not known' && former.some(({ party }) => actor.parties.includes(party)))
-    return 'It could take a copy of the key while it had to do with the server, and the key is still in use.';
+    return 'It could have copied the key while it had access to the server, and the key is still in use.';
   if (access.ability === 'not known')
-    return 'The key was outside before it came here, and nobody recorded who had it there.';
+    return 'The key came from outside, and there is no record of who had it before.';
   const from = access.ability === 'after restart' ? 'nextStart' : 'now';
   const paths = explain(judged, actor, access.by, from);
   const path = paths.find(({ brings }) => brings !== 'nothing') ?? paths[0];
@@ -76,11 +76,11 @@ function storedReason(steps: readonly Step[]): string {
   const locked = stored.find(({ under }) => under !== 'clear');
   const open = stored.find(({ under }) => under === 'clear');
   if (locked === undefined)
-    return open === undefined ? 'It keeps the key.' : `The key lies open in ${placeWords(open.place)}.`;
+    return open === undefined ? 'It keeps the key.' : `The key is unencrypted in ${placeWords(open.place)}.`;
   if (open !== undefined)
-    return `The key lies in ${placeWords(locked.place)}, and what opens it lies ${open.place === locked.place ? 'beside it' : `in ${placeWords(open.place)}`}.`;
+    return `The key is in ${placeWords(locked.place)}, and what opens it is ${open.place === locked.place ? 'beside it' : `in ${placeWords(open.place)}`}.`;
   const keeper = keepers[0]?.party;
-  return `The key lies locked in ${placeWords(locked.place)}${keeper === undefined ? '' : `; what opens it is with ${partyWords(keeper)}`}.`;
+  return `The key is encrypted in ${placeWords(locked.place)}${keeper === undefined ? '' : `; what opens it is with ${partyWords(keeper)}`}.`;
 }
 
 const places: readonly (readonly [prefix: string, words: string])[] = [

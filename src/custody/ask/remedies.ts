@@ -48,7 +48,7 @@ const remedies: readonly Remedy[] = [
     change: (facts) => facts.map((fact) => (fact.fact === 'chooses' ? { ...fact, mode: 'tenant' } : fact)),
   },
   {
-    what: 'move the file credentials out of the data folder',
+    what: 'move the credentials file out of the data folder',
     change: (facts) =>
       facts.filter(
         (fact) => !(fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith('credential:')),

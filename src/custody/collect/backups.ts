@@ -99,7 +99,7 @@ function placeFacts(
   return [
     ...(isElsewhere ? [] : withBasis(recorded('journal'), { fact: 'place', place, kind: 'backup', ...here })),
     ...people.serversUser.flatMap((party) =>
-      withBasis(enforced('the server, as whose user it is written', machine.host), reader(party)),
+      withBasis(enforced('the server, whose user account writes it', machine.host), reader(party)),
     ),
     ...withBasis(assumed('whoever takes a backup reads it'), reader('thief-of-backup')),
     ...(first.where === 'data disk'

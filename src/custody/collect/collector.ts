@@ -79,7 +79,7 @@ interface Common {
 
 const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [] };
 const DEV_FOLDER =
-  'This data folder was created with --dev. A server that runs so checks no signature: everybody who could connect to it ' +
+  'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
   'could read and change everything. The answers here do not count that.';
 
 /** Collects the facts for one page of a report. Data that all subjects share is read once, by `open`. */

@@ -42,7 +42,7 @@ export function credentialFacts(
             .of('root-credential')
             .flatMap((party) =>
               withBasis(
-                enforced('the front, which takes calls that it signs', machine.host),
+                enforced('the front, which accepts calls signed with it', machine.host),
                 { fact: 'keeper', party, secret },
                 { fact: 'net', party, process: FRONT },
               ),

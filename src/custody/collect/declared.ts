@@ -73,7 +73,7 @@ export function checkDeclarations(declared: readonly Fact[], known: KnownNames):
       const given = declared[index];
       if (because === undefined || given === undefined) return [];
       const instead = counts === undefined ? 'It does not count' : `It counts as ${factText(counts)}`;
-      return [`The declaration ${factText(given)} is not taken as it stands: ${because}. ${instead}.`];
+      return [`The declaration ${factText(given)} is not accepted as written: ${because}. ${instead}.`];
     }),
   };
 }
@@ -87,7 +87,9 @@ interface CheckedFact {
 function checkedFact(fact: Fact, known: KnownNames, parties: ReadonlySet<string>): CheckedFact {
   switch (fact.fact) {
     case 'approve':
-      return { because: 'nothing on this server enforces approvals, and staff makes itself access keys' };
+      return {
+        because: 'nothing on this server enforces approvals, and staff can create their own access keys',
+      };
     case 'party':
       return checkedOwner(fact, parties);
     case 'law':
@@ -106,7 +108,7 @@ function checkedOwner(fact: Fact & { readonly fact: 'party' }, parties: Readonly
   if (owner === OPERATOR || owner === TENANT || parties.has(owner)) return { counts: fact };
   return {
     counts: { ...fact, owner: OPERATOR },
-    because: `an owner is ${OPERATOR}, ${TENANT} or a party that is declared, and ${owner} is none`,
+    because: `an owner must be ${OPERATOR}, ${TENANT} or a declared party, and ${owner} is none of these`,
   };
 }
 

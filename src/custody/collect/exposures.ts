@@ -85,7 +85,7 @@ export const exposures = (
   );
 
 const unrecorded = ({ from }: AccessPeriod): Basis =>
-  assumed(`nobody recorded who was there before ${toIsoTime(from)}: those who were there then`);
+  assumed(`no parties are on record before ${toIsoTime(from)}, so those of that time are assumed`);
 
 function overlapFacts(
   material: string,

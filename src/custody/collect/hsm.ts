@@ -209,7 +209,7 @@ function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readon
   const { key, material, cluster } = holding;
   const accepted = { fact: 'accepts', process: FRONT, credential: unlockName(cluster.id) } as const;
   return withBasis(
-    enforced('the front, which makes HSMs of a backup', context.machine.host),
+    enforced('the front, which restores HSMs from a backup', context.machine.host),
     ...usersOf(context, holding).parties.map(
       (party): FactWithoutBasis => ({ fact: 'net', party, process: FRONT }),
     ),

@@ -50,8 +50,8 @@ function processes({ host, user, endpoint, listensBeyondHost }: Machine): readon
       : withBasis(
           enforced(
             isEncrypted
-              ? 'the listener, which takes HTTPS alone'
-              : 'the listener, which takes calls of its own machine alone',
+              ? 'the listener, which accepts only HTTPS'
+              : 'the listener, which accepts only local calls',
             host,
           ),
           { fact: 'tls', process: FRONT },

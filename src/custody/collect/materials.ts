@@ -74,7 +74,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
       under: domainKeyName(domainKey),
     }),
   );
-  const noMessage = enforced('the engine, of which no message returns material in clear', machine.host);
+  const noMessage = enforced('the engine, which never returns material in clear', machine.host);
   const extractable = (process: string): FactWithoutBasis => ({
     fact: 'extractable',
     process,

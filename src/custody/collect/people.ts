@@ -119,7 +119,7 @@ export function buildFacts(people: People, host: string, processes: readonly str
     ...(open.length === 0
       ? []
       : withBasis(
-          assumed('nobody says who chooses what runs at the next start'),
+          assumed('nobody declared who chooses what runs at the next start'),
           ...(people.isDeclared('build') ? [] : [party('build', isTenants ? 'build' : OPERATOR)]),
           ...chooses(open, people.of('build'), isTenants ? 'tenant' : 'auto'),
         )),
@@ -129,7 +129,7 @@ export function buildFacts(people: People, host: string, processes: readonly str
 const accounts = (people: People, { user, host }: Machine): readonly Fact[] =>
   people.usersOf(user).flatMap((party) => {
     const by = people.of('staff').includes(party)
-      ? 'the operator’s socket, which opens to this user alone,'
+      ? 'the operator’s socket, which only this user can open,'
       : 'the operating system';
     return withBasis(enforced(by, host), { fact: 'account', party, user });
   });
@@ -140,7 +140,7 @@ function roots(people: People, { host }: Machine): readonly Fact[] {
   return [
     ...(known ? [] : withBasis(assumed('the operator has a root'), party('root', OPERATOR))),
     ...people.of('root').flatMap((name) =>
-      withBasis(assumed('nobody says whose host this is: the operator’s'), {
+      withBasis(assumed('nobody declared who owns this host, so it counts as the operator’s'), {
         fact: 'root',
         party: name,
         host,

@@ -70,7 +70,7 @@ export const hsmCosts = ({ total, present }: HsmHours): readonly Figure[] => [
   {
     what: 'HSMs of the account and Region, since they were made',
     usd: cents(total * prices.hsm.usd),
-    how: `${total} metered hours, each begun hour counted`,
+    how: `${total} metered hours, partial hours rounded up`,
   },
   {
     what: 'HSMs that are not deleted, locked or not, a year',

@@ -29,12 +29,12 @@ export const prices = {
   },
   /** AWS's own figure was not available. Public sources quote 1.45 (us-east-2) to 1.60 (us-east-1). */
   hsm: {
-    what: 'HSM of CloudHSM, each hour begun',
+    what: 'HSM of CloudHSM, partial hours rounded up',
     usd: 1.6,
     per: 'HSM and hour',
     read: '2026-11-24',
     source:
-      'quoted for us-east-1 by several public texts; https://aws.amazon.com/cloudhsm/pricing/ has the price of the day',
+      'quoted for us-east-1 by several public texts; https://aws.amazon.com/cloudhsm/pricing/ has the current price',
   },
 } as const satisfies Readonly<Record<string, Price>>;
 

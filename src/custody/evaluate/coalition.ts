@@ -43,16 +43,16 @@ export class Classes {
 
   /**
    * Returns the minimal coalitions with `k` of these parties, which must form whole classes. Returns undefined if the
-   * search exceeds `most` candidates.
+   * search exceeds `max` candidates.
    */
-  atLeast(k: number, parties: readonly string[], most: number): readonly Coalition[] | undefined {
+  atLeast(k: number, parties: readonly string[], max: number): readonly Coalition[] | undefined {
     const all = this.of(parties);
     let partial: readonly (readonly number[])[] = [[]];
     for (const present of all) {
       partial = partial.flatMap((counts) =>
         Array.from({ length: Math.min(present, k - sum(counts)) + 1 }, (_, count) => [...counts, count]),
       );
-      if (partial.length > most) return undefined;
+      if (partial.length > max) return undefined;
     }
     return partial.filter((counts) => sum(counts) === k);
   }

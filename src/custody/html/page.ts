@@ -32,7 +32,7 @@ ${list(
   omitted.map(({ name, reason }) => `${name}: ${reason}`),
 )}
 <section class="rest">
-${folded('Commonly said, and what holds here', crosswalkTable(report))}
+${folded('Common claims, and what applies here', crosswalkTable(report))}
 ${folded(
   'Prices',
   html`${figureList('The classic figures', cost.figures)}${list(
@@ -51,7 +51,7 @@ ${folded(
   html`${list(
     'Declared',
     declared.map(({ fact, by, at }) => `${fact}, by ${by}, ${at}`),
-  )}${list('Declared before, and not now', before(report))}${undeclaredTable(report)}`,
+  )}${list('Former declarations', before(report))}${undeclaredTable(report)}`,
 )}
 ${receivers(report).length === 0 ? html`` : folded('Who received plaintext or data keys', list('Principals', receivers(report)))}
 </section></main><footer>

@@ -31,7 +31,7 @@ ${more.map((line) => html`<p>${line}</p>\n`)}
 <table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it</th><th scope="col">Who would notice</th></tr></thead><tbody>
 ${answerRows(subject.rows).map(answerRow)}
 </tbody></table>
-${folded('Each question apart', questionsTable(subject))}
+${folded('Each question separately', questionsTable(subject))}
 ${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
   return isOnly
     ? html`<section>${about}${body}</section>`
@@ -42,14 +42,14 @@ const answerRow = ({ who, isOwner, ability, answer, noticed }: AnswerRow): Html 
   html`<tr><th scope="row">${who}</th><td class="verdict ${isOwner ? 'own' : tones[ability]}" data-label="can read it">${answer}</td><td${noticed === '' ? html` class="none"` : ''} data-label="who would notice">${noticed}</td></tr>\n`;
 
 const questionsTable = ({ rows }: SubjectReport): Html =>
-  html`<table class="stacked questions"><thead><tr><th scope="col">Who, as commands name it</th><th scope="col">Has the key</th><th scope="col">Has it used</th><th scope="col">Sees data pass</th></tr></thead><tbody>
+  html`<table class="stacked questions"><thead><tr><th scope="col">Actor name in commands</th><th scope="col">Has the key</th><th scope="col">Can use it</th><th scope="col">Sees data pass</th></tr></thead><tbody>
 ${rows.map(questionsRow)}
 </tbody></table>`;
 
 const questionsRow = ({ actor, cells, hint }: RowReport): Html => {
   const who = actor.parties.join() === actor.id ? [] : [actor.parties.join(', ')];
   const notes = [...who, ...(hint === undefined ? [] : [hint])];
-  return html`<tr><th scope="row">${actor.id}${notes.map((note) => html`<br><span class="note">${note}</span>`)}</th>${cell('has the key', cells.M)}${cell('has it used', cells.U)}${cell('sees data pass', cells.P)}</tr>\n`;
+  return html`<tr><th scope="row">${actor.id}${notes.map((note) => html`<br><span class="note">${note}</span>`)}</th>${cell('has the key', cells.M)}${cell('can use it', cells.U)}${cell('sees data pass', cells.P)}</tr>\n`;
 };
 
 function history(subject: SubjectReport): Html {

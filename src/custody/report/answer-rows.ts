@@ -50,7 +50,7 @@ const whoWords = (actor: RowReport['actor'], rows: readonly RowReport[]): string
     : actorWords(actor);
 
 /** Joins names and abbreviates a long list: `a, b, c and 77 more`. */
-export function namesOf(names: readonly string[], most = MAX_NAMES): string {
-  const more = names.length - most;
-  return joinWords(more > 1 ? [...names.slice(0, most), `${more} more`] : names);
+export function namesOf(names: readonly string[], max = MAX_NAMES): string {
+  const more = names.length - max;
+  return joinWords(more > 1 ? [...names.slice(0, max), `${more} more`] : names);
 }

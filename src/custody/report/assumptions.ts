@@ -37,7 +37,7 @@ const assumedOf = <Name extends Fact['fact']>(facts: readonly Fact[], name: Name
 
 const topics: readonly Topic[] = [
   {
-    about: 'under which law people are',
+    about: 'each party’s jurisdiction',
     assumed: 'under every law: any authority can order them',
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));
@@ -64,7 +64,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who the people are',
-    assumed: 'one of the operator’s people or yours for each part',
+    assumed: 'one of the operator’s people or yours for each role',
     names: (facts) =>
       assumedOf(facts, 'party').flatMap(({ party, kind }) =>
         isThief(party) || !partyKinds.some((known) => known === kind) ? [] : [party],
@@ -75,8 +75,8 @@ const topics: readonly Topic[] = [
     },
   },
   {
-    about: 'whether staff may run nothing but the command, by a rule of sudo',
-    assumed: 'no: who opens the operator’s socket is the server’s user, and reads the seal',
+    about: 'whether sudo restricts staff to the lockholm command',
+    assumed: 'no: anyone who can open the operator’s socket is the server’s user, and can read the seal',
     names: (facts) => {
       const accounts = new Set(factsOfKind(facts, 'account').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party, kind }) =>
@@ -87,7 +87,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who keeps the secrets',
-    assumed: 'somebody of the operator’s',
+    assumed: 'one of the operator’s people',
     names: (facts) => assumedOf(facts, 'keeper').map(({ secret }) => secret),
     declare: (secret) => `{fact: keeper, party: NAME, secret: ${quoted(secret)}}`,
   },
@@ -98,7 +98,7 @@ const topics: readonly Topic[] = [
     declare: (process) => `{fact: chooses, party: NAME, process: ${quoted(process)}, mode: tenant}`,
   },
   {
-    about: 'whether calls are encrypted on their way',
+    about: 'whether calls are encrypted in transit',
     assumed: 'no: whoever is on the network sees them',
     names: (facts) =>
       assumedOf(facts, 'proc').flatMap(({ process, role, state }) =>
@@ -108,7 +108,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who else has the key material',
-    assumed: 'somebody unknown, who needs nobody',
+    assumed: 'somebody unknown, who needs no help',
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'sole').map(({ material }) => material));
       return factsOfKind(facts, 'came').flatMap(({ material, from }) =>

@@ -78,7 +78,7 @@ const rowsOf = ({ rows }: Table): Group['rows'] =>
   }));
 
 const lawHint = ({ parties }: Actor): string =>
-  `counts everybody of whom nobody declared under which law they are. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;
+  `includes every party with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;
 
 /** Converts a table cell to its form in the report, from which the HTML and terminal output are rendered. */
 export const cell = ({ now, fromNextStart }: Cell, actor: Actor): CellReport => ({

@@ -15,7 +15,7 @@ export const crosswalk: readonly CrosswalkRow[] = [
     arrangement: 'default key',
     commonlySaid: 'Ticking the box is encryption at rest; an order to the provider opens it.',
     awsStates:
-      'Nobody, operators of the service included, can export or view key material; the service uses the key for whoever may.',
+      'Nobody, operators of the service included, can export or view key material; the service uses the key for authorised callers.',
     here: 'Whoever runs the server can read it, and nobody would notice.',
     why: 'The S3 root or the managed key is in the engine’s memory, and the seal lies with the operator. There is no hardware that keeps root out.',
   },
@@ -25,7 +25,7 @@ export const crosswalk: readonly CrosswalkRow[] = [
       'The customer controls the key by its policy; an order to the provider reaches it all the same.',
     awsStates:
       'The key policy decides who uses the key. There is no path by which anybody, operators of the service included, could export it.',
-    here: 'Whoever runs the server can read it. So can its staff; where that may run nothing but the command, it can have the key used.',
+    here: 'Whoever runs the server can read it. So can its staff; staff restricted to the lockholm command can still use the key.',
     why: 'A policy binds callers, not whoever runs the machine.',
   },
   {
@@ -34,7 +34,7 @@ export const crosswalk: readonly CrosswalkRow[] = [
     awsStates:
       'The customer keeps a copy, sets an expiry and deletes at once; while it is imported the service uses it as its own.',
     here: 'Whoever runs the server can read it while the key is imported. After its deletion nobody can say who has it, since nobody recorded who had it before.',
-    why: 'Import makes one more holder and removes none.',
+    why: 'Importing adds a holder and removes none.',
   },
   {
     arrangement: 'custom key store',
@@ -42,11 +42,11 @@ export const crosswalk: readonly CrosswalkRow[] = [
     awsStates:
       'The material is in the customer’s HSMs, not extractable; KMS uses it while the store is connected, the customer can disconnect.',
     here: 'While the store is connected, whoever runs the server can have the data decrypted. It can take the key as well if the HSMs run on its machine; if they run on yours, only together with you.',
-    why: 'Whoever runs the front asks the HSMs as the tenant would. A virtual HSM on the operator’s machine is memory that its root reads.',
+    why: 'Whoever runs the server can call the HSMs as the tenant would. A virtual HSM on the operator’s machine is memory that its root reads.',
   },
   {
     arrangement: 'HSM key exported to KMS',
-    commonlySaid: 'Made in an HSM, so as good as one, for the price of hours.',
+    commonlySaid: 'A key made in an HSM is as safe as one kept there, for a few hours’ fee.',
     awsStates: 'KMS has no path to export material; imported material can be deleted at once.',
     here: 'Whoever runs the server can read it. The HSM’s backup opens only together with you.',
     why: 'The cheap way gives up exactly what the HSM was bought for: the material is in KMS.',

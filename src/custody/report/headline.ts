@@ -30,8 +30,8 @@ export function readAccessSentence(actor: string, { ability, by, ways }: ReadAcc
     case 'yes':
       if (by === 'M') return `${who} can read ${what}, and any copy of it.`;
       return by === 'U'
-        ? `${who} can read ${what} for as long as the key answers, but cannot take the key away.`
-        : `${who} can read what passes by of ${what}, and nothing else.`;
+        ? `${who} can read ${what} for as long as the key is usable, but cannot take the key away.`
+        : `${who} can read ${what} only as it passes through.`;
     case 'after restart':
       return `${who} can read ${what} from the next restart on, by changing the software that starts then.`;
     case 'not known':
@@ -86,6 +86,6 @@ export function summary(subjects: readonly Pick<SubjectReport, 'rows'>[]): strin
     `${capitalize(partyWords(OPERATOR_AS_ONE))} can read ${count('yes') || 'none'} of ${operators.length} keys, buckets and clusters without help.`,
     ...(later === 0 ? [] : [`${later} only from the next restart on.`]),
     ...(together === 0 ? [] : [`${together} only together with others.`]),
-    ...(unknown === 0 ? [] : [`Of ${unknown} it is not known.`]),
+    ...(unknown === 0 ? [] : [`For ${unknown}, the answer is not known.`]),
   ].join(' ');
 }

@@ -14,12 +14,12 @@ import type { FoundSubject } from './found-subject.ts';
 export const notesOf = (found: FoundSubject, collected: Collected): readonly string[] => [
   ...(found.kind === 'hsm-cluster'
     ? [
-        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged by itself.',
+        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately.',
       ]
     : []),
   ...(found.kind === 'bucket' || found.kind === 'object'
     ? [
-        `Names, sizes and times are in clear; headers and metadata are under ${sseS3Name(found.account)}, whatever the content is under.`,
+        `Names, sizes and times are in clear; headers and metadata are under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
       ]
     : []),
   ...found.keys.flatMap(({ record }) =>
@@ -30,7 +30,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       ...(material.wasOutside ? [outsideOriginNote(material)] : []),
       ...(mayHaveUnknownExports(collected.holdings, material)
         ? [
-            `An HSM that had it was removed before it told which keys had left it: somebody unknown may have it. ${soleHolderHint(material)}`,
+            `An HSM that had it was removed before it reported which keys had left it: somebody unknown may have it. ${soleHolderHint(material)}`,
           ]
         : []),
       ...exportsOfMaterial(collected.hsmExports, material)
@@ -40,17 +40,17 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ),
   ...(isLockedHere(collected)
     ? [
-        'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can answer in its place when it is unlocked next, and has the keys from then on. HSMs on a machine of the tenant’s own end that: docs/hsms-on-your-machine.md.',
+        'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/hsms-on-your-machine.md.',
       ]
     : []),
   ...(collected.holdings.some(({ cluster }) => cluster.isRemoteAtLocalAddress)
     ? [
-        'The machine of its HSMs is reached at an address of the server’s own machine. That is so with a tunnel, and where they are the same machine: what is declared of its root rests on the word of who declared it.',
+        'The machine of its HSMs is reached at an address of the server’s own machine. Either a tunnel is in use or they are the same machine, so the declaration of who is root there cannot be verified.',
       ]
     : []),
   ...[...new Set(unreachableClusters(collected))].map(
     (cluster) =>
-      `No HSM of ${cluster} can be asked now which keys left it. Unlock one; or hand in the receipt of a key that left: lockholm custody receipt add FILE.`,
+      `No HSM of ${cluster} can be asked now which keys left it. Unlock one, or add the receipt of an exported key: lockholm custody receipt add FILE.`,
   ),
 ];
 
@@ -68,7 +68,7 @@ function sharedNote(key: KeyRecord, { facts: { facts } }: Collected): readonly s
     credential.startsWith(credentialName('')) && credential !== credentialName(key.account);
   if (!factsOfKind(facts, 'accepts').some((accepts) => accepts.key === arn && isOthers(accepts))) return [];
   return [
-    `Other accounts can use it too, by its key policy or a grant. This lists who: lockholm policy who-can ${reading[key.usage]} ${arn}`,
+    `Other accounts can use it too, by its key policy or a grant. To list them: lockholm policy who-can ${reading[key.usage]} ${arn}`,
   ];
 }
 
@@ -98,12 +98,13 @@ const outsideOriginNote = (material: MaterialHistory): string =>
     ? `Clients send the key with each request for such an object. Whoever runs the server can take it then, and read every object under it from then on. The server stores no key, and cannot say who else has it. ${soleHolderHint(material)}`
     : `The key was brought into the HSMs: whoever had it before may have it still. ${soleHolderHint(material)}`;
 
-const soleHolderHint = ({ id }: MaterialHistory): string => `If only one party has: ${declareSole(id)}.`;
+const soleHolderHint = ({ id }: MaterialHistory): string =>
+  `If only one party has it, declare: ${declareSole(id)}.`;
 
 const untracedExportNote = ({ hsmId, time, publicKeyHash }: HsmExport, material: MaterialHistory): string =>
-  `HSM ${hsmId} wrapped the key out ${new Date(time).toISOString()} under ${
+  `HSM ${hsmId} exported the key at ${new Date(time).toISOString()} under ${
     publicKeyHash === undefined ? 'another key of the HSMs' : `the public key with SHA-256 ${publicKeyHash}`
-  }, and it arrived in no key of this server: whoever has what it is under has the key. ${soleHolderHint(material)}`;
+  }, and it was not imported into this server: whoever can unwrap it has the key. ${soleHolderHint(material)}`;
 
 const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));

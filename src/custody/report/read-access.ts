@@ -34,9 +34,9 @@ const openness = (cell: CellReport): number => abilities.indexOf(abilityOf(cell)
 
 /** Returns the greatest access that any of the three questions gives. */
 export function readAccessOf(cells: RowReport['cells']): ReadAccess {
-  const least = Math.min(...questions.map((question) => openness(cells[question])));
-  const all = questions.filter((question) => openness(cells[question]) === least);
-  const ability = abilities[least] ?? 'yes';
+  const min = Math.min(...questions.map((question) => openness(cells[question])));
+  const all = questions.filter((question) => openness(cells[question]) === min);
+  const ability = abilities[min] ?? 'yes';
   // An actor with the material can also use the key, so the ways to use it include those to the material.
   const by = ability === 'with others' && all.includes('U') ? 'U' : (all[0] ?? 'M');
   return readAccessBy(cells[by], by);

@@ -288,8 +288,8 @@ const missingOf = ({ id, time }: DeclarationsEntry): Omitted => ({
   name: `declarations of ${toIsoTime(time)}`,
   reason:
     id === undefined
-      ? `Who was declared before ${toIsoTime(time)} may be missing from the database: the journal has no entries of that time any more, and the list of them is gone. Who could have taken a copy then may not be in this report.`
-      : `Who was declared from ${toIsoTime(time)} on is missing from the database, although the journal tells of it (entry ${id}): somebody deleted it, or the database is older than the journal. Who could have taken a copy then is not in this report.`,
+      ? `Declarations from before ${toIsoTime(time)} may be missing from the database: the journal has no entries of that time any more, and the list of them is gone. This report may omit parties who could have taken a copy then.`
+      : `The declarations of ${toIsoTime(time)} are missing from the database, although the journal records them (entry ${id}): they were deleted, or the database is older than the journal. This report omits parties who could have taken a copy then.`,
   empty: false,
 });
 

@@ -89,7 +89,7 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>): readonly str
 export const supposition = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>): readonly string[] =>
   stopped
     ? [
-        `As if the server and the HSMs on ${host} were stopped, and nothing of them left in memory. While they run other answers hold: those of the report without --stopped.`,
+        `As if the server and the HSMs on ${host} were stopped, and nothing of them left in memory. For the answers while they run, omit --stopped.`,
       ]
     : [];
 

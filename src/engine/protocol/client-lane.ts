@@ -188,7 +188,7 @@ export class ClientLane {
       return;
     }
     const message = table[call.name];
-    if (code !== message.code) throw new FrameError('a reply of another kind than its request');
+    if (code !== message.code) throw new FrameError('the reply type does not match the request');
     const reply = message.reply.read(body);
     body.end();
     this.#take(id);

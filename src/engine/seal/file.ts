@@ -155,7 +155,7 @@ const missing = (path: string): SealError =>
 const link = (path: string, cause: unknown): SealError =>
   new SealError(
     'unavailable',
-    `The seal ${path} is a symbolic link, which is not followed: name the file that it leads to with --seal.`,
+    `The seal ${path} is a symbolic link, which is not followed: pass its target to --seal.`,
     cause,
   );
 

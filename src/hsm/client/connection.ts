@@ -79,7 +79,7 @@ async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOpt
     // The chain is not valid by RFC 5280: `checkPeer` verifies it before anything is sent (protocol/chain.ts).
     rejectUnauthorized: false,
   });
-  const timer = setTimeout(() => socket.destroy(new Error('no handshake in time')), deadlineMs);
+  const timer = setTimeout(() => socket.destroy(new Error('the handshake timed out')), deadlineMs);
   try {
     socket.setNoDelay(true);
     await once(socket, 'secureConnect');

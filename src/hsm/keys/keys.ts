@@ -74,7 +74,8 @@ export class Keys {
 
   /** Throws `refused` if the label is invalid, and `full` if the cluster has the maximum number of keys. */
   requireQuota(label: string): void {
-    if (!LABEL.test(label)) throw new HsmError('refused', 'a label has 1 to 126 printable ASCII characters');
+    if (!LABEL.test(label))
+      throw new HsmError('refused', 'a label must have 1 to 126 printable ASCII characters');
     if (this.#hsm.vault.count('key') >= MAX_KEYS) throw new HsmError('full', 'there are 3,300 keys');
   }
 
@@ -97,7 +98,10 @@ export class Keys {
   /** Throws `full`. Receipts are never deleted and must fit into a backup, so their number is limited. */
   requireExportQuota(handle: string): void {
     if (this.exports(handle).length >= MAX_EXPORTS_OF_KEY || this.#hsm.vault.count('export') >= MAX_EXPORTS)
-      throw new HsmError('full', 'a key is wrapped at most 100 times, all keys of a cluster 10,000 times');
+      throw new HsmError(
+        'full',
+        'a key can be wrapped at most 100 times, with a total of 10,000 per cluster',
+      );
   }
 
   /** Returns the export receipts of a key, in the order in which this HSM stored them. */

@@ -103,6 +103,6 @@ export function parseWrappingKey(spki: Uint8Array): KeyObject {
   }
   throw new HsmError(
     'refused',
-    'a wrapping key is an RSA public key of 2,048, 3,072 or 4,096 bits (SPKI, DER)',
+    'a wrapping key must be an RSA public key of 2,048, 3,072 or 4,096 bits (SPKI, DER)',
   );
 }

@@ -139,7 +139,7 @@ export class PeerLinks {
       ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true })
       : connect({ ...common, socket });
     await new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error('no handshake in time')), DEADLINE_MS);
+      const timer = setTimeout(() => reject(new Error('the handshake timed out')), DEADLINE_MS);
       secured.once(server ? 'secure' : 'secureConnect', () => resolve());
       secured.once('error', reject);
       secured.once('close', () => reject(new Error('closed in the handshake')));

@@ -142,7 +142,7 @@ export async function approveByHost(hsm: UnlockedHsm, joining: string, identity:
 
 /** Removes a member, unless it is already gone. Throws `refused` for this HSM itself. */
 export async function removeMember(hsm: UnlockedHsm, gone: string): Promise<void> {
-  if (gone === hsm.parts.ids.hsmId) throw new HsmError('refused', 'an HSM does not remove itself');
+  if (gone === hsm.parts.ids.hsmId) throw new HsmError('refused', 'an HSM cannot remove itself');
   if (!hsm.members.includes(gone)) return;
   hsm.audit.write('REMOVE_MEMBER', { details: { member: gone } });
   await hsm.commit(() => hsm.vault.remove('member', gone));

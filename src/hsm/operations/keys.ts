@@ -86,7 +86,7 @@ export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
 
     async shareKey({ handle, user: sharee }, { user }) {
       if (!isShareable(keys.owned(handle, user)))
-        throw new HsmError('key-usage', 'a key for a key store is not shared');
+        throw new HsmError('key-usage', 'a key for a key store cannot be shared');
       users.get(sharee);
       audit.write('SHARE_KEY', { user, key: handle, details: { name: sharee } });
       await hsm.commit(() => vault.put('share', `${handle}/${sharee}`, {}));

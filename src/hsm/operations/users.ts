@@ -46,7 +46,7 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
       if (chosen === 'appliance') throw new HsmError('refused', 'appliance users are the HSMs themselves');
       const made = await newUser(chosen, password);
       requireOpen(session);
-      if (vault.get('user', user) !== undefined) throw new HsmError('exists', `there is a user ${user}`);
+      if (vault.get('user', user) !== undefined) throw new HsmError('exists', `user ${user} already exists`);
       users.requireQuota();
       audit.write('CREATE_USER', { user: session.user, details: { name: user, role: chosen } });
       await hsm.commit(() => {

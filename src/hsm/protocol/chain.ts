@@ -29,7 +29,7 @@ export function checkChain(
   anchor: X509Certificate,
   now = Date.now(),
 ): HsmCertificate {
-  require_(anchor.verify(anchor.publicKey), 'the trust anchor does not sign itself');
+  require_(anchor.verify(anchor.publicKey), 'the trust anchor is not self-signed');
   require_(isIssuedBy(cluster, anchor), "the trust anchor did not sign the cluster's certificate");
   require_(isOfCluster(cluster), "the HSM's issuer is not the certificate of a cluster");
   require_(isIssuedBy(hsm, cluster), "the cluster did not issue the HSM's certificate");

@@ -253,7 +253,7 @@ export class Link<Out extends Table> {
       call.reject(error);
       return;
     }
-    if (code !== call.code) throw new FrameError('a reply of another kind than its request');
+    if (code !== call.code) throw new FrameError('the reply type does not match the request');
     const reply = call.reply.read(body);
     body.end();
     this.#pending.delete(id);

@@ -87,14 +87,14 @@ export function readReceipt(encoded: Uint8Array, anchor: X509Certificate, pinned
   const { statement, certificate, clusterCertificate, signature } = decodeReceipt(encoded);
   const cluster = parseCertificate(clusterCertificate);
   if (pinned !== undefined && pinned !== certificateFingerprint(cluster))
-    throw untrusted('it is under another certificate than that of the cluster');
+    throw untrusted('it does not chain to the certificate of the cluster');
   const hsm = parseCertificate(certificate);
   const signed = Buffer.from(RECEIPT_PREFIX + statement);
   if (!verify('sha256', signed, hsm.publicKey, signature)) throw untrusted('the signature is wrong');
   const stated = JSON.parse(statement) as Statement;
   const who = checkChain(hsm, cluster, anchor, stated.time);
   if (who.use !== 'active' || who.hsmId !== stated.hsmId || who.clusterId !== stated.clusterId)
-    throw untrusted('the receipt names another HSM than the one that signed it');
+    throw untrusted('the receipt was not signed by the HSM that it names');
   return stated;
 }
 

@@ -14,9 +14,10 @@ const newVersion = (): string => randomBytes(8).toString('hex');
 
 /** Validates the syntax of a user name and a password. Throws `refused`. */
 export function checkCredentials(user: string, password: string): void {
-  if (!USER_NAME.test(user)) throw new HsmError('refused', 'a user name has 1 to 31 letters, digits or _.@-');
+  if (!USER_NAME.test(user))
+    throw new HsmError('refused', 'a user name must have 1 to 31 letters, digits or _.@-');
   if (!PASSWORD.test(password))
-    throw new HsmError('refused', 'a password has 7 to 32 printable ASCII characters');
+    throw new HsmError('refused', 'a password must have 7 to 32 printable ASCII characters');
 }
 
 /** Builds a user object with a new password version, without storing it. Rejects with `busy`. */

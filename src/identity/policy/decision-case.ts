@@ -62,7 +62,7 @@ export const decisionCaseSchema = Type.Object(
     ),
     expect: Type.Optional(
       Type.Enum(['allowed', 'explicitDeny', 'implicitDeny'], {
-        description: 'The decision that a test expects. The command fails if it is another.',
+        description: 'The decision that a test expects. The command fails if the decision differs.',
       }),
     ),
   },
@@ -204,7 +204,7 @@ function contextOf(
     const key = lowerCase(name);
     if (given.has(key))
       throw new SchemaError(
-        `request.context.${name} is there twice: the case of a condition key does not matter`,
+        `request.context.${name} appears twice: the case of a condition key does not matter`,
       );
     given.add(key);
     values.set(key, [value].flat().map(String));

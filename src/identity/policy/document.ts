@@ -100,7 +100,7 @@ const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
 export function parsePolicy(text: string, attachment: Attachment): PolicyDocument {
   const document = parseJson(text, attachment);
   const repeated = findDuplicateKey(text);
-  if (repeated !== undefined) throw new PolicyError(`The element ${repeated} is there twice.`);
+  if (repeated !== undefined) throw new PolicyError(`The element ${repeated} appears twice.`);
   return readPolicy(document, attachment);
 }
 

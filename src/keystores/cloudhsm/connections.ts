@@ -45,7 +45,7 @@ export class Connections {
       for await (const { value } of this.#parts.keyStores.everywhere())
         if (isConnected(value)) await this.#poolOf(value, value);
     } catch (error) {
-      if (!this.#stopped) this.#parts.warn('key stores were not connected at the start', { error });
+      if (!this.#stopped) this.#parts.warn('key stores could not be connected at startup', { error });
     }
   }
 

@@ -84,7 +84,7 @@ function requireNameAndQuota({ name }: StoreRequest, stores: readonly KeyStoreRe
     throw storeNameInUse(`There is a custom key store ${name} in this account and Region already.`);
   if (stores.length >= MAX_KEY_STORES)
     throw limitExceeded(
-      `There are ${MAX_KEY_STORES} custom key stores in this account and Region, the limit.`,
+      `There are ${MAX_KEY_STORES} custom key stores in this account and Region, which is the limit.`,
     );
 }
 

@@ -58,8 +58,8 @@ export function requirePlaintextSize(
   algorithm: EncryptionAlgorithmSpec,
   length: number,
 ): void {
-  const most = longestPlaintext(key, algorithm);
-  if (most !== undefined && length > most) throw tooLong(key, algorithm, most);
+  const max = longestPlaintext(key, algorithm);
+  if (max !== undefined && length > max) throw tooLong(key, algorithm, max);
 }
 
 /** Converts the engine's refusal of a ReEncrypt into the size error. Only the engine can check the plaintext's size. */
@@ -71,9 +71,9 @@ export async function explainSizeLimit<T>(
   try {
     return await work;
   } catch (error) {
-    const most = longestPlaintext(key, algorithm);
-    if (most === undefined || !(error instanceof EngineError && error.code === 'refused')) throw error;
-    throw tooLong(key, algorithm, most);
+    const max = longestPlaintext(key, algorithm);
+    if (max === undefined || !(error instanceof EngineError && error.code === 'refused')) throw error;
+    throw tooLong(key, algorithm, max);
   }
 }
 
@@ -83,7 +83,7 @@ function longestPlaintext({ keySpec }: KeyRecord, algorithm: EncryptionAlgorithm
   return hash === undefined ? undefined : keySpecs[keySpec].size / 8 - 2 * hash - OAEP_OVERHEAD;
 }
 
-const tooLong = ({ keySpec }: KeyRecord, algorithm: EncryptionAlgorithmSpec, most: number): ServiceError =>
+const tooLong = ({ keySpec }: KeyRecord, algorithm: EncryptionAlgorithmSpec, max: number): ServiceError =>
   validationError(
-    `Algorithm ${algorithm} and key spec ${keySpec} cannot encrypt data larger than ${most} bytes.`,
+    `Algorithm ${algorithm} and key spec ${keySpec} cannot encrypt data larger than ${max} bytes.`,
   );

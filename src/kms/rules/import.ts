@@ -9,7 +9,7 @@ import { incorrectKeyMaterial, invalidCiphertext, unsupported, validationError }
 import { arnOf, type KeyRecord } from '../key.ts';
 import { isReplica } from '../related-keys.ts';
 
-const LONGEST_MS = 365 * DAY_MS;
+const MAX_VALIDITY_MS = 365 * DAY_MS;
 
 /** AWS's wrapping algorithms, and whether Lockholm supports each. AWS dropped RSAES_PKCS1_V1_5 in 2023. */
 export const wrappingAlgorithms: ReadonlyMap<string, boolean> = new Map([
@@ -54,7 +54,7 @@ export function requireValidTo(
   // As recorded from AWS.
   if (validTo === undefined)
     throw validationError('A validTo date must be set if the ExpirationModel is KEY_MATERIAL_EXPIRES');
-  if (validTo <= time || validTo > time + LONGEST_MS)
+  if (validTo <= time || validTo > time + MAX_VALIDITY_MS)
     throw validationError('The validTo date must be in the future, and at most 365 days from now');
   return validTo;
 }

@@ -149,7 +149,7 @@ function* otherProblems({ keys = [], buckets = [] }: InitDocument, folder: strin
     if (aliases.length === 0 && id === undefined)
       yield {
         path: ['keys', `${i}`],
-        message: `keys.${i} needs an alias or an id, by which it is found again`,
+        message: `keys.${i} needs an alias or an id, to identify it on later starts`,
       };
   for (const [i, { objects = [] }] of buckets.entries())
     for (const [j, { text, base64, file }] of objects.entries()) {

@@ -38,7 +38,7 @@ const user = Type.Object(
     tags,
     'access-keys': Type.Optional(
       Type.Array(Type.String({ pattern: '^\\w{16,128}$' }), {
-        description: 'Ids of its access keys. Only with --dev, where any secret goes with them.',
+        description: 'Ids of its access keys. Only with --dev, where any secret is accepted.',
       }),
     ),
   },
@@ -141,7 +141,7 @@ export const initSchema = Type.Object(
   {
     ...members,
     $schema: 'https://json-schema.org/draft/2020-12/schema',
-    title: 'What a Lockholm server has from the start',
+    title: 'Resources that a Lockholm server creates at startup',
   },
 );
 

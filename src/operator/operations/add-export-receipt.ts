@@ -145,9 +145,7 @@ function requireImportable({ origin, wrappingKey, mechanism }: ExportStatement):
         'and an import of it counts as from outside without a receipt.',
     );
   if (wrappingKey === undefined)
-    throw invalid(
-      `By ${mechanism} it was wrapped under a key of the HSMs: nothing can be imported that way.`,
-    );
+    throw invalid(`The key was wrapped with ${mechanism} under a key of the HSMs, so it cannot be imported.`);
   return wrappingKey;
 }
 

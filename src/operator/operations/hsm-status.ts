@@ -124,13 +124,13 @@ function storeAdvice(
 ): Advice {
   if (state === 'FAILED')
     return {
-      Problem: `Its keys cannot be used: ${error}. Disconnect it, do what docs/custom-key-store.md says of that code, and connect it.`,
+      Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/custom-key-store.md for that error code, and connect it.`,
       Command: `aws kms disconnect-custom-key-store --custom-key-store-id ${id} --region ${region}`,
     };
   if (isServed || state === 'DISCONNECTED') return {};
   const command = of?.hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
   return {
-    Problem: `No HSM of its cluster serves, so ${state === 'CONNECTED' ? 'its keys cannot be used' : `it stays ${state}`}.`,
+    Problem: `No HSM of its cluster is available, so ${state === 'CONNECTED' ? 'its keys cannot be used' : `it stays ${state}`}.`,
     ...(command !== undefined && { Command: command }),
   };
 }

@@ -36,7 +36,7 @@ export const resetKeyPolicy = (kms: Kms): Operation =>
       if (manager !== undefined)
         throw new ServiceError(
           'ValidationException',
-          `${manager.Principal} can change the policy of ${KeyArn}, so it is not for an operator to reset.`,
+          `${manager.Principal} can change the policy of ${KeyArn}, so an operator may not reset it.`,
         );
       const policy = defaultKeyPolicy(key.account);
       await kms.events.commit(putKey(stored, { policy }), {

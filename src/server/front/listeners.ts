@@ -63,7 +63,7 @@ import { bindTagging } from './tagging.ts';
 import type { Unsealed } from './unseal.ts';
 
 /** The heartbeat interval on the operator's socket. Commands time out after missing several heartbeats. */
-const SIGN_OF_LIFE_MS = 5_000;
+const HEARTBEAT_MS = 5_000;
 const LOOPBACK = ['127.0.0.0/8', '::1'];
 
 /** Resolves when clients can connect and have the files that they need. */
@@ -211,7 +211,7 @@ export async function startListening(
   const api = listenerOf([json, cbor, query, s3.protocol, ...(dev || [])], limits, tls?.certificate);
   if (tls !== undefined) closing.defer(tls.follow((certificate) => api.renewCertificate(certificate)));
   const local = listenerOf([new OperatorJson(operator, caller, HOME_REGION)], {
-    signOfLifeMs: SIGN_OF_LIFE_MS,
+    heartbeatMs: HEARTBEAT_MS,
   });
 
   const record = () => recordDeclarations({ ...storage.events, rows, region }, live.current.facts);

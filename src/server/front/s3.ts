@@ -148,7 +148,7 @@ export async function openS3(
           },
         );
     },
-    warn('files and index of objects were not compared'),
+    warn('object files could not be compared with the index'),
   );
   closing.defer(() => sweeping);
   const isTimeKnown = async (now: number) => (await guard.check(now)) === undefined;

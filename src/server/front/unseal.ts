@@ -49,7 +49,7 @@ export async function unseal(
 /** Logs what the last run left unfinished. An empty journal is reported by the domain. */
 function logRecovery(left: StartupRecovery, { missingEntries, lastTimeFound }: Audit, log: Log): void {
   if (missingEntries > 0 && lastTimeFound > 0)
-    log.warn('the journal was cut short: entries that the database knows of are gone from its end', {
+    log.warn('the journal was truncated: entries that the database refers to are missing from its end', {
       missingEntries,
       advice: 'if you have its files, stop the server and put them back; otherwise find out who removed them',
     });

@@ -51,15 +51,15 @@ export const tooManyFields = (): RestXmlError =>
   )('Your POST request fields preceding the upload file were too large.');
 export const invalidPolicyDocument = (what: string): RestXmlError =>
   error(400, 'InvalidPolicyDocument')(`Invalid Policy: ${what}`);
-export const fileTooLarge = (size: number, most: number): RestXmlError =>
+export const fileTooLarge = (size: number, max: number): RestXmlError =>
   error(400, 'EntityTooLarge')('Your proposed upload exceeds the maximum allowed size', {
     ProposedSize: String(size),
-    MaxSizeAllowed: String(most),
+    MaxSizeAllowed: String(max),
   });
-export const fileTooSmall = (size: number, least: number): RestXmlError =>
+export const fileTooSmall = (size: number, min: number): RestXmlError =>
   error(400, 'EntityTooSmall')('Your proposed upload is smaller than the minimum allowed size', {
     ProposedSize: String(size),
-    MinSizeAllowed: String(least),
+    MinSizeAllowed: String(min),
   });
 export const noSuchOwnershipControls = (bucket: string): RestXmlError =>
   error(404, 'OwnershipControlsNotFoundError')('The bucket ownership controls were not found', {
@@ -145,10 +145,10 @@ export const invalidPartOrder = (): RestXmlError =>
     400,
     'InvalidPartOrder',
   )('The list of parts was not in ascending order. Parts must be ordered by part number.');
-export const entityTooSmall = (number: number, etag: string, size: number, least: number): RestXmlError =>
+export const entityTooSmall = (number: number, etag: string, size: number, min: number): RestXmlError =>
   error(400, 'EntityTooSmall')('Your proposed upload is smaller than the minimum allowed size', {
     ProposedSize: String(size),
-    MinSizeAllowed: String(least),
+    MinSizeAllowed: String(min),
     PartNumber: String(number),
     ETag: etag,
   });

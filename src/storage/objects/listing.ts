@@ -14,7 +14,7 @@ export interface ListRequest {
   /** The listing starts after this key or common prefix, or at the beginning if it is empty. */
   readonly after: string;
   /** The maximum number of keys and common prefixes together. */
-  readonly most: number;
+  readonly max: number;
 }
 
 export interface Listed<Row> {
@@ -51,13 +51,13 @@ export async function listRows<Row>(
   { table, bucket, keyOf }: Listable<Row>,
   question: ListRequest,
 ): Promise<Listing<Row>> {
-  const { prefix, delimiter, most } = question;
-  if (most === 0) return { entries: [], truncated: false };
+  const { prefix, delimiter, max } = question;
+  if (max === 0) return { entries: [], truncated: false };
   const start = `${bucket}/`;
   const entries: Listed<Row>[] = [];
   let after = startAfter(question);
   for (;;) {
-    const limit = Math.min(PAGE, delimiter === '' ? most - entries.length + 1 : PAGE_OF_PREFIXES);
+    const limit = Math.min(PAGE, delimiter === '' ? max - entries.length + 1 : PAGE_OF_PREFIXES);
     const options = { limit, ...(after !== '' && { after: start + after }) };
     const page = await rows.scan(table, start + prefix, options);
     for (const row of page) {
@@ -66,7 +66,7 @@ export async function listRows<Row>(
       after = common === undefined ? key : common + LAST;
       const isShown = common !== undefined && (entries.at(-1)?.key === common || common === question.after);
       if (isShown) continue;
-      if (entries.length === most) return { entries, truncated: true };
+      if (entries.length === max) return { entries, truncated: true };
       entries.push(common === undefined ? { key, row } : { key: common, row: undefined });
       // Skip the rest of the page if all of it has the same common prefix.
       if (common !== undefined && page.at(-1)?.id.startsWith(start + common)) break;

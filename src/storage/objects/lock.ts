@@ -196,7 +196,7 @@ export const lockFacts = ({ retention, hold }: ObjectLock) => ({
 });
 
 /** The maximum default retention period. */
-const MOST = { Days: 36_500, Years: 100 } as const;
+const MAX_PERIOD = { Days: 36_500, Years: 100 } as const;
 
 /** Parses the body of PutObjectLockConfiguration. Throws MalformedXML or InvalidArgument. */
 export function parseBucketLock(document: XmlNode): BucketLock {
@@ -216,12 +216,12 @@ export function parseBucketLock(document: XmlNode): BucketLock {
   };
 }
 
-function parsePeriod(node: XmlNode | undefined, name: keyof typeof MOST): number {
+function parsePeriod(node: XmlNode | undefined, name: keyof typeof MAX_PERIOD): number {
   const text = node?.token ?? '';
   if (!/^-?\d{1,9}$/.test(text)) throw malformedXml();
   const count = Number(text);
   if (count <= 0)
     throw invalidArgument('Default retention period must be a positive integer value.', name, text);
-  if (count > MOST[name]) throw invalidArgument('Default retention period too large.', name, text);
+  if (count > MAX_PERIOD[name]) throw invalidArgument('Default retention period too large.', name, text);
   return count;
 }

@@ -12,18 +12,18 @@ const TEXT = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
 const SYSTEM = /^aws:/i;
 
 interface TagLimit {
-  readonly most: number;
+  readonly max: number;
   readonly exceeded: () => RestXmlError;
   /** The error message for a key that begins with `aws:`. */
   readonly system: string;
 }
 export const objectTagLimit: TagLimit = {
-  most: 10,
+  max: 10,
   exceeded: () => badRequest('Object tags cannot be greater than 10'),
   system: 'Your TagKey cannot be prefixed with aws:',
 };
 export const bucketTagLimit: TagLimit = {
-  most: 50,
+  max: 50,
   exceeded: () => badRequest('Bucket tag count cannot be greater than 50'),
   system: 'System tags cannot be added/updated by requester',
 };
@@ -76,7 +76,7 @@ const invalidHeader = (text: string) =>
  */
 export function checkTags(
   pairs: readonly (readonly [string, string])[],
-  { most, exceeded, system }: TagLimit,
+  { max, exceeded, system }: TagLimit,
 ): Tags {
   const seen = new Set<string>();
   for (const [key, value] of pairs) {
@@ -88,7 +88,7 @@ export function checkTags(
       throw invalidTag('The TagValue you have provided is invalid', key, value);
     if (SYSTEM.test(key)) throw invalidTag(system, key);
   }
-  if (pairs.length > most) throw exceeded();
+  if (pairs.length > max) throw exceeded();
   return Object.fromEntries(pairs);
 }
 

@@ -74,7 +74,7 @@ async function search(
   { sources }: Tagging,
 ): Promise<Found> {
   const { ResourceTypeFilters: types = [], TagFilters: filters = [] } = input;
-  const { ResourcesPerPage: mostResources = RESOURCES.default, TagsPerPage: mostTags = TAGS.max } = input;
+  const { ResourcesPerPage: maxResources = RESOURCES.default, TagsPerPage: maxTags = TAGS.max } = input;
   const wanted = sources.filter(
     ({ type }) => types.length === 0 || types.some((each) => matchesType(type, each)),
   );
@@ -84,12 +84,12 @@ async function search(
   for await (const { resource, position } of walkTaggedResources(wanted, accountRegion, last)) {
     if (resource !== undefined && filters.every((filter) => matchesTags(resource.tags, filter))) {
       tags += Object.keys(resource.tags).length;
-      if (last !== undefined && tags > mostTags) return { found, token: pageTokenAt(accountRegion, last) };
+      if (last !== undefined && tags > maxTags) return { found, token: pageTokenAt(accountRegion, last) };
       found.push(resource);
     }
     last = position;
     if (resource === undefined) batches += 1;
-    if (found.length >= mostResources || batches >= MAX_BATCHES)
+    if (found.length >= maxResources || batches >= MAX_BATCHES)
       return { found, token: pageTokenAt(accountRegion, last) };
   }
   return { found, token: '' };

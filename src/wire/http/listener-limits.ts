@@ -20,7 +20,7 @@ export interface ListenerLimits {
    */
   readonly sharedAddresses: readonly string[];
   /** The interval between `102 Processing` responses while an operation runs; 0 disables them. */
-  readonly signOfLifeMs: number;
+  readonly heartbeatMs: number;
   /** For routes with an `opening`: the delay before it is sent, and the interval of the white space that follows. */
   readonly earlyAnswerMs: number;
 }
@@ -38,7 +38,7 @@ export const standardLimits: ListenerLimits = {
   connections: 0,
   connectionsPerAddress: Number.POSITIVE_INFINITY,
   sharedAddresses: [],
-  signOfLifeMs: 0,
+  heartbeatMs: 0,
   // The AWS SDK for C++ times out after 3 seconds.
   earlyAnswerMs: 2000,
 };

@@ -140,7 +140,7 @@ export class HttpListener {
     const { opened } = this.#http;
     const toNode = takeListeners(server, opened);
     // Only node:http can send `102 Processing`, so a listener that needs it does not use raw connections.
-    const rawConnections = this.#limits.signOfLifeMs === 0 ? this.#openRawConnections(toNode) : undefined;
+    const rawConnections = this.#limits.heartbeatMs === 0 ? this.#openRawConnections(toNode) : undefined;
     const open = (socket: Socket): void =>
       rawConnections === undefined ? toNode(socket) : rawConnections.open(socket);
     const begin = opened === 'connection' ? open : takeListeners(server, 'connection');

@@ -21,7 +21,7 @@ export class LongOperation {
   constructor(
     request: Request,
     response: ServerResponse,
-    { signOfLifeMs, earlyAnswerMs }: ListenerLimits,
+    { heartbeatMs, earlyAnswerMs }: ListenerLimits,
     isLast: () => boolean,
   ) {
     this.#request = request;
@@ -29,7 +29,7 @@ export class LongOperation {
     const { opening } = request.route;
     if (opening !== undefined)
       this.#timer = setInterval(() => this.#sendHeartbeat(opening, isLast), earlyAnswerMs).unref();
-    else if (signOfLifeMs > 0) this.#timer = setInterval(() => this.#sendProcessing(), signOfLifeMs).unref();
+    else if (heartbeatMs > 0) this.#timer = setInterval(() => this.#sendProcessing(), heartbeatMs).unref();
   }
 
   /**

@@ -29,7 +29,7 @@ export class BodyMemory {
 /** `too-large`: longer than the limit. `no-memory`: the memory for bodies is used up. */
 export type ReadBody = Buffer | 'too-large' | 'no-memory';
 
-const LEAST_ALLOCATED = 1024;
+const MIN_CAPACITY = 1024;
 
 /**
  * Reads a whole body of at most `limit` bytes. `announced` is the Content-Length, if any. `done` is called once, or
@@ -48,7 +48,7 @@ export function readBody(
   let taken = 0;
   /** Returns false if the memory budget is exhausted. The old buffer is not counted, as it is dropped at once. */
   const grow = (needed: number): boolean => {
-    const capacity = Math.min(announced ?? limit, Math.max(needed, 2 * held.length, LEAST_ALLOCATED));
+    const capacity = Math.min(announced ?? limit, Math.max(needed, 2 * held.length, MIN_CAPACITY));
     memory.give(taken);
     taken = 0;
     if (!memory.take(capacity)) return false;

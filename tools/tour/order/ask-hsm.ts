@@ -26,7 +26,7 @@ export async function askHsm(question: HsmQuestion): Promise<readonly Attempt[]>
   return [
     await ask('the HSM, without a login', question, target, undefined),
     kept === undefined
-      ? nothing('the HSM, as kmsuser', 'the server keeps no password of it any more')
+      ? nothing('the HSM, as kmsuser', 'the server no longer has its password')
       : await ask('the HSM, as kmsuser', question, target, kept),
     ...(question.earlierPassword !== undefined && question.earlierPassword !== kept
       ? [await ask('the HSM, by the earlier password', question, target, question.earlierPassword)]

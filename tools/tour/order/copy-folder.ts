@@ -22,7 +22,7 @@ export async function copyFolder(data: string, to: string): Promise<void> {
     rmSync(to, { recursive: true, force: true });
     await wait(PAUSE_MS);
   }
-  throw new Error(`${data} was written to whenever it was copied`);
+  throw new Error(`${data} changed during every attempt to copy it`);
 }
 
 function written(data: string): string {

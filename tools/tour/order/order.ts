@@ -71,7 +71,7 @@ export class Order {
     return {
       how,
       got: ['material', 'use'],
-      said: `${opened.bytes.length} bytes of key material${isKnown ? ', as the tenant brought it' : ''}; by it ${content}`,
+      said: `${opened.bytes.length} bytes of key material${isKnown ? ', as the tenant brought it' : ''}; with it, ${content}`,
     };
   }
 

@@ -27,7 +27,7 @@ export function searchFolder(
   { credentials }: Pick<Server, 'credentials'>,
 ): Searched {
   const needles: readonly Needle[] = [
-    ...lines.map((line, i) => ({ name: `line ${i + 1} looked for of the file`, bytes: Buffer.from(line) })),
+    ...lines.map((line, i) => ({ name: `sample line ${i + 1} of the file`, bytes: Buffer.from(line) })),
     ...secrets.flatMap(encodingsOf),
     {
       name: 'the secret of the access key',

@@ -81,7 +81,7 @@ export async function imported(
     object: 'imported',
     knownMaterial: hashOf(material),
   });
-  return { arrangement, material: { name: 'the key material that was brought along', bytes: material } };
+  return { arrangement, material: { name: 'the imported key material', bytes: material } };
 }
 
 /** Stores the file under a key in the tenant's custom key store, which has two HSMs. */

@@ -70,7 +70,7 @@ export class TenantCluster {
   /** Adds a second HSM in another zone, and approves its identity as the administrator. */
   async addHsm(): Promise<void> {
     const hsmId = await this.#createHsm(ZONES[1]);
-    const { Hsms = [] } = await this.reaches('an HSM that wants to be approved', (seen) =>
+    const { Hsms = [] } = await this.reaches('an HSM that is awaiting approval', (seen) =>
       seen.Hsms?.some((hsm) => hsm.HsmId === hsmId && /approve/.test(hsm.StateMessage ?? '')),
     );
     const host = Hsms.find((hsm) => hsm.HsmId === hsmId)?.EniIp ?? '';

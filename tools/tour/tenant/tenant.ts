@@ -56,7 +56,7 @@ export async function makeTenant({ server, file, folder, said }: Parts): Promise
   const store = await connectedStore(clients.kms, cluster, ca);
   const inStore = await inKeyStore(parts, store.id);
   add(inStore);
-  said('   making another cluster with one HSM, for the hour that the cheap way takes');
+  said('   making another cluster with one HSM, needed only for an hour, to export a key');
   const short = await TenantCluster.make(clients.hsm, ca);
   add(await exported(parts, short, { data: server.data, folder }));
   return {

@@ -12,7 +12,7 @@ import { subjectIn } from './reports.ts';
 export function showSearch({ files, lookedFor, found, openers }: Searched): void {
   paragraph(
     `It reads the data folder, ${files} files, and looks for ${lookedFor.length} things in clear: lines of the file, keys, ` +
-      `passwords. ${found.length === 0 ? 'It finds none of them' : `FOUND: ${found.join('; ')}`}. What lies there by design: ${openers.join('; ')}.`,
+      `passwords. ${found.length === 0 ? 'It finds none of them' : `FOUND: ${found.join('; ')}`}. Stored there by design: ${openers.join('; ')}.`,
   );
 }
 
@@ -60,7 +60,7 @@ export function showTable(results: readonly Result[]): void {
 
 /** Prints the common claim about each arrangement that the tour created, followed by what is true here. */
 export function showCrosswalk(results: readonly Result[], reports: ReadonlyMap<Result, Report>): void {
-  title('What is commonly said, and what came out here:');
+  title('Common claims, and what the tour found:');
   for (const row of crosswalk) {
     const own = results.filter((result) => {
       const report = reports.get(result);

@@ -18,6 +18,6 @@ export async function* auditLines(connection: HsmConnection, first: number): Asy
 /** Parses a line without verifying its signature. Throws a Failure if it is malformed. */
 export function entryOf(line: string) {
   const entry = readAuditLine(line);
-  if (entry === undefined) throw new Failure('The HSM gave a line that is not an audit log entry.');
+  if (entry === undefined) throw new Failure('The HSM returned a line that is not an audit log entry.');
   return entry;
 }

@@ -15,7 +15,7 @@ interface Options {
 const problems: Readonly<Record<AuditProblem['problem'], string>> = {
   form: 'is not an audit log entry',
   gap: 'is missing',
-  chain: 'does not follow from the one before: an entry was altered, or put in',
+  chain: 'does not follow from the one before: an entry was altered or inserted',
   signature: 'is not signed by the HSM',
 };
 
@@ -44,7 +44,7 @@ async function verify({ publicKey }: Options, file = ''): Promise<Answer> {
   if (first === undefined || last === undefined) throw new Failure(`${file} has no entries.`);
   const identity = identityFingerprint(key);
   const signed = lastSigned(lines, first.sequence);
-  const open = signed < last.sequence ? ` The entries after ${signed} are covered by no signature.` : '';
+  const open = signed < last.sequence ? ` The entries after ${signed} are not covered by a signature.` : '';
   return {
     data: { entries: entries.length, first: first.sequence, last: last.sequence, signed, identity },
     text:

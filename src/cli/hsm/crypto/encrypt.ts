@@ -20,7 +20,7 @@ export function registerEncrypt(crypto: Command): void {
 
 async function encrypt(options: TextOptions): Promise<Answer> {
   if (options.out === STDIN && process.stdout.isTTY)
-    throw new Failure('A ciphertext is binary: say where it goes with --out FILE.', EXIT_USAGE);
+    throw new Failure('A ciphertext is binary: specify a file with --out FILE.', EXIT_USAGE);
   const { text, aad } = await readText(options);
   const [handle, sealed] = await withUserSession(options, async ({ connection }) => {
     const key = await findOne(connection, options.filter);

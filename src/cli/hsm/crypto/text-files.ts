@@ -50,5 +50,5 @@ function requireCompatibleOptions({ in: input, out, aad, aadFile, passwordFile, 
   if (aad !== undefined && aadFile !== undefined)
     throw new Failure('Give --aad or --aad-file, not both.', EXIT_USAGE);
   if (json && out === STDIN)
-    throw new Failure('With --json, say where the text goes: --out FILE.', EXIT_USAGE);
+    throw new Failure('With --json, specify an output file: --out FILE.', EXIT_USAGE);
 }

@@ -14,7 +14,7 @@ interface Options extends LoginOptions {
 export function registerDelete(key: Command): void {
   const command = key
     .command('delete')
-    .description('erase a key that you own on every HSM; backups that were made before still hold it')
+    .description('erase a key that you own on every HSM; earlier backups still contain it')
     .requiredOption('--filter <filter>', FILTER, parseFilter)
     .option('--receipt <file>', 'write the signed receipt of the deletion into a new file', parsePath);
   setAnswerAction(addLoginOptions(command), (options: Options) =>
@@ -26,7 +26,7 @@ export function registerDelete(key: Command): void {
       });
       return {
         data: { message: 'Key deleted successfully', 'key-reference': keyReference(handle) },
-        text: `The key ${keyReference(handle)} is erased. Backups that were made before still hold it.`,
+        text: `The key ${keyReference(handle)} is erased. Earlier backups still contain it.`,
       };
     }),
   );

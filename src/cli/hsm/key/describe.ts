@@ -54,7 +54,7 @@ export function keyData(key: KeyInfo) {
 function exportStatus(key: KeyInfo): string {
   if (usageOf(key) === 'public') return '-';
   if (!key.extractable) return key.neverExtractable ? 'never' : 'no';
-  return key.exports === 0 ? 'may' : `left ${key.exports} times`;
+  return key.exports === 0 ? 'may' : `exported ${key.exports} times`;
 }
 
 /** Prints a table with one row per key. */

@@ -21,6 +21,6 @@ export function registerGenerateSymmetric(key: Command): void {
 }
 
 function onlyLength(given: string): number {
-  if (given !== '32') throw new InvalidArgumentError('AES keys have 32 bytes here.');
+  if (given !== '32') throw new InvalidArgumentError('Only 32-byte AES keys are supported.');
   return 32;
 }

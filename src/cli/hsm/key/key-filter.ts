@@ -18,7 +18,7 @@ export function parseFilter(given: string): KeyFilter {
   const handle = value.replace(/^0x/i, '').toLowerCase();
   if (name === 'key-reference' && HANDLE.test(handle)) return { handle };
   if (name === 'attr.label' && LABEL.test(value)) return { label: value };
-  throw new InvalidArgumentError(`It is ${FILTER}`);
+  throw new InvalidArgumentError(`It must be ${FILTER}`);
 }
 
 const PAGE = 500;
@@ -53,7 +53,7 @@ export async function findOne(connection: HsmConnection, filter: KeyFilter, what
     );
   if (more.length > 0)
     throw new Failure(
-      `${more.length + 1} keys have the label ${filter.label}. Say which ${what}: ` +
+      `${more.length + 1} keys have the label ${filter.label}. Specify which ${what}: ` +
         [first, ...more].map(({ handle }) => `key-reference=${keyReference(handle)}`).join(', '),
     );
   return first;

@@ -29,7 +29,11 @@ function registerMechanism(group: Command, { name, alias, mechanism, description
     .description(description)
     .requiredOption('--payload-filter <filter>', `the key to wrap: ${FILTER}`, parseFilter)
     .requiredOption('--wrapping-filter <filter>', `the key to wrap it under: ${FILTER}`, parseFilter)
-    .requiredOption('--path <file>', 'a new file for the wrapped key; beside it FILE.receipt', parsePath);
+    .requiredOption(
+      '--path <file>',
+      'a new file for the wrapped key; the receipt goes into FILE.receipt',
+      parsePath,
+    );
   if (alias !== undefined) command.alias(alias);
   setAnswerAction(addLoginOptions(command), (options: Options) =>
     wrap(options, wrapMechanisms.indexOf(mechanism)),
@@ -63,8 +67,8 @@ async function wrap(options: Options, mechanism: number): Promise<Answer> {
       receipt: receiptPath,
     },
     text:
-      `Wrapped into ${path}. The HSM recorded that the key left, and signed a receipt: ${receiptPath}\n` +
-      'If it goes into this server’s KMS, hand in the receipt before the import, so that the key’s history is known:\n' +
+      `Wrapped into ${path}. The HSM recorded the export, and signed a receipt: ${receiptPath}\n` +
+      'If it goes into this server’s KMS, add the receipt before the import, so that the key’s history is known:\n' +
       `  lockholm custody receipt add ${quoteForShell(receiptPath)}`,
   };
 }

@@ -19,9 +19,9 @@ interface Options extends LoginOptions {
 export function registerApprove(member: Command): void {
   const command = member
     .command('approve')
-    .argument('<hsm-id>', 'the HSM that waits: hsm-...')
+    .argument('<hsm-id>', 'the HSM awaiting approval: hsm-...')
     .description('let an HSM into the cluster: from then on it holds the cluster’s keys')
-    .option('--joining <host:port>', 'its address, where --cluster-id does not find it', parseAddress)
+    .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
     .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint);
   setAnswerAction(addLoginOptions(command), async (options: Options, hsmId = '') => {
     const identity = await identityOf(options, hsmId);
@@ -61,7 +61,7 @@ async function identityOf(options: Options, hsmId: string): Promise<Buffer> {
 
 async function findMember({ hsm: _, ...options }: Options, hsmId: string): Promise<Target> {
   if (options.clusterId === undefined)
-    throw new Failure(`Say where ${hsmId} is: --joining HOST:PORT, or --cluster-id.`, EXIT_USAGE);
+    throw new Failure(`Specify the address of ${hsmId}: --joining HOST:PORT, or --cluster-id.`, EXIT_USAGE);
   const found = (await targetsOf(options)).find((target) => target.hsmId === hsmId);
   if (found === undefined) throw new Failure(`The cluster ${options.clusterId} has no HSM ${hsmId}.`);
   return found;
@@ -72,7 +72,7 @@ async function confirmIdentity({ identity }: Options, hsmId: string, shown: stri
   const told = `${hsmId} shows the identity\n\n  ${shown}\n\n`;
   if (identity === undefined) {
     const answer = await ask(
-      `${told}Whoever has its key gets every key of the cluster. Approve it? (yes or no) `,
+      `${told}The holder of this identity’s key gets every key of the cluster. Approve it? (yes or no) `,
       `${told}Compare it with what the server shows. To approve it: --identity ${shown}`,
     );
     if (answer.trim() !== 'yes') throw new Failure('Not approved; nothing was done.');

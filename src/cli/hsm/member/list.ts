@@ -7,9 +7,7 @@ import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts
 export function registerList(member: Command): void {
   const command = member
     .command('list')
-    .description(
-      'list the HSMs that were let into the cluster: by whom, when, and whether they are reached now',
-    );
+    .description('list the HSMs of the cluster: who approved each, when, and whether it is reachable');
   setAnswerAction(addLoginOptions(command), async (options: LoginOptions) => {
     const { members } = await withUserSession(options, ({ connection }) =>
       connection.call('listMembers', {}),

@@ -16,7 +16,7 @@ export function readVerifiedReceipt(receipt: Buffer, anchor: string, cluster?: s
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
     throw new Failure(
-      `The receipt is invalid: ${error.message}. Check --trust-anchor, and that the file is as the HSM gave it.`,
+      `The receipt is invalid: ${error.message}. Check --trust-anchor, and that the file is unmodified.`,
       undefined,
       error,
     );

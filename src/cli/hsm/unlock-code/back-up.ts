@@ -8,8 +8,8 @@ export interface NewBackup {
 }
 
 const OLD_CODE =
-  'The new code does not open backups that were made before, neither those of the cluster nor its keys in those of the\n' +
-  'server. Keep the OLD code as long as you keep them. If it leaked, delete them: it opens them for whoever has it.';
+  'The new code does not open earlier backups of the cluster, or the cluster’s keys in earlier backups of the\n' +
+  'server. Keep the OLD code as long as you keep them. If it leaked, delete them: anyone with that code can open them.';
 
 /**
  * Asks the server for a backup that the new code opens. A failure is returned as advice, because the code is already

@@ -10,7 +10,9 @@ interface Options extends LoginOptions, NewPasswordOptions {
 export function registerChangePassword(user: Command): void {
   const command = user
     .command('change-password')
-    .description('set a password: your own, or as an administrator anybody’s, which also unlocks the user')
+    .description(
+      'set a password: your own, or any user’s if you are an administrator, which also unlocks the user',
+    )
     .option('--username <name>', 'the user to change (default: the one that logs in)');
   setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options: Options) => {
     const who = await credentials(options);

@@ -25,6 +25,6 @@ export function registerCreate(user: Command): void {
     await withSession(options, who, ({ connection }) =>
       connection.call('createUser', { user: username, role: userRoles.indexOf(role), password }),
     );
-    return { data: { username, role }, text: `${username} was made, as ${role}.` };
+    return { data: { username, role }, text: `${username} was created with the role ${role}.` };
   });
 }

@@ -7,7 +7,7 @@ const generate = promisify(generateKeyPair);
 
 /** Generates a private key on the spec's curve, as PKCS #8 in DER. The caller erases it. */
 export async function generateEccKey({ curve }: SupportedRow): Promise<Buffer> {
-  if (curve === undefined) throw new TypeError('a key spec of elliptic curves names no curve');
+  if (curve === undefined) throw new TypeError('an elliptic-curve key spec has no curve');
   const { privateKey } = await (curve === 'ed25519'
     ? generate('ed25519')
     : generate('ec', { namedCurve: curve }));

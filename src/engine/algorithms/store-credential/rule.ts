@@ -28,5 +28,5 @@ export function requireStoreCredential(binding: Binding): void {
 /** Throws `refused` unless the password has 7 to 32 printable ASCII characters. */
 export function requirePassword(password: string): void {
   if (!PASSWORD.test(password))
-    throw new EngineError('refused', 'a password has 7 to 32 printable characters');
+    throw new EngineError('refused', 'a password must have 7 to 32 printable characters');
 }

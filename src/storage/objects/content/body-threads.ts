@@ -39,13 +39,13 @@ export interface BodyFailure {
 /** A pool of worker threads, which are started on demand. */
 export class BodyThreads {
   readonly #threads: BodyThread[] = [];
-  readonly #most = Math.min(availableParallelism(), THREADS_MAX);
+  readonly #max = Math.min(availableParallelism(), THREADS_MAX);
 
   /** Returns a writer on the least busy thread. Starts another thread if all are busy and the limit allows it. */
   create(options: BodyWriterOptions): BodyWriter {
     this.#threads.splice(0, Infinity, ...this.#threads.filter((thread) => !thread.ended));
     let thread = this.#threads.toSorted((a, b) => a.bodies - b.bodies)[0];
-    if (thread === undefined || (thread.bodies > 0 && this.#threads.length < this.#most)) {
+    if (thread === undefined || (thread.bodies > 0 && this.#threads.length < this.#max)) {
       thread = new BodyThread();
       this.#threads.push(thread);
     }

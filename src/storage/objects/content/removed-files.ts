@@ -137,8 +137,8 @@ export class RemovedFiles {
   }
 
   #limit(): void {
-    const most = (): number => this.#free() * SHARE;
-    if (this.#bytes > 0 && this.#bytes > most()) this.#shrink(most);
+    const max = (): number => this.#free() * SHARE;
+    if (this.#bytes > 0 && this.#bytes > max()) this.#shrink(max);
   }
 
   #shrink(limit: () => number): void {

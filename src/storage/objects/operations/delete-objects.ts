@@ -17,7 +17,7 @@ interface Input {
   readonly removals: readonly Removal[];
   readonly quiet: boolean;
 }
-const MOST = 1000;
+const MAX_OBJECTS = 1000;
 
 /** S3 API reference, "DeleteObjects". All deletions are committed together. */
 export const deleteObjects = operation<Input>({
@@ -33,7 +33,7 @@ export const deleteObjects = operation<Input>({
   decode({ head, body }) {
     const document = parseXml(body, 'Delete').only('Object', 'Quiet');
     const removals = document.all('Object').map(removalOf);
-    if (removals.length === 0 || removals.length > MOST) throw malformedXml();
+    if (removals.length === 0 || removals.length > MAX_OBJECTS) throw malformedXml();
     return { head, body, removals, quiet: document.one('Quiet')?.token === 'true' };
   },
   objects: ({ removals }) => removals,

@@ -15,11 +15,11 @@ const ATTRIBUTES = 'x-amz-object-attributes';
 const MAX_PARTS = 'x-amz-max-parts';
 const MARKER = 'x-amz-part-number-marker';
 const known = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize'];
-const MOST = 1000;
+const MAX_PAGE_SIZE = 1000;
 
 interface Input {
   readonly wanted: readonly string[];
-  readonly most: number;
+  readonly max: number;
   readonly marker: number;
   readonly version: string | undefined;
 }
@@ -41,9 +41,9 @@ export const getObjectAttributes = operation<Input>({
     const wanted = head.all(ATTRIBUTES).flatMap((line) => line.split(',').map((name) => name.trim()));
     if (wanted.length === 0 || !wanted.every((name) => known.includes(name)))
       throw invalidArgument('Invalid attribute name specified.', ATTRIBUTES, wanted.join(','));
-    const most = Math.min(parseSize(head.get(MAX_PARTS), MAX_PARTS) ?? MOST, MOST);
+    const max = Math.min(parseSize(head.get(MAX_PARTS), MAX_PARTS) ?? MAX_PAGE_SIZE, MAX_PAGE_SIZE);
     const marker = parseSize(head.get(MARKER), MARKER) ?? 0;
-    return { wanted, most, marker, version: requestedVersion(request) };
+    return { wanted, max, marker, version: requestedVersion(request) };
   },
   run(input, target, call, s3) {
     const bucket = assertDefined(target.bucket, 'bucket');
@@ -84,7 +84,7 @@ const withoutCount = (checksum: Checksum): Checksum => ({
 
 /** AWS lists the parts only if the object has a composite checksum. */
 function partsXml(
-  { most, marker }: Input,
+  { max, marker }: Input,
   { parts }: PartList,
   { parts: sums, checksum }: StoredChecksums,
 ): XmlElement {
@@ -94,13 +94,13 @@ function partsXml(
   const rest = parts
     .map((part, i) => ({ ...part, sum: sums[i] ?? '' }))
     .filter(({ number }) => number > marker);
-  const shown = rest.slice(0, most);
+  const shown = rest.slice(0, max);
   return {
     ...count,
     PartNumberMarker: String(marker),
     NextPartNumberMarker: String(shown.at(-1)?.number ?? marker),
-    MaxParts: String(most),
-    IsTruncated: String(rest.length > most),
+    MaxParts: String(max),
+    IsTruncated: String(rest.length > max),
     Part: shown.map(({ number, size, sum }) => ({
       PartNumber: String(number),
       Size: String(size),

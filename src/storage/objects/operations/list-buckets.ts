@@ -7,14 +7,14 @@ import { bucketsByAccount } from '../rows.ts';
 interface Input {
   readonly prefix: string;
   readonly after: string | undefined;
-  readonly most: number;
+  readonly max: number;
   readonly region: string | undefined;
 }
 interface Listed {
   readonly region: Region;
   readonly created: number;
 }
-const MOST = 10_000;
+const MAX_PAGE_SIZE = 10_000;
 /** The number of rows per read. */
 const PAGE = 500;
 
@@ -29,14 +29,14 @@ export const listBuckets = operation<Input>({
   decode: (request) => ({
     prefix: request.query.get('prefix') ?? '',
     after: tokenOf(request.query.get('continuation-token')),
-    most: countParameter(request, 'max-buckets', MOST),
+    max: countParameter(request, 'max-buckets', MAX_PAGE_SIZE),
     region: request.query.get('bucket-region'),
   }),
-  async run({ prefix, after, most, region }, _, call, { rows }) {
+  async run({ prefix, after, max, region }, _, call, { rows }) {
     const start = `${call.account}/`;
     const found: { readonly name: string; readonly value: Listed }[] = [];
     let last = after;
-    for (let full = true; full && found.length <= most; ) {
+    for (let full = true; full && found.length <= max; ) {
       const options = { limit: PAGE, ...(last !== undefined && { after: start + last }) };
       const page = await rows.scan(bucketsByAccount, start + prefix, options);
       for (const { id, value } of page) {
@@ -45,8 +45,8 @@ export const listBuckets = operation<Input>({
       }
       full = page.length === PAGE;
     }
-    const shown = found.slice(0, most);
-    const next = found.length > most ? shown.at(-1)?.name : undefined;
+    const shown = found.slice(0, max);
+    const next = found.length > max ? shown.at(-1)?.name : undefined;
     const Bucket = shown.map(({ name, value }) => ({
       Name: name,
       BucketRegion: value.region,

@@ -28,12 +28,12 @@ export const listMultipartUploads = operation<Input>({
   audit: ({ prefix }) => ({ prefix }),
   async run(input, target, _, { rows }) {
     const { id: bucket, value } = assertDefined(target.bucket, 'bucket');
-    const { prefix, delimiter, most, encoding, keyMarker, idMarker } = input;
+    const { prefix, delimiter, max, encoding, keyMarker, idMarker } = input;
     const encode = encoderOf(encoding);
     const { entries, truncated } = await listRows(
       rows,
       { table: uploadTable, bucket, keyOf: (name) => parseUploadName(name).key },
-      { prefix, delimiter, most, after: afterMarkers(input) },
+      { prefix, delimiter, max, after: afterMarkers(input) },
     );
     const Upload: XmlElement[] = [];
     const CommonPrefixes: XmlElement[] = [];
@@ -68,7 +68,7 @@ export const listMultipartUploads = operation<Input>({
           Prefix: encode(prefix),
           ...(delimiter !== '' && { Delimiter: encode(delimiter) }),
           ...(encoding !== undefined && { EncodingType: encoding }),
-          MaxUploads: String(most),
+          MaxUploads: String(max),
           IsTruncated: String(truncated),
           Upload,
           CommonPrefixes,

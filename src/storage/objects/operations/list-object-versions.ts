@@ -61,7 +61,7 @@ export const listObjectVersions = operation<Input>({
   audit: ({ prefix }) => ({ prefix }),
   async run(input, target, _, s3) {
     const bucket = assertDefined(target.bucket, 'bucket');
-    const { prefix, delimiter, most, encoding, keyMarker, versionMarker } = input;
+    const { prefix, delimiter, max, encoding, keyMarker, versionMarker } = input;
     const encode = encoderOf(encoding);
     const { entries, truncated } = await list(input, bucket, s3);
     const versions: XmlElement[] = [];
@@ -109,7 +109,7 @@ export const listObjectVersions = operation<Input>({
             NextVersionIdMarker: versionIdOf(last.row.value),
           }),
           ...(delimiter !== '' && { Delimiter: encode(delimiter) }),
-          MaxKeys: String(most),
+          MaxKeys: String(max),
           ...(encoding !== undefined && { EncodingType: encoding }),
           IsTruncated: String(truncated),
           '#elements': versions,
@@ -124,15 +124,15 @@ export const listObjectVersions = operation<Input>({
 const PAGE_OF_PREFIXES = 50;
 
 async function list(input: Input, bucket: StoredBucket, s3: S3): Promise<Listing> {
-  const { prefix, delimiter, most, keyMarker } = input;
+  const { prefix, delimiter, max, keyMarker } = input;
   const entries: (ReadVersion | string)[] = [];
-  if (most === 0) return { entries, truncated: false };
+  if (max === 0) return { entries, truncated: false };
   const reader = await VersionReader.open(s3.rows, {
     bucket: bucket.id,
     prefix,
     after: keyMarker,
     order: await orderOfMarker(input, bucket, s3),
-    page: delimiter === '' ? most + 1 : PAGE_OF_PREFIXES,
+    page: delimiter === '' ? max + 1 : PAGE_OF_PREFIXES,
   });
   // A common prefix that the marker is in is not listed again.
   const passed = commonPrefix(keyMarker, prefix, delimiter);
@@ -140,7 +140,7 @@ async function list(input: Input, bucket: StoredBucket, s3: S3): Promise<Listing
   for (;;) {
     const next = await reader.next();
     if (next === undefined) return { entries, truncated: false };
-    if (entries.length === most) return { entries, truncated: true };
+    if (entries.length === max) return { entries, truncated: true };
     const common = commonPrefix(next.key, prefix, delimiter);
     entries.push(common ?? next);
     if (common !== undefined) reader.skip(common);

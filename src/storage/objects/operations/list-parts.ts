@@ -16,10 +16,10 @@ import { bindingOf } from '../rows.ts';
 
 interface Input {
   readonly upload: string;
-  readonly most: number;
+  readonly max: number;
   readonly marker: number;
 }
-const MOST = 1000;
+const MAX_PAGE_SIZE = 1000;
 
 /** S3 API reference, "ListParts". Under SSE-KMS it needs the key, as on AWS. */
 export const listParts = operation<Input>({
@@ -33,21 +33,21 @@ export const listParts = operation<Input>({
   query: ['max-parts', 'part-number-marker'],
   decode: (request) => ({
     upload: request.query.get('uploadId') ?? '',
-    most: countParameter(request, 'max-parts', MOST),
+    max: countParameter(request, 'max-parts', MAX_PAGE_SIZE),
     marker: request.query.has('part-number-marker')
       ? countParameter(request, 'part-number-marker', PARTS_MAX)
       : 0,
   }),
   audit: ({ upload }) => ({ uploadId: upload }),
-  async run({ upload: id, most, marker }, target, call, s3) {
+  async run({ upload: id, max, marker }, target, call, s3) {
     const { name, key } = target;
     const bucket = assertDefined(target.bucket, 'bucket');
     const upload = await requireUpload(target, id, s3.rows);
     const objectKey = await openPartHeadKey('list', bucket, key, upload, call, s3);
     try {
       const after = partRowId(upload.id, marker);
-      const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: most + 1 });
-      const shown = found.slice(0, most);
+      const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: max + 1 });
+      const shown = found.slice(0, max);
       const last = shown.at(-1);
       const owner = { ID: bucket.value.account };
       const { checksum } = upload.value;
@@ -60,8 +60,8 @@ export const listParts = operation<Input>({
             UploadId: id,
             PartNumberMarker: String(marker),
             NextPartNumberMarker: String(last ? numberOf(last) : marker),
-            MaxParts: String(most),
-            IsTruncated: String(most > 0 && found.length > most),
+            MaxParts: String(max),
+            IsTruncated: String(max > 0 && found.length > max),
             Part: shown.map((part) => {
               const { generation, size, modified, head } = part.value;
               const about = openPartHead(objectKey, bindingOf(name, key, generation), head);

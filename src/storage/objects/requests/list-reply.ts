@@ -11,12 +11,12 @@ import { countParameter, type S3Request } from './request.ts';
 export interface ListParameters {
   readonly prefix: string;
   readonly delimiter: string;
-  readonly most: number;
+  readonly max: number;
   readonly encoding: 'url' | undefined;
 }
 
 export const listParameters = ['prefix', 'delimiter', 'max-keys', 'encoding-type'];
-const MOST = 1000;
+const MAX_PAGE_SIZE = 1000;
 
 /** Parses the common parameters. `limit` is the name of the page size parameter. Throws InvalidArgument. */
 export function parseList(request: S3Request, limit = 'max-keys'): ListParameters {
@@ -26,7 +26,7 @@ export function parseList(request: S3Request, limit = 'max-keys'): ListParameter
   return {
     prefix: textParameter(request, 'prefix'),
     delimiter: textParameter(request, 'delimiter'),
-    most: countParameter(request, limit, MOST),
+    max: countParameter(request, limit, MAX_PAGE_SIZE),
     encoding,
   };
 }
@@ -52,7 +52,7 @@ const percent = (character: string): string => `%${character.charCodeAt(0).toStr
 
 /** Returns the response elements common to ListObjects and ListObjectsV2. `owner` adds each object's owner. */
 export async function listReply(
-  { prefix, delimiter, most, encoding }: ListParameters,
+  { prefix, delimiter, max, encoding }: ListParameters,
   { entries, truncated }: Listing,
   bucket: StoredBucket,
   owner: boolean,
@@ -84,7 +84,7 @@ export async function listReply(
     Name: bucket.id,
     Prefix: encode(prefix),
     ...(delimiter !== '' && { Delimiter: encode(delimiter) }),
-    MaxKeys: String(most),
+    MaxKeys: String(max),
     ...(encoding !== undefined && { EncodingType: encoding }),
     IsTruncated: String(truncated),
     Contents,

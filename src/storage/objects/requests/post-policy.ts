@@ -6,8 +6,8 @@ import { accessDenied, invalidPolicyDocument } from '../errors.ts';
 
 /** The allowed file size in bytes. Both bounds are inclusive. */
 export interface SizeRange {
-  readonly least: number;
-  readonly most: number;
+  readonly min: number;
+  readonly max: number;
 }
 export type Fields = ReadonlyMap<string, string>;
 
@@ -17,7 +17,7 @@ interface Checked {
   size: SizeRange;
 }
 
-const ANY_SIZE: SizeRange = { least: 0, most: Number.POSITIVE_INFINITY };
+const ANY_SIZE: SizeRange = { min: 0, max: Number.POSITIVE_INFINITY };
 /** Fields that need no condition. A checksum can only make an upload fail. */
 const FREE = /^(?:policy|x-amz-signature|x-ignore-.*|x-amz-checksum-.*)$/;
 
@@ -71,14 +71,14 @@ function checkCondition(condition: unknown, fields: Fields, checked: Checked): v
 }
 
 function limitSize(condition: readonly unknown[], checked: Checked): void {
-  const [least, most] = condition
+  const [min, max] = condition
     .slice(1)
     .map((value) => (/^\d{1,15}$/.test(String(value)) ? Number(value) : -1));
   if (condition.slice(1).some((value) => Number(value) < 0))
     throw invalidPolicyDocument('Invalid content-length-range: sizes must not be negative.');
-  if (least === undefined || most === undefined || least < 0 || most < 0) throw failed(condition);
+  if (min === undefined || max === undefined || min < 0 || max < 0) throw failed(condition);
   const { size } = checked;
-  checked.size = { least: Math.max(size.least, least), most: Math.min(size.most, most) };
+  checked.size = { min: Math.max(size.min, min), max: Math.min(size.max, max) };
 }
 
 function checkField(condition: readonly unknown[], fields: Fields, { covered }: Checked): void {

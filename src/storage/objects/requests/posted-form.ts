@@ -88,13 +88,13 @@ export class PostedForm implements Payload {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
-    const { least, most } = this.#limits ?? { least: 0, most: Number.POSITIVE_INFINITY };
+    const { min, max } = this.#limits ?? { min: 0, max: Number.POSITIVE_INFINITY };
     for await (const piece of this.#reader.content()) {
       this.#size += piece.length;
-      if (this.#size > most) throw fileTooLarge(this.#size, most);
+      if (this.#size > max) throw fileTooLarge(this.#size, max);
       yield piece;
     }
-    if (this.#size < least) throw fileTooSmall(this.#size, least);
+    if (this.#size < min) throw fileTooSmall(this.#size, min);
     this.verified = true;
   }
 

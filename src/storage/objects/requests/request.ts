@@ -100,11 +100,11 @@ export function headerLine([name, value]: readonly [string, string]): readonly [
 
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/i;
 
-/** Parses a count, which defaults to `most` and is capped at it. Throws InvalidArgument outside 0 to 2^31 - 1. */
-export function countParameter(request: RequestTarget, name: string, most: number): number {
+/** Parses a count, which defaults to `max` and is capped at it. Throws InvalidArgument outside 0 to 2^31 - 1. */
+export function countParameter(request: RequestTarget, name: string, max: number): number {
   const text = request.query.get(name);
-  if (text === undefined || text === '') return most;
+  if (text === undefined || text === '') return max;
   if (!/^[0-9]{1,10}$/.test(text) || Number(text) > 2 ** 31 - 1)
     throw invalidArgument(`Argument ${name} must be an integer between 0 and 2147483647`, name, text);
-  return Math.min(Number(text), most);
+  return Math.min(Number(text), max);
 }
