@@ -1,5 +1,6 @@
 /** Standard output of commands. All text is made printable. */
 import { printable, printableJson, printableLines } from '../core/printable.ts';
+import { textTable } from './text-layout.ts';
 
 /** Prints text and a line feed. Line breaks in the text are preserved. */
 export const print = (text: string): void => console.log(printableLines(text));
@@ -25,15 +26,7 @@ export function printFacts(facts: readonly (readonly [name: string, ...lines: st
 
 /** Prints a table whose columns are as wide as their widest cell. */
 export function printTable(head: readonly string[], rows: readonly (readonly string[])[]): void {
-  const all = [head, ...rows].map((cells) => cells.map(printable));
-  const widths = head.map((_, i) => Math.max(...all.map((cells) => cells[i]?.length ?? 0)));
-  for (const cells of all)
-    print(
-      cells
-        .map((cell, i) => cell.padEnd(widths[i] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    );
+  for (const line of textTable([head, ...rows], Number.POSITIVE_INFINITY, 0)) print(line);
 }
 
 /** Quotes a word for a POSIX shell, if it needs quoting. */

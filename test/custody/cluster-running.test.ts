@@ -16,6 +16,7 @@ import {
   ImportKeyMaterialCommand,
 } from '@aws-sdk/client-kms';
 import { canonicalContext } from '../../src/core/encryption-context.ts';
+import { schemaProblems } from '../../src/core/schema.ts';
 import { packReport } from '../../src/custody/report/packed.ts';
 import { reportSchema } from '../../src/custody/report/schema.ts';
 import { openMessage } from '../../src/engine/algorithms/symmetric/message.ts';
@@ -23,8 +24,8 @@ import type { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { modes } from '../../src/hsm/protocol/values.ts';
 import { connectByIdentity, HsmUser } from '../support/cloudhsm.ts';
-import { schemaProblems } from '../support/json-schema.ts';
 import { assertCounted, commandOnly, type RunningServer, reportedCells, startRunning } from './running.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
 const ALICE = { user: 'alice', password: 'alice-password' };
@@ -68,12 +69,24 @@ async function running(facts?: readonly object[]): Promise<RunningServer> {
 test("a cluster on the operator's machine is judged like a disconnected key store", async () => {
   const server = await running();
   const { id, user, alice, handle } = await clusterOn(server);
-  const case5 = ['O or T. / O or T.', 'alone / alone', 'alone / alone', 'T / T', 'T / T'];
+  const case5 = [
+    both(onlyThrough('operator', 'tenant')),
+    both(alone),
+    both(alone),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ];
   assert.deepEqual(await server.cells(id, actors), case5);
 
   const off = await server.report(id, '--stopped');
   assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
-  assert.deepEqual(reportedCells(off.subjects[0], actors), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
+  assert.deepEqual(reportedCells(off.subjects[0], actors), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
   assert.equal(off.subjects[0]?.state, 'ACTIVE, 0 of 1 HSMs unlocked');
 
   const all = await server.report();
@@ -122,10 +135,10 @@ test('a cluster that is switched to unattended mode is judged as such at once', 
   const user = new HsmUser(server);
   closing.push(() => user.close());
   const { id, hsm } = await user.active();
-  assert.deepEqual(await server.cells(id, ['thief-of-disk']), ['T / T']);
+  assert.deepEqual(await server.cells(id, ['thief-of-disk']), [both(needs('tenant'))]);
   const admin = await user.login(id, hsm);
   await admin.call('setMode', { mode: modes.indexOf('unattended') });
-  assert.deepEqual(await server.cells(id, ['thief-of-disk']), ['alone / alone']);
+  assert.deepEqual(await server.cells(id, ['thief-of-disk']), [both(alone)]);
 });
 
 test("with a cluster on the tenant's machine, the operator holds at most locked copies", async () => {
@@ -138,7 +151,13 @@ test("with a cluster on the tenant's machine, the operator holds at most locked 
     { fact: 'account', party, user: userInfo().username, ...by },
   ]);
   const { id } = await clusterOn(server);
-  assert.deepEqual(await server.cells(id, actors), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
+  assert.deepEqual(await server.cells(id, actors), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
 });
 
 test('an exported key is judged separately, with an unknown holder until its destination is known', async () => {
@@ -166,13 +185,15 @@ test('an exported key is judged separately, with an unknown holder until its des
   );
   const [inKms] = (await server.report(KeyId)).subjects;
   assert.deepEqual(inKms?.arrangements, ['HSM key exported to KMS']);
-  assert.deepEqual(reportedCells(inKms, ['staff']), ['O or T. / alone']);
+  assert.deepEqual(reportedCells(inKms, ['staff']), [
+    { material: onlyThrough('operator', 'tenant'), use: alone },
+  ]);
   const [cluster, left, ...others] = (await server.report(id)).subjects;
   assert.deepEqual([cluster?.name, left?.name, others], [id, name, []]);
   const all = (await server.report()).subjects.map((subject) => subject.name);
   assert.deepEqual(all, [KeyId, id, name]);
   const opened = reportedCells(left, ['staff', 'operator-as-one', 'thief-of-disk']);
-  assert.deepEqual(opened, ['O or T. / O or T.', 'alone / alone', 'alone / alone'], 'KMS has it');
+  assert.deepEqual(opened, [both(onlyThrough('operator', 'tenant')), both(alone), both(alone)], 'KMS has it');
 
   // Under a key of her own: with it she reads what KMS encrypted, and KMS is not asked.
   const Plaintext = Buffer.from('the payroll');
@@ -188,7 +209,11 @@ test('an exported key is judged separately, with an unknown holder until its des
       /exported the key at .* not imported into this server.*fact: sole/,
     );
   }
-  assert.deepEqual(await server.cells(id, ['staff']), ['O or T. / O or T.'], 'what never left');
+  assert.deepEqual(
+    await server.cells(id, ['staff']),
+    [both(onlyThrough('operator', 'tenant'))],
+    'what never left',
+  );
 });
 
 test('a key imported into HSMs is judged separately, with an unknown holder', async () => {
@@ -204,7 +229,12 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
 
   const { subjects } = await server.report(id);
   const found = subjects.find(({ name }) => name === `${id}/0x${handle}`);
-  assert.match(reportedCells(found, ['staff'])[0] ?? '', /not known.* \/ .*not known/);
+  const [staff] = reportedCells(found, ['staff']);
+  for (const verdict of [staff?.material, staff?.use]) assert.match(verdict ?? '', /not known/);
   assert.match(found?.notes.join() ?? '', /brought into the HSMs.*fact: sole/);
-  assert.deepEqual(reportedCells(subjects[0], ['staff']), ['O or T. / O or T.'], 'what was made there');
+  assert.deepEqual(
+    reportedCells(subjects[0], ['staff']),
+    [both(onlyThrough('operator', 'tenant'))],
+    'what was made there',
+  );
 });

@@ -16,6 +16,7 @@ import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { machine, reporterOf } from './collected.ts';
 import { reportedCells } from './running.ts';
+import { alone, both, needs } from './verdicts.ts';
 
 const place: AccountRegion = { account: ACCOUNT, region: assertDefined(parseRegion('us-east-1'), 'Region') };
 const cluster: ClusterRecord = {
@@ -170,7 +171,7 @@ test('the keys of a restored cluster also count as held by the source cluster', 
     const [found] = (await reporterOf(kms, { hsm: clustersNow() }).about(restored.id)).subjects;
     return reportedCells(found, ['thief-of-disk']);
   };
-  assert.deepEqual(await thief(), ['alone / alone'], 'the seal opens the first');
+  assert.deepEqual(await thief(), [both(alone)], 'the seal opens the first');
   await put('hsm-cluster', clusterRowId(place, source.id), { ...source, start: 'attended' });
-  assert.deepEqual(await thief(), ['T / T']);
+  assert.deepEqual(await thief(), [both(needs('tenant'))]);
 });

@@ -22,6 +22,7 @@ import {
   withCredential,
 } from './collected.ts';
 import { reportedCells } from './running.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 let kms: TestKms;
 before(async () => {
@@ -32,7 +33,7 @@ after(() => kms.stop());
 const { request, emptyKey, importInto, pass, runJobs } = importing(() => kms);
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
-const everywhere = (cell: string) => actors.map(() => `${cell} / ${cell}`);
+const everywhere = (cell: string) => actors.map(() => both(cell));
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
 async function judged(subject: string, given: Given = {}) {
   const [found] = (await reporterOf(kms, given).about(subject)).subjects;
@@ -50,8 +51,8 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
   await runJobs();
   assert.equal((await judged(arn)).state, 'Destroyed');
   const [staff, ...others] = await cells(arn, { backups: [kept] });
-  assert.equal(others.at(-1), 'K / K');
-  assert.match(staff ?? '', / alone$/, 'it restores the backup with a command');
+  assert.deepEqual(others.at(-1), both(needs('seal keeper')));
+  assert.equal(staff?.use, alone, 'it restores the backup with a command');
   const { lineage } = await judged(arn, { backups: [kept] });
   assert.deepEqual([lineage[0]?.inBackups, lineage[0]?.outlivedByBackup], [[kept.id], true]);
   assert.match(
@@ -64,7 +65,7 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
   const later = backupAt(kms.clock.time + 1);
   assert.deepEqual(await cells(arn, { backups: [later] }), everywhere('nobody on record'));
   const pending = await cells(arn, { sources: { erasurePending: async () => true } });
-  assert.match(pending[1] ?? '', /^alone/);
+  assert.match(pending[1]?.material ?? '', /^alone/);
   // Its id alone is enough, too.
   assert.equal((await judged(arn.slice(-36))).name, arn);
 });
@@ -76,21 +77,21 @@ test('an external seal, a moved folder and a public listener each change the exp
   const seal = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: false };
   const apart = await cells(arn, { backups, machine: { seal } });
   // It has a credential, and staff a way to the front.
-  assert.deepEqual(apart, plain.with(3, 'K / K'));
+  assert.deepEqual(apart, plain.with(3, both(needs('seal keeper'))));
   const sameDisk = await cells(arn, { backups, machine: { seal: { ...seal, onDataDisk: true } } });
   assert.deepEqual(sameDisk, plain);
   // A thief of the disk finds a credential, and makes calls.
   const reached = await cells(arn, { backups, machine: { seal, listensBeyondHost: true } });
-  assert.deepEqual(reached, plain.with(3, 'K / alone'));
+  assert.deepEqual(reached, plain.with(3, { material: needs('seal keeper'), use: alone }));
   const noFile = { seal, listensBeyondHost: true, accessKeysInFolder: [] };
-  assert.deepEqual(await cells(arn, { backups, machine: noFile }), plain.with(3, 'K / K'));
+  assert.deepEqual(await cells(arn, { backups, machine: noFile }), plain.with(3, both(needs('seal keeper'))));
 });
 
 test('staff can read key material by default, but only use the key under a sudo rule', async () => {
   const arn = await newKey();
   const use = async (given: Given) => (await cells(arn, given))[0];
-  assert.equal(await use({ declared: [] }), 'alone / alone');
-  assert.equal(await use({}), `O. / alone`);
+  assert.deepEqual(await use({ declared: [] }), both(alone));
+  assert.deepEqual(await use({}), { material: onlyThrough('operator'), use: alone });
 });
 
 test('backups with the same content count as one place, and each is listed', async () => {
@@ -119,43 +120,70 @@ const cluster: HsmCluster = {
   store,
 };
 const disconnected = { ...store, isConnected: false, passwordDiscarded: true };
-const case5s = ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T'];
+const case5s = [
+  both(onlyThrough('tenant')),
+  both(needs('tenant')),
+  both(needs('tenant')),
+  both(needs('tenant')),
+  both(needs('tenant')),
+];
 
 /** Beside `as`, a case has what makes it real: the account's access keys are in backups, whose thief needs K for them. */
 for (const [name, given, backed, ...expected] of [
-  ['4', cluster, true, `O or T. / alone`, 'T / alone', 'alone / alone', 'T / alone', 'T / K or T'],
+  [
+    '4',
+    cluster,
+    true,
+    { material: onlyThrough('operator', 'tenant'), use: alone },
+    { material: needs('tenant'), use: alone },
+    both(alone),
+    { material: needs('tenant'), use: alone },
+    { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
+  ],
   [
     '4t',
     { ...cluster, members: [{ ...member, host: 'tenants', onDataDisk: false }] },
     true,
-    ...[`T. / alone`, 'T / alone', 'T / alone', 'T / alone', 'T / K or T'],
+    ...[
+      { material: onlyThrough('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
+    ],
   ],
   [
     '5',
     { ...cluster, store: disconnected },
     true,
-    'O or T. / O or T.',
-    'T / T',
-    'alone / alone',
-    'T / T',
-    'T / T',
+    both(onlyThrough('operator', 'tenant')),
+    both(needs('tenant')),
+    both(alone),
+    both(needs('tenant')),
+    both(needs('tenant')),
   ],
   ['5s', { ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected }, true, ...case5s],
   [
     '4 without the HSM’s receipt',
     { ...cluster, store: { ...disconnected, passwordDiscarded: false } },
     false,
-    'O or T. / O or T.',
-    'T / alone',
-    'alone / alone',
-    'T / T',
-    'T / T',
+    both(onlyThrough('operator', 'tenant')),
+    { material: needs('tenant'), use: alone },
+    both(alone),
+    both(needs('tenant')),
+    both(needs('tenant')),
   ],
   [
     '7',
     { ...cluster, mode: 'unattended', backups: [{ ...cluster.backups[0], sealOpens: true }] },
     true,
-    ...[`O. / alone`, 'alone / alone', 'alone / alone', 'alone / alone', 'K or T / K or T'],
+    ...[
+      { material: onlyThrough('operator'), use: alone },
+      both(alone),
+      both(alone),
+      both(alone),
+      both(needs('seal keeper', 'tenant')),
+    ],
   ],
   [
     '5s, with a backup of unattended days',
@@ -166,7 +194,13 @@ for (const [name, given, backed, ...expected] of [
       backups: [{ ...cluster.backups[0], sealOpens: true }],
     },
     true,
-    ...['O. / O or T.', 'alone / alone', 'alone / alone', 'alone / alone', 'K or T / K or T'],
+    ...[
+      { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
+      both(alone),
+      both(alone),
+      both(alone),
+      both(needs('seal keeper', 'tenant')),
+    ],
   ],
 ] as const) {
   test(`case ${name}, from the state that its HSMs report`, async () => {
@@ -211,8 +245,12 @@ test("a crypto user appears in the report of a key store's key, but cannot read 
   const keeper = declare('keeper', { party: 'ops', secret: 'crypto-user:cluster-1' });
   const declared = [declare('party', { party: 'ops', kind: 'crypto-user', owner: 'operator' }), keeper];
   const hsm = inClusters({ ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected });
-  assert.deepEqual(reportedCells(await judged(arn, { hsm }), ['crypto-user']), ['O and T. / T.']);
-  assert.deepEqual(reportedCells(await judged(arn, { hsm, declared }), ['ops']), ['T. / T.']);
+  assert.deepEqual(reportedCells(await judged(arn, { hsm }), ['crypto-user']), [
+    { material: onlyThrough('operator and tenant'), use: onlyThrough('tenant') },
+  ]);
+  assert.deepEqual(reportedCells(await judged(arn, { hsm, declared }), ['ops']), [
+    both(onlyThrough('tenant')),
+  ]);
 });
 
 const holders = [{ place: 'hsm:cluster-1', under: 'hsm-key' }] as const;
@@ -249,22 +287,34 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
   const kept = { ...cluster, members: [], extractable: true, store: undefined };
   const hsm = { ...noHsms, clustersWithMaterial: async () => [kept] };
   const backups = [backupAt(kms.clock.time)];
-  const expected = ['O or T. / alone', 'alone / alone', 'alone / alone', 'alone / alone', 'K or T / K or T'];
+  const expected = [
+    { material: onlyThrough('operator', 'tenant'), use: alone },
+    both(alone),
+    both(alone),
+    both(alone),
+    both(needs('seal keeper', 'tenant')),
+  ];
   assert.deepEqual(await cells(KeyId, { hsm, backups }), expected);
   assert.deepEqual((await judged(KeyId, { hsm })).arrangements, ['HSM key exported to KMS']);
   const report = await reporterOf(kms, { hsm }).about(KeyId);
   for (const shown of [reportText(report, 400, true), reportPage(report)])
     assert.match(shown, /imported \S+Z from HSM hsm-1 of cluster-1, by its receipt for .* [0-9a-f]{64}/);
   const unheard = { ...noHsms, clustersWithMaterial: async () => [{ ...kept, mayHaveUnknownExports: true }] };
-  assert.match((await cells(KeyId, { hsm: unheard }))[0] ?? '', /^O or (?:T or )?not known/);
+  assert.match((await cells(KeyId, { hsm: unheard }))[0]?.material ?? '', /^O or (?:T or )?not known/);
   assert.match(
     (await judged(KeyId, { hsm: unheard })).notes.join(),
     /removed before it reported.*fact: sole/,
   );
   // If this server does not know the HSMs, it cannot say who has their content.
-  assert.match((await cells(KeyId, { backups }))[0] ?? '', /^O or (?:T or )?not known/);
+  assert.match((await cells(KeyId, { backups }))[0]?.material ?? '', /^O or (?:T or )?not known/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.deepEqual(await cells(KeyId, { hsm }), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
+  assert.deepEqual(await cells(KeyId, { hsm }), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
 });
 
 test("material also exported under an unknown wrapping key counts as held by that key's holder", async () => {
@@ -275,19 +325,19 @@ test("material also exported under an unknown wrapping key counts as held by tha
   };
   const receipt = { publicKeyHash: 'ab'.repeat(32), holders, signed: 'c2ln', from: fromHsm('lineage-7', 2) };
   await kms.rows.commit(await recordExportReceipt(kms.rows, ACCOUNT, 'cd'.repeat(32), receipt));
-  assert.match((await cells(KeyId, { hsm }))[0] ?? '', /^O or (?:T or )?not known/);
+  assert.match((await cells(KeyId, { hsm }))[0]?.material ?? '', /^O or (?:T or )?not known/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.match((await cells(KeyId, { hsm }))[0] ?? '', /not known/);
+  assert.match((await cells(KeyId, { hsm }))[0]?.material ?? '', /not known/);
 });
 
 test('an export to an unknown holder counts even from a deleted cluster of another account', async () => {
   const KeyId = await importedFromHsm('lineage-9');
   const owner = assertDefined(parseAccountId('444455556666'), 'account');
   const hsm = { ...noHsms, clustersWithMaterial: async () => [], ownerOf: async () => owner };
-  assert.match((await cells(KeyId, { hsm }))[0] ?? '', /^O\. /);
+  assert.equal((await cells(KeyId, { hsm }))[0]?.material, onlyThrough('operator'));
   const left = { ...fromHsm('lineage-9', 2), origin: 'generated', wrappedHash: 'ef'.repeat(32) } as const;
   await kms.rows.commit(await recordExport(kms.rows, owner, left));
-  assert.match((await cells(KeyId, { hsm }))[0] ?? '', /^O or (?:T or )?not known/);
+  assert.match((await cells(KeyId, { hsm }))[0]?.material ?? '', /^O or (?:T or )?not known/);
 });
 
 test("case 3d: deleted material whose only copy is declared to be the tenant's", async () => {
@@ -298,7 +348,10 @@ test("case 3d: deleted material whose only copy is declared to be the tenant's",
   const [material] = (await judged(KeyId)).lineage;
   const tenant = declare('party', { party: 'Example', kind: 'tenant', owner: 'tenant' });
   const sole = declare('sole', { party: 'Example', material: material?.material ?? '' });
-  assert.deepEqual(await cells(KeyId, { declared: [...commandOnly, tenant, sole] }), everywhere('T.'));
+  assert.deepEqual(
+    await cells(KeyId, { declared: [...commandOnly, tenant, sole] }),
+    everywhere(onlyThrough('tenant')),
+  );
 });
 
 test('material shared by two keys is not gone when one of them loses it', async () => {
@@ -308,9 +361,9 @@ test('material shared by two keys is not gone when one of them loses it', async 
     clustersWithMaterial: async () => [{ ...cluster, members: [], store: undefined }],
   };
   await kms.call('DeleteImportedKeyMaterial', { KeyId: first });
-  assert.equal((await cells(first, { hsm }))[2], 'T / T');
+  assert.deepEqual((await cells(first, { hsm }))[2], both(needs('tenant')));
   await importInto(second.KeyId, imported.get('lineage-8') ?? Buffer.alloc(0));
-  assert.equal((await cells(first, { hsm }))[2], 'alone / alone');
+  assert.deepEqual((await cells(first, { hsm }))[2], both(alone));
 });
 
 test('material shared by two keys is reported for both', async () => {
@@ -325,9 +378,9 @@ test('material shared by two keys is reported for both', async () => {
 test('a replica gives the same access as its multi-Region key, even after that key is destroyed', async () => {
   const { KeyId } = (await kms.call('CreateKey', { MultiRegion: true })).KeyMetadata;
   const [home, region] = ['eu-central-1', 'eu-west-3'];
-  const alone = await cells(KeyId);
+  const original = await cells(KeyId);
   await kms.call('ReplicateKey', { KeyId, ReplicaRegion: region });
-  assert.deepEqual(await cells(KeyId), alone);
+  assert.deepEqual(await cells(KeyId), original);
   const replica = `arn:aws:kms:${region}:${ACCOUNT}:key/${KeyId}`;
   const told = await judged(KeyId);
   assert.match(told.notes.join(), new RegExp(`can also be decrypted with ${replica}`));
@@ -342,7 +395,7 @@ test('a replica gives the same access as its multi-Region key, even after that k
   await runJobs();
   const destroyed = `arn:aws:kms:${home}:${ACCOUNT}:key/${KeyId}`;
   assert.equal((await judged(destroyed)).state, 'Destroyed');
-  assert.deepEqual(await cells(destroyed), alone);
+  assert.deepEqual(await cells(destroyed), original);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, { region });
   await pass(8);
   await runJobs();

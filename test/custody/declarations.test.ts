@@ -14,6 +14,7 @@ import { startKms, type TestKms } from '../support/kms.ts';
 import { startServer } from '../support/server.ts';
 import { declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
 import { assertCounted, reportedCells } from './running.ts';
+import { alone, both } from './verdicts.ts';
 
 let kms: TestKms;
 before(async () => {
@@ -167,7 +168,7 @@ const declaredTo = async (...declared: readonly Declared[]) => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const report = await reporterOf(kms, { declared }).about(arn);
   const [found] = report.subjects;
-  const cells = (id: string) => reportedCells(found, [id]).join();
+  const cells = (id: string) => reportedCells(found, [id])[0];
   return { cells, warnings: report.warnings, found };
 };
 const hoster = declare('party', { party: 'Hoster', kind: 'host-provider', owner: 'Hoster' });
@@ -175,15 +176,15 @@ const hoster = declare('party', { party: 'Hoster', kind: 'host-provider', owner:
 test('a declaration about an unknown machine applies to this one, with a warning at the top', async () => {
   for (const host of [HOST, 'this']) {
     const { cells, warnings } = await declaredTo(hoster, declare('provider', { party: 'Hoster', host }));
-    assert.deepEqual([cells('Hoster'), warnings], ['alone / alone', []]);
+    assert.deepEqual([cells('Hoster'), warnings], [both(alone), []]);
   }
   const { cells, warnings, found } = await declaredTo(
     hoster,
     declare('provider', { party: 'Hoster', host: 'vm-7' }),
     declare('root', { party: 'Example', host: 'vm-7' }),
   );
-  assert.equal(cells('Hoster'), 'alone / alone');
-  assert.equal(cells('operator-as-one'), 'alone / alone', 'the operator’s root is there all the same');
+  assert.deepEqual(cells('Hoster'), both(alone));
+  assert.deepEqual(cells('operator-as-one'), both(alone), 'the operator’s root is there all the same');
   assert.match(warnings.join(), /provider\(Hoster, vm-7\).*no machine vm-7.*called kms-1, or this/);
   assertCounted(found, 'Hoster material alone');
 });
@@ -218,10 +219,7 @@ test('a declaration does not override facts that the server observed', async () 
   ];
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const { subjects, warnings } = await reporterOf(kms, { declared, machine: { seal } }).about(arn);
-  assert.deepEqual(reportedCells(subjects[0], ['staff', 'thief-of-disk']), [
-    'alone / alone',
-    'alone / alone',
-  ]);
+  assert.deepEqual(reportedCells(subjects[0], ['staff', 'thief-of-disk']), [both(alone), both(alone)]);
   assert.match(warnings.join(), /nothing on this server enforces approvals.*seal-file is still where it was/);
   const chooses = subjects[0]?.facts.filter((fact) => fact.fact === 'chooses' && fact.process === 'engine');
   assert.ok(chooses?.some((fact) => 'party' in fact && fact.party === 'root'));

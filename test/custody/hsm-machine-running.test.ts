@@ -8,6 +8,7 @@ import { HsmUser } from '../support/cloudhsm.ts';
 import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { commandOnly, startRunning } from './running.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk'];
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
@@ -28,24 +29,29 @@ test("the operator's unaided access to HSMs on the tenant's machine", async () =
     await user.join(id, hsm);
     const { arn, store } = await keyInStore(server, user, id, hsm);
     assert.deepEqual(await server.cells(arn, actors), [
-      'T. / alone',
-      'T. / alone',
-      'T. / alone',
-      'T / alone',
+      { material: onlyThrough('tenant'), use: alone },
+      { material: onlyThrough('tenant'), use: alone },
+      { material: onlyThrough('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
     ]);
     // With the server's machine off the HSMs run on, and take the password that lies there beside its seal.
     assert.deepEqual(await server.cells(arn, actors, '--stopped'), [
-      'T. / O or T.',
-      'T. / alone',
-      'T. / alone',
-      'T / alone',
+      { material: onlyThrough('tenant'), use: onlyThrough('operator', 'tenant') },
+      { material: onlyThrough('tenant'), use: alone },
+      { material: onlyThrough('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
     ]);
     const [subject] = (await server.report(arn)).subjects;
     assert.match(subject?.notes.join() ?? '', /reached at an address of the server’s own machine/);
 
     await server.kms.send(new DisconnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
     await storeReaches(server, store, 'DISCONNECTED');
-    assert.deepEqual(await server.cells(arn, actors), ['T. / T.', 'T. / T.', 'T. / T.', 'T / T']);
+    assert.deepEqual(await server.cells(arn, actors), [
+      both(onlyThrough('tenant')),
+      both(onlyThrough('tenant')),
+      both(onlyThrough('tenant')),
+      both(needs('tenant')),
+    ]);
   } finally {
     user.close();
     await server.stop();

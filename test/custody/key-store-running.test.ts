@@ -9,6 +9,7 @@ import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client
 import { HsmUser, ZONES } from '../support/cloudhsm.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { type RunningServer, startRunning } from './running.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 let server: RunningServer;
 let user: HsmUser;
@@ -33,7 +34,13 @@ test('case 4, connected: the operator uses the key alone', async () => {
   assert.deepEqual(
     await server.cells(arn, actors),
     // A thief of the disk calls with somebody on the machine, or opens the store with the tenant; there is no backup.
-    ['O. / alone', 'alone / alone', 'alone / alone', 'T / X or T', 'O. / O or X or T.'],
+    [
+      { material: onlyThrough('operator'), use: alone },
+      both(alone),
+      both(alone),
+      { material: needs('tenant'), use: needs('third party', 'tenant') },
+      { material: onlyThrough('operator'), use: onlyThrough('operator', 'third party', 'tenant') },
+    ],
   );
   const [subject] = (await server.report(arn)).subjects;
   assert.deepEqual([subject?.arrangements, subject?.state], [['custom key store'], 'Enabled']);
@@ -60,7 +67,13 @@ test("an object under a key store's key gets the same verdicts as the key", asyn
 
 test('case 5s: with the machine off everybody needs the tenant, connected or not', async () => {
   // There is no backup.
-  const locked = ['T. / T.', 'T / T', 'T / T', 'T / T', 'O and T. / O and T.'];
+  const locked = [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(onlyThrough('operator and tenant')),
+  ];
   assert.deepEqual(await server.cells(arn, actors, '--stopped'), locked);
 });
 
@@ -69,11 +82,11 @@ test('case 5, disconnected: staff and thieves need the tenant', async () => {
   await storeReaches(server, store, 'DISCONNECTED');
   assert.equal(await state(), 'Unavailable');
   assert.deepEqual(await server.cells(arn, actors), [
-    'O. / O or T.',
-    'alone / alone',
-    'alone / alone',
-    'T / T',
-    'O. / O or T.',
+    { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
+    both(alone),
+    both(alone),
+    both(needs('tenant')),
+    { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
   ]);
 });
 
@@ -86,12 +99,12 @@ test('case 7, unattended: judged like a KMS key, and either the seal or the tena
   await user.deleteHsm(id, second);
   await user.readyBackups(id, length + 1);
   assert.deepEqual(await server.cells(key, actors), [
-    'O. / alone',
-    'alone / alone',
-    'alone / alone',
-    'alone / alone',
-    'K or T / K or T',
+    { material: onlyThrough('operator'), use: alone },
+    both(alone),
+    both(alone),
+    both(alone),
+    both(needs('seal keeper', 'tenant')),
   ]);
   const [, , asOne] = await server.cells(key, actors, '--stopped');
-  assert.equal(asOne, 'alone / alone', 'the seal opens its HSMs when they are off, too');
+  assert.deepEqual(asOne, both(alone), 'the seal opens its HSMs when they are off, too');
 });

@@ -77,5 +77,5 @@ test('an owner excluded by the policy cannot use the key, but staff can reset th
   const locked = await keyWith(allow(rootArn(OTHER_ACCOUNT), { Action: 'kms:Decrypt' }));
   const owner = (await judged(locked)).rows.find(({ actor }) => actor.kind === 'tenant');
   assert.notEqual(owner?.cells.U.text, 'alone');
-  assert.equal(reportedCells(await judged(locked), ['staff'])[0]?.split(' / ')[1], 'alone');
+  assert.equal(reportedCells(await judged(locked), ['staff'])[0]?.use, 'alone');
 });

@@ -12,12 +12,12 @@ import {
   GenerateDataKeyCommand,
 } from '@aws-sdk/client-kms';
 import { reportText } from '../../src/cli/custody/text.ts';
+import { schemaProblems } from '../../src/core/schema.ts';
 import { factsSchema, parseFacts } from '../../src/custody/facts-file.ts';
 import { reportPage } from '../../src/custody/html/page.ts';
 import { judge } from '../../src/custody/judge.ts';
 import { packReport, unpackReport } from '../../src/custody/report/packed.ts';
 import { reportSchema } from '../../src/custody/report/schema.ts';
-import { schemaProblems } from '../support/json-schema.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
 let server: RunningServer;
@@ -56,7 +56,7 @@ test('JSON reports match their schema, and their facts reproduce the verdicts', 
     assert.equal(first?.cells.M.text, 'alone', 'the weakest first');
   }
   assert.deepEqual(schemaProblems(reportSchema(), { ...packReport(await server.report()), more: 1 }), [
-    'report has more',
+    { path: ['more'], message: 'more is not a known member' },
   ]);
 });
 

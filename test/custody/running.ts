@@ -13,6 +13,7 @@ import type { Report, SubjectReport } from '../../src/custody/report/report.ts';
 import { temporaryFolder } from '../operator/node.ts';
 import { inThisProcess, lockholm, type Outcome } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';
+import type { Access } from './verdicts.ts';
 
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 /** Staff may run nothing but the command: else it is the server's user. */
@@ -30,12 +31,12 @@ export interface RunningServer {
   command(...args: readonly string[]): Promise<Outcome>;
   /** With further options. */
   report(subject?: string, ...options: readonly string[]): Promise<Report>;
-  /** `material / use` of the actors. */
+  /** The access of each actor. */
   cells(
     subject: string,
     actors: readonly string[],
     ...options: readonly string[]
-  ): Promise<readonly string[]>;
+  ): Promise<readonly Access[]>;
   stop(): Promise<void>;
 }
 
@@ -103,12 +104,12 @@ export function assertCounted(subject: SubjectReport | undefined, ...obtained: r
     assert.equal(breachesOf({ subjects: [subject] }, [parseCondition(condition)]).length, 1, condition);
 }
 
-/** `material / use` of the actors, of one subject of a report. */
+/** The access of each actor to one subject of a report. */
 export const reportedCells = (
   subject: SubjectReport | undefined,
   actors: readonly string[],
-): readonly string[] =>
+): readonly Access[] =>
   actors.map((actor) => {
     const row = subject?.rows.find(({ actor: { id } }) => id === actor);
-    return `${row?.cells.M.text} / ${row?.cells.U.text}`;
+    return { material: row?.cells.M.text, use: row?.cells.U.text };
   });

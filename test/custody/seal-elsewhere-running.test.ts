@@ -8,21 +8,22 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { commandOnly, startRunning } from './running.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 /** The file with the seal was on a stick that is in the machine no more. */
 const takenAway = { fact: 'place', place: 'seal-file', kind: 'seal', until: '2026-11-24', ...by };
 
-for (const [name, keeper, letter] of [
-  ['2p: the operator keeps the seal', [], 'K'],
+for (const [name, keeper, helper] of [
+  ['2p: the operator keeps the seal', [], 'seal keeper'],
   [
     '2t: the tenant keeps the seal',
     [
       { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant', ...by },
       { fact: 'keeper', party: 'Example', secret: 'seal', ...by },
     ],
-    'T',
+    'tenant',
   ],
 ] as const)
   test(name, async () => {
@@ -37,17 +38,17 @@ for (const [name, keeper, letter] of [
       const path = join(server.folder, 'backup');
       assert.equal((await server.command('backup', 'create', path)).code, 0);
       assert.deepEqual(await server.cells(KeyMetadata?.Arn ?? '', actors), [
-        `O. / alone`,
-        'alone / alone',
-        'alone / alone',
-        `${letter} / alone`,
-        `${letter} / ${letter}`,
+        { material: onlyThrough('operator'), use: alone },
+        both(alone),
+        both(alone),
+        { material: needs(helper), use: alone },
+        both(needs(helper)),
       ]);
       // A passphrase's keeper is one of the operator's people.
-      const asOne = letter === 'T' ? 'T / T' : 'alone / alone';
-      const part = `${letter} / ${letter}`;
+      const asOne = helper === 'tenant' ? both(needs('tenant')) : both(alone);
+      const part = both(needs(helper));
       assert.deepEqual(await server.cells(KeyMetadata?.Arn ?? '', actors, '--stopped'), [
-        `${letter}. / ${letter}.`,
+        both(onlyThrough(helper)),
         ...[part, asOne, part, part],
       ]);
     } finally {

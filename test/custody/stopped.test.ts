@@ -5,6 +5,7 @@ import type { Facts } from '../../src/custody/facts.ts';
 import { factsWhileStopped } from '../../src/custody/stopped-server.ts';
 import { type Arrangement, arrange, cluster, type Hsm } from './arrangement.ts';
 import { cellsOf } from './cells.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 const off = (facts: Facts) => cellsOf(factsWhileStopped(facts, 'host'));
 const hsm = (change: Partial<Hsm>, more: Partial<Arrangement> = {}) =>
@@ -13,7 +14,7 @@ const hsm = (change: Partial<Hsm>, more: Partial<Arrangement> = {}) =>
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
 const reached = (facts: Facts) => {
   const cells = off(facts);
-  return actors.map((actor) => `${cells.get(`${actor} M`)} / ${cells.get(`${actor} U`)}`);
+  return actors.map((actor) => ({ material: cells.get(`${actor} M`), use: cells.get(`${actor} U`) }));
 };
 
 test('with the machine off, case 2t equals case 2s in every cell', () => {
@@ -27,18 +28,32 @@ test('with the machine off, cases 4 and 5 equal case 5s: connections end and HSM
 });
 
 test('an actor who has both the seal and the sealed data can read it', () => {
-  const open = ['O. / O.', 'alone / alone', 'alone / alone', 'alone / alone'];
-  assert.deepEqual(reached(arrange({})), [...open, 'K / K']);
-  assert.deepEqual(reached(hsm({ mode: 'unattended' })), [...open, 'K or T / K or T']);
+  const open = [both(onlyThrough('operator')), both(alone), both(alone), both(alone)];
+  assert.deepEqual(reached(arrange({})), [...open, both(needs('seal keeper'))]);
+  assert.deepEqual(reached(hsm({ mode: 'unattended' })), [...open, both(needs('seal keeper', 'tenant'))]);
   const apart = hsm({ mode: 'unattended' }, { seal: 'tenant' });
-  assert.deepEqual(reached(apart), ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T']);
+  assert.deepEqual(reached(apart), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
 });
 
 test('HSMs on another machine keep running, and accept the password stored on this one', () => {
   const connected = hsm({ host: 'tenant' });
-  assert.deepEqual(reached(connected).slice(0, 3), ['T. / O or T.', 'T / alone', 'T / alone']);
+  assert.deepEqual(reached(connected).slice(0, 3), [
+    { material: onlyThrough('tenant'), use: onlyThrough('operator', 'tenant') },
+    { material: needs('tenant'), use: alone },
+    { material: needs('tenant'), use: alone },
+  ]);
   const sealedApart = hsm({ host: 'tenant' }, { seal: 'tenant' });
-  assert.deepEqual(reached(sealedApart).slice(0, 3), ['T. / T.', 'T / T', 'T / T']);
+  assert.deepEqual(reached(sealedApart).slice(0, 3), [
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ]);
 });
 
 test('no plaintext passes through a machine that is off', () => {

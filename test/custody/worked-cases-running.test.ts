@@ -25,6 +25,7 @@ import { SeizedFolder } from '../../tools/tour/order/seized-folder.ts';
 import { lockholm } from '../support/command-line.ts';
 import { oaep } from '../support/wrapping.ts';
 import { assertCounted, type RunningServer, startRunning } from './running.ts';
+import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
 let server: RunningServer;
 before(async () => {
@@ -33,9 +34,15 @@ before(async () => {
 after(() => server.stop());
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
-const case2 = [`O. / alone`, 'alone / alone', 'alone / alone', 'alone / alone', 'K / K'];
-const case3 = [`O or not known / alone`, ...case2.slice(1)];
-const everywhere = (cell: string) => actors.map(() => `${cell} / ${cell}`);
+const case2 = [
+  { material: onlyThrough('operator'), use: alone },
+  both(alone),
+  both(alone),
+  both(alone),
+  both(needs('seal keeper')),
+];
+const case3 = [{ material: needs('operator', 'unknown'), use: alone }, ...case2.slice(1)];
+const everywhere = (cell: string) => actors.map(() => both(cell));
 
 const s3Client = (): S3Client =>
   new S3Client({
@@ -85,7 +92,7 @@ test('case 2: a customer managed key', async () => {
   await drop(id);
   // Without a backup its thief has nothing.
   const [last] = (await server.cells(KeyMetadata?.KeyId ?? '', actors)).slice(-1);
-  assert.match(last ?? '', /^O\. \//);
+  assert.equal(last?.material, onlyThrough('operator'));
 });
 
 test('case 1: an object under SSE-S3, one under SSE-KMS, and the bucket of both', async () => {

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import type { Subject } from '../../src/custody/judge.ts';
 import { type Arrangement, arrange, cluster, KEY, OBJECT } from './arrangement.ts';
 import { cellsOf } from './cells.ts';
+import { type Access, alone, both, needs, onlyThrough } from './verdicts.ts';
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'] as const;
 
@@ -11,7 +12,7 @@ const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 
  * Material / use for each of the actors. The first cell is of staff that may run nothing but the command; other staff is the
  * server's user, and has what the service account has.
  */
-type Case = readonly [name: string, arrangement: Partial<Arrangement>, ...cells: readonly string[]];
+type Case = readonly [name: string, arrangement: Partial<Arrangement>, ...cells: readonly Access[]];
 
 const tenantsCluster = { ...cluster, host: 'tenant' } as const;
 const disconnected = { ...cluster, connected: false } as const;
@@ -19,12 +20,42 @@ const stopped = { ...disconnected, state: 'stopped' } as const;
 const inHsm = { inKms: 'never' } as const;
 const exported = { ...cluster, connected: false, state: 'deleted, backup kept' } as const;
 
-const case2 = ['O. / alone', 'alone / alone', 'alone / alone', 'alone / alone', 'K / K'];
-const case2p = ['O. / alone', 'alone / alone', 'alone / alone', 'K / alone', 'K / K'];
-const case5 = ['O or T. / O or T.', 'T / T', 'alone / alone', 'T / T', 'T / T'];
-const case5s = ['T. / T.', 'T / T', 'T / T', 'T / T', 'T / T'];
-const case6 = ['O. / alone', 'alone / alone', 'alone / alone', 'alone / alone', 'K or T / K or T'];
-const everywhere = (cell: string) => actors.map(() => `${cell} / ${cell}`);
+const case2 = [
+  { material: onlyThrough('operator'), use: alone },
+  both(alone),
+  both(alone),
+  both(alone),
+  both(needs('seal keeper')),
+];
+const case2p = [
+  { material: onlyThrough('operator'), use: alone },
+  both(alone),
+  both(alone),
+  { material: needs('seal keeper'), use: alone },
+  both(needs('seal keeper')),
+];
+const case5 = [
+  both(onlyThrough('operator', 'tenant')),
+  both(needs('tenant')),
+  both(alone),
+  both(needs('tenant')),
+  both(needs('tenant')),
+];
+const case5s = [
+  both(onlyThrough('tenant')),
+  both(needs('tenant')),
+  both(needs('tenant')),
+  both(needs('tenant')),
+  both(needs('tenant')),
+];
+const case6 = [
+  { material: onlyThrough('operator'), use: alone },
+  both(alone),
+  both(alone),
+  both(alone),
+  both(needs('seal keeper', 'tenant')),
+];
+const everywhere = (cell: string) => actors.map(() => both(cell));
 
 const cases: readonly Case[] = [
   ['1', { sse: 's3' }, ...case2],
@@ -34,29 +65,69 @@ const cases: readonly Case[] = [
   [
     '2p without the credentials file',
     { seal: 'passphrase', credentialsFile: false },
-    ...case2p.with(3, 'K / K'),
+    ...case2p.with(3, both(needs('seal keeper'))),
   ],
-  ['2t', { seal: 'tenant' }, 'O. / alone', 'alone / alone', 'alone / alone', 'T / alone', 'T / T'],
+  [
+    '2t',
+    { seal: 'tenant' },
+    { material: onlyThrough('operator'), use: alone },
+    both(alone),
+    both(alone),
+    { material: needs('tenant'), use: alone },
+    both(needs('tenant')),
+  ],
   [
     '2t without the credentials file',
     { seal: 'tenant', credentialsFile: false },
-    ...['O. / alone', 'alone / alone', 'alone / alone', 'T / T', 'T / T'],
+    ...[
+      { material: onlyThrough('operator'), use: alone },
+      both(alone),
+      both(alone),
+      both(needs('tenant')),
+      both(needs('tenant')),
+    ],
   ],
-  ['2s', { seal: 'tenant', running: false }, 'T. / T.', 'T / T', 'T / T', 'T / T', 'T / T'],
+  [
+    '2s',
+    { seal: 'tenant', running: false },
+    both(onlyThrough('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+    both(needs('tenant')),
+  ],
   [
     '3',
     { inKms: 'imported' },
-    ...['O or not known / alone', 'alone / alone', 'alone / alone', 'alone / alone', 'K / K'],
+    ...[
+      { material: needs('operator', 'unknown'), use: alone },
+      both(alone),
+      both(alone),
+      both(alone),
+      both(needs('seal keeper')),
+    ],
   ],
   [
     '4',
     { ...inHsm, hsm: cluster },
-    ...['O or T. / alone', 'T / alone', 'alone / alone', 'T / alone', 'T / T'],
+    ...[
+      { material: onlyThrough('operator', 'tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      both(alone),
+      { material: needs('tenant'), use: alone },
+      both(needs('tenant')),
+    ],
   ],
   [
     '4t',
     { ...inHsm, hsm: tenantsCluster },
-    ...['T. / alone', 'T / alone', 'T / alone', 'T / alone', 'T / T'],
+    ...[
+      { material: onlyThrough('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      { material: needs('tenant'), use: alone },
+      both(needs('tenant')),
+    ],
   ],
   ['5', { ...inHsm, hsm: disconnected }, ...case5],
   ['5s', { ...inHsm, hsm: stopped }, ...case5s],
@@ -74,7 +145,7 @@ const cases: readonly Case[] = [
   [
     '3d, the tenant holds the only copy',
     { inKms: 'imported', deleted: true, backups: false, sole: true },
-    ...everywhere('T.'),
+    ...everywhere(onlyThrough('tenant')),
   ],
   [
     '3d, with a receipt',
@@ -84,7 +155,7 @@ const cases: readonly Case[] = [
       backups: false,
       hsm: { ...tenantsCluster, connected: false, noBackup: true },
     },
-    ...everywhere('T.'),
+    ...everywhere(onlyThrough('tenant')),
   ],
 ];
 
@@ -94,7 +165,7 @@ for (const [name, arrangement, ...cells] of cases) {
     for (const subject of subjects) {
       const shown = (staff: Arrangement['staff']) => {
         const table = cellsOf(arrange({ ...arrangement, staff }), subject);
-        return actors.map((actor) => `${table.get(`${actor} M`)} / ${table.get(`${actor} U`)}`);
+        return actors.map((actor) => ({ material: table.get(`${actor} M`), use: table.get(`${actor} U`) }));
       };
       assert.deepEqual(shown('command'), cells);
       assert.deepEqual(shown('user'), [cells[1], ...cells.slice(1)]);

@@ -1,7 +1,7 @@
 /** The output of the tour: each step with the time since its start. */
 
-import { textTable } from '../../src/cli/custody/table.ts';
 import { wrapLines } from '../../src/cli/line-wrap.ts';
+import { textTable } from '../../src/cli/text-layout.ts';
 
 const started = performance.now();
 const NAME_WIDTH = 35;

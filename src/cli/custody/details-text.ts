@@ -3,7 +3,7 @@ import { printable } from '../../core/printable.ts';
 import type { LineageReport, SubjectReport } from '../../custody/report/report.ts';
 import { cellWords } from '../../custody/report/verdict-words.ts';
 import { exposureLines, origins } from '../../custody/report/words.ts';
-import { textTable, wrapText } from './table.ts';
+import { textTable, wrapText } from '../text-layout.ts';
 
 const HEAD = ['FOR COMMANDS', 'HAS THE KEY', 'CAN USE IT', 'SEES DATA PASS'];
 

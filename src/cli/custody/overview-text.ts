@@ -5,7 +5,7 @@ import { overviewRows } from '../../custody/report/overview.ts';
 import { partyWords } from '../../custody/report/party-names.ts';
 import type { SubjectReport } from '../../custody/report/report.ts';
 import { mainActors, shortName } from '../../custody/report/words.ts';
-import { paragraph, textTable } from './table.ts';
+import { paragraph, textTable } from '../text-layout.ts';
 
 /** Returns a summary and a table of the main actors' access, in lines of at most `width` columns. */
 export const overviewText = (subjects: readonly SubjectReport[], width: number): readonly string[] => [

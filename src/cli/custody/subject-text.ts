@@ -5,7 +5,7 @@ import { answerRows } from '../../custody/report/answer-rows.ts';
 import { headline } from '../../custody/report/headline.ts';
 import type { SubjectReport } from '../../custody/report/report.ts';
 import { aboutWords, shortName } from '../../custody/report/words.ts';
-import { paragraph, textTable, wrapText } from './table.ts';
+import { paragraph, textTable, wrapText } from '../text-layout.ts';
 
 const HEAD = ['WHO', 'CAN READ IT', 'WHO WOULD NOTICE'];
 

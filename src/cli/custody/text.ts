@@ -13,10 +13,10 @@ import {
   UNDECLARED,
   undeclared,
 } from '../../custody/report/words.ts';
+import { paragraph, section, wrapText } from '../text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';
 import { overviewText } from './overview-text.ts';
 import { subjectText } from './subject-text.ts';
-import { paragraph, section, wrapText } from './table.ts';
 
 const MIN_WIDTH = 40;
 

@@ -1,21 +1,25 @@
 /** Formats tables and paragraphs to fit the terminal. Long cells wrap. */
-import { printable } from '../../core/printable.ts';
-import { wrapLines } from '../line-wrap.ts';
+import { printable } from '../core/printable.ts';
+import { wrapLines } from './line-wrap.ts';
 
 const GAP = 2;
 const INDENT = 2;
 
 /** Returns the lines of a table whose first row is the header. Cells MAY contain untrusted text. */
-export function textTable(rows: readonly (readonly string[])[], width: number): readonly string[] {
+export function textTable(
+  rows: readonly (readonly string[])[],
+  width: number,
+  indent = INDENT,
+): readonly string[] {
   const cells = rows.map((row) => row.map(printable));
   const columns = Math.max(...cells.map((row) => row.length));
-  const widths = columnWidths(cells, width - INDENT - GAP * (columns - 1));
+  const widths = columnWidths(cells, width - indent - GAP * (columns - 1));
   return cells.flatMap((row) => {
     const parts = widths.map((size, i) => wrapLines(row[i] ?? '', size));
     const height = Math.max(...parts.map((part) => part.length));
     return Array.from({ length: height }, (_, line) => {
       const texts = parts.map((part, i) => (part[line] ?? '').padEnd(widths[i] ?? 0));
-      return `${' '.repeat(INDENT)}${texts.join(' '.repeat(GAP))}`.trimEnd();
+      return `${' '.repeat(indent)}${texts.join(' '.repeat(GAP))}`.trimEnd();
     });
   });
 }
@@ -24,14 +28,16 @@ export function textTable(rows: readonly (readonly string[])[], width: number): 
 const LONG_WORD = 26;
 
 /** Returns column widths that fit. The widest columns shrink first, and words are split only as a last resort. */
-function columnWidths(cells: readonly (readonly string[])[], room: number): readonly number[] {
+function columnWidths(cells: readonly (readonly string[])[], available: number): readonly number[] {
   const columns = Array.from({ length: Math.max(...cells.map((row) => row.length)) }, (_, i) => i);
   const longest = (parts: (cell: string) => readonly string[]) =>
-    columns.map((i) => Math.max(...cells.flatMap((row) => parts(row[i] ?? '').map(({ length }) => length))));
+    columns.map((i) =>
+      cells.flatMap((row) => parts(row[i] ?? '')).reduce((max, { length }) => Math.max(max, length), 0),
+    );
   const words = longest((cell) => cell.split(' ')).map((size) => Math.min(size, LONG_WORD));
   const widths = longest((cell) => [cell]);
   for (const min of [words, columns.map(() => 1)])
-    for (let over = sum(widths) - room; over > 0; over -= 1) {
+    for (let over = sum(widths) - available; over > 0; over -= 1) {
       const spare = widths.map((size, i) => (size > (min[i] ?? 1) ? size : 0));
       const widest = spare.indexOf(Math.max(...spare));
       if (spare[widest] === 0) break;
