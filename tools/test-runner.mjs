@@ -42,7 +42,7 @@ async function withOnlyNode(body) {
       const found = process.env.PATH.split(delimiter).find((each) => existsSync(join(each, name)));
       if (found !== undefined) symlinkSync(join(found, name), join(folder, name));
     }
-    return await body({});
+    return await body({ PATH: folder });
   } finally {
     rmSync(folder, { recursive: true });
   }

@@ -17,7 +17,7 @@ const venv = join(root, 'test', '.cache', 'venv', 'bin');
 
 /** The Python of the virtual environment that test/requirements.txt describes. */
 export const python = join(venv, 'python');
-/** The same, which starts faster in `npm test`. */
+/** The same, which starts faster in `npm run test:system`. */
 export const servedPython = join(venv, 'served-python');
 export const aws = join(venv, 'aws');
 

@@ -327,7 +327,7 @@ test('custom key store operations when no store exists', async () => {
   assert.deepEqual(none, { CustomKeyStores: [], Truncated: false });
 });
 
-/** These need a cluster of HSMs: key-store.test.ts. */
+/** These need a cluster of HSMs: key-store.system.test.ts. */
 const withCluster = [
   'ConnectCustomKeyStore',
   'CreateCustomKeyStore',

@@ -1,6 +1,6 @@
 /**
  * A running server for the worked cases: people declared as docs/custody.md has them, keys made by the stock SDK, answers
- * read from `lockholm custody`. A case of HSMs is one more `arrange` of worked-cases-running.test.ts.
+ * read from `lockholm custody`. A case of HSMs is one more `arrange` of worked-cases-running.system.test.ts.
  */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -56,7 +56,7 @@ export async function temporaryFolder(): Promise<{ readonly path: string; remove
   return { path, remove: () => rm(path, { recursive: true, force: true }) };
 }
 
-/** There are none: test/server/restore-hsms.test.ts has a server with some. */
+/** There are none: backup-hsm.system.test.ts has a server with some. */
 const clusters = {
   make: async () => ({ backups: [], older: [], problems: new Map() }),
   describe: async () => [],

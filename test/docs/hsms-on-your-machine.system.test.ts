@@ -1,0 +1,38 @@
+/** Runs the shell blocks of docs/hsms-on-your-machine.md in their order, in one shell, with ports that are free. */
+import assert from 'node:assert/strict';
+import { randomInt } from 'node:crypto';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { root } from '../clients/environment.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
+import { programEnvironment } from '../support/environment.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('python-clients', 'bash');
+
+/** Each is a shell with the process that it waits for: a group of its own, by `set -m`. */
+const endJobs = `set -m; trap 'for job in $(jobs -p); do kill -- -$job; done; wait' EXIT`;
+
+test('a server uses HSMs of another machine as the page says', { timeout: 120_000 }, async () => {
+  const folder = await temporaryFolder();
+  const port = 20_000 + 8 * randomInt(1_500);
+  const blocks = shellBlocks('docs/hsms-on-your-machine.md').join('\n').replaceAll(':2220', `:${port}`);
+  try {
+    const { code, stdout, stderr } = await runShell([lockholmFunction, endJobs, blocks].join('\n'), {
+      cwd: folder.path,
+      env: {
+        ...programEnvironment,
+        PATH: `${join(root, 'test', '.cache', 'venv', 'bin')}:${programEnvironment.PATH}`,
+        HOME: folder.path,
+        AWS_EC2_METADATA_DISABLED: 'true',
+        LOCKHOLM_LISTEN: '127.0.0.1:0',
+        LOCKHOLM_HSM_PORT: String(port + 1),
+      },
+    });
+    assert.equal(code, 0, `${stdout}\n${stderr}`);
+    assert.match(stdout, new RegExp(`^localhost:${port + 1}$`, 'm'));
+  } finally {
+    await folder.remove();
+  }
+});

@@ -1,0 +1,27 @@
+/** Runs the shell blocks of docs/iam.md as one session, as a reader would. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { clientEnvironment } from '../clients/environment.ts';
+import { runShell, shellBlocks } from '../support/documents.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer, type TestServer } from '../support/server.ts';
+
+await requirePrograms('python-clients', 'bash');
+
+let server: TestServer;
+before(async () => {
+  server = await startServer();
+});
+after(() => server.stop());
+
+test('the commands of docs/iam.md do what the page says', { timeout: 300_000 }, async () => {
+  const blocks = shellBlocks('docs/iam.md');
+  assert.equal(blocks.length, 5);
+  const options = { cwd: server.data, env: clientEnvironment(server) };
+  const { code, stdout, stderr } = await runShell(blocks.join('\n'), options);
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /AccessDeniedException/);
+  assert.match(stdout, /refused, as it should be\n/);
+  assert.match(stdout, /two chairs/);
+  assert.match(stdout, /"ServiceName": "sts"/);
+});
