@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
 import { type Comparison, checkOut, compareGroup, renderComparison } from './against.ts';
 import type { Group } from './groups/group.ts';
+import { hostile } from './groups/hostile.ts';
 import { hsm } from './groups/hsm.ts';
 import { keyPairs } from './groups/key-pairs.ts';
 import { keyStore } from './groups/key-store.ts';
@@ -17,7 +18,7 @@ import type { Report, Table } from './results.ts';
 import { measureGroup } from './rounds.ts';
 import { logProgress, Workbench } from './workbench.ts';
 
-const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy];
+const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy, hostile];
 const choices: Choices = Object.fromEntries(groups.map(({ name, contenders }) => [name, contenders]));
 
 const isWanted = ({ contenders, operations }: Group, bench: Workbench): boolean =>

@@ -15,6 +15,7 @@ export const operationNames = [
   'CopyObject',
   'ListObjectVersions',
   'Decide',
+  'HealthCheck',
 ] as const;
 export type OperationName = (typeof operationNames)[number];
 
@@ -64,6 +65,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
              100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO if there are
              programs weed and minio
   policy     decisions by policies of different sizes, in the benchmark's own process
+  hostile    how long a health check waits while the server handles a request that was made to be expensive; the aim
+             is 100 ms at most for signed requests, and 20 ms for unsigned ones
 
   --seconds N        measured seconds of each turn, after half a second of warm-up (default 3, at most 60)
   --rounds N         turns of each contender; medians are shown (default 3, at most 20)

@@ -16,18 +16,18 @@ export interface Target {
 }
 
 export interface Message {
-  readonly service: 'kms' | 's3';
+  readonly service: 'kms' | 's3' | 'iam' | 'sts' | 'cloudhsm';
   readonly method: string;
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly body?: string | Uint8Array;
 }
 
 export type Input = Readonly<Record<string, unknown>>;
 
 const HOST = '127.0.0.1';
 
-const kmsMessage = (operation: string, input: Input): Message => ({
+export const kmsMessage = (operation: string, input: Input): Message => ({
   service: 'kms',
   method: 'POST',
   path: '/',
@@ -43,7 +43,11 @@ export const s3Message = (method: string, path: string, headers: Message['header
   headers: { 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...headers },
 });
 
-const sign = async ({ port, credentials }: Target, message: Message): Promise<Record<string, string>> => {
+/** Returns the headers of the signed request. */
+export const sign = async (
+  { port, credentials }: Target,
+  message: Message,
+): Promise<Record<string, string>> => {
   const { service, method, path, body } = message;
   const signer = new SignatureV4({
     service,
@@ -75,7 +79,10 @@ export const wireRequest = async (target: Target, message: Message, bodyBytes = 
     'content-length': Buffer.byteLength(body) + bodyBytes,
   };
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
-  return Buffer.from(`${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n${body}`);
+  return Buffer.concat([
+    Buffer.from(`${method} ${path} HTTP/1.1\r\n${lines.join('')}\r\n`),
+    Buffer.from(body),
+  ]);
 };
 
 /** Returns a signed KMS call as HTTP/1.1 bytes. */

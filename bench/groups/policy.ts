@@ -1,6 +1,7 @@
 /** Policy decisions, measured without a server. The yardstick is the set of policies in a typical KMS call. */
 
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
+import { StepBudget } from '../../src/core/step-budget.ts';
 import { callerByArn } from '../../src/identity/policy/caller.ts';
 import { type CompiledPolicy, compilePolicy } from '../../src/identity/policy/compile.ts';
 import { decide, type Policies } from '../../src/identity/policy/decide.ts';
@@ -39,17 +40,16 @@ const BATCH = 10_000;
 
 const subject = (name: string, policies: Policies, caller: string): Subject => {
   const { principal } = assertDefined(callerByArn(user(caller)), 'caller');
-  const request = {
-    principal,
-    action: 'kms:decrypt',
-    resource: `arn:aws:kms:eu-central-1:${ACCOUNT}:key/1b7c2b2e-7c0a-4b6b-9a5e-0f6d4f0a1c11`,
-    context: new Map([['kms:encryptioncontext:tenant', ['blue']]]),
-  };
+  const action = 'kms:decrypt';
+  const resource = `arn:aws:kms:eu-central-1:${ACCOUNT}:key/1b7c2b2e-7c0a-4b6b-9a5e-0f6d4f0a1c11`;
+  const context = new Map([['kms:encryptioncontext:tenant', ['blue']]]);
   const ofKey = {
     resourceAccount: assertDefined(parseAccountId(ACCOUNT), 'account'),
     policyIsRequired: true,
   };
-  const isAllowed = (): boolean => decide(request, ofKey, policies).outcome === 'allowed';
+  const isAllowed = (): boolean =>
+    decide({ principal, action, resource, context, budget: new StepBudget() }, ofKey, policies).outcome ===
+    'allowed';
   return {
     name,
     async turn(seconds): Promise<Measurement> {

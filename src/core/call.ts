@@ -5,6 +5,7 @@
 import type { AccountId, Region } from './ids.ts';
 import type { JsonObject } from './json.ts';
 import type { StructureShape } from './shape.ts';
+import type { StepBudget } from './step-budget.ts';
 
 /**
  * The principal that makes a call. `Operator` calls come over the operator's socket; `AWSService` is Lockholm
@@ -146,6 +147,8 @@ export interface Call<Change = unknown> {
   /** A fixed id for the resource that the call creates. Init files can set it on a server with `--dev`. */
   readonly chosenId?: string | undefined;
   readonly record: CallRecord;
+  /** Shared by all policy decisions of the call. */
+  readonly budget: StepBudget;
   /**
    * Commits a state change and this call's success event in one transaction. MUST be the last thing that can fail in an
    * operation. It may be called a second time only after it rejected with StoreError `conflict`.

@@ -1,5 +1,5 @@
-/** Matches a JSON string or structural character. */
-const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]/gs;
+/** Matches a JSON string or structural character. The closing quote is optional so that no match backtracks. */
+const TOKENS = /"(?:[^"\\]|\\.)*"?|[{}[\],:]/gs;
 
 /**
  * Returns the first key that occurs twice in one object of a JSON text. JSON.parse accepts duplicate keys, and parsers

@@ -52,7 +52,7 @@ function holdsFor(answer: string): ((verdict: VerdictReport) => boolean) | undef
 
 /** Parses `ACTOR QUESTION ANSWER`. The actor may contain spaces. Throws ConditionError. */
 export function parseCondition(text: string): Condition {
-  const match = /^(.+?) +(\S+) +(\S+)$/.exec(text.trim());
+  const match = /^(\S+(?: +\S+)*?) +(\S+) +(\S+)$/.exec(text.trim());
   const [, actor = '', word = '', answer = ''] = match ?? [];
   const question = Object.hasOwn(questionWords, word) ? questionWords[word] : undefined;
   if (match === null) throw invalidCondition(text, 'a condition has three words: ACTOR QUESTION ANSWER');

@@ -24,12 +24,13 @@ import { define, empty } from '../hsm/protocol/link.ts';
  * hostile.
  */
 const id = (kind: 'hsm' | 'cluster' | 'backup', orNone = false): Field<string> => {
-  const form = new RegExp(`^${kind}-[2-7a-zA-Z]{11,16}$`);
+  const form = /^([a-z]+)-[2-7a-zA-Z]{11,16}$/;
   return {
     write: text.write,
     read(reader) {
       const value = text.read(reader);
-      if (!form.test(value) && !(orNone && value === '')) throw new FrameError(`no id of kind ${kind}`);
+      if (form.exec(value)?.[1] !== kind && !(orNone && value === ''))
+        throw new FrameError(`no id of kind ${kind}`);
       return value;
     },
   };

@@ -3,6 +3,8 @@
  * policies at any time, so only the resource policy counts. Conditions on the request are assumed to favour access.
  */
 import { type AccountId, assertDefined, parseAccountId } from '../core/ids.ts';
+import { StepBudget } from '../core/step-budget.ts';
+import { TimeSlice } from '../core/time-slice.ts';
 import type { Directory } from './iam/directory.ts';
 import type { Role, User } from './iam/entity.ts';
 import { type PolicyDocument, parsePolicy } from './policy/document.ts';
@@ -26,6 +28,7 @@ export async function otherAccounts(
   shared: SharedResource,
   directory: Directory,
 ): Promise<ReadonlySet<string>> {
+  const slice = new TimeSlice();
   const found = new Set<string>();
   const names = new Set(
     shared.policy.statements.flatMap(({ effect, principal }) =>
@@ -39,12 +42,15 @@ export async function otherAccounts(
   for (const name of names) {
     const owner = name === '*' ? undefined : await accountOf(name, directory);
     if (owner === undefined || owner === shared.account || found.has(owner)) continue;
+    await slice.yieldIfDue();
     if (allowsAccount([name], owner, shared)) found.add(owner);
   }
   // A condition can narrow the principal `*` to specific accounts, so try every account id in the policy.
   if (names.has('*'))
-    for (const owner of [UNNAMED_ACCOUNT, ...numbersIn(shared.policy)])
+    for (const owner of [UNNAMED_ACCOUNT, ...numbersIn(shared.policy)]) {
+      await slice.yieldIfDue();
       if (allowsAccount([], owner, shared)) found.add(owner === UNNAMED_ACCOUNT ? '*' : owner);
+    }
   found.delete(shared.account);
   return found;
 }
@@ -88,12 +94,14 @@ export function allowsAccount(
   };
   const caller = { principal, keys: { 'aws:principalaccount': owner } };
   const subject = { resourceAccount, policyIsRequired: true };
+  const budget = new StepBudget();
   return actions.some((action) =>
     resources.some(
       (resource) =>
         possibleAccess(
           { caller, action, resource, subject },
           { identity: [everything], resource: policy, grant },
+          budget,
         ) !== undefined,
     ),
   );

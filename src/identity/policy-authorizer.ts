@@ -6,6 +6,7 @@
 import type { Call, Caller, CallRecord, ConditionValues, GrantMatch, Target } from '../core/call.ts';
 import { accessDenied, deniedOrMissing } from '../core/errors.ts';
 import { LruCache, MIB } from '../core/lru-cache.ts';
+import { BudgetExceeded } from '../core/step-budget.ts';
 import type { Rows } from '../store/rows-contract.ts';
 import { type Authorizer, ownerAuthorizer } from './authorizer.ts';
 import { CallerPermissions, compile, type Permissions } from './permissions.ts';
@@ -75,6 +76,7 @@ export class PolicyAuthorizer implements Authorizer {
       action: lowerCase(target.action),
       resource: target.resource,
       context: requestContext(call, target, permissions.tags, loadedValues),
+      budget: call.budget,
     };
     const { policy, account: resourceAccount, policyIsRequired = false } = target;
     const attachment = attachments.get(target.action.slice(0, 4)) ?? 'resource';
@@ -104,6 +106,9 @@ export class PolicyAuthorizer implements Authorizer {
         this.#decide(call, target, permissions, loadedValues, found);
       return grantMatch instanceof Promise ? grantMatch.then(decideWithGrant) : decideWithGrant(grantMatch);
     } catch (error) {
+      // A different error would reveal that the resource exists.
+      if (error instanceof BudgetExceeded && target.unnamed !== undefined)
+        throw deniedOrMissing(call.caller.arn, target.action, target.unnamed);
       if (!(error instanceof ValueIsPending)) throw error;
       return error.value.then((value) =>
         this.#decide(call, target, permissions, new Map([...loadedValues, [error.key, value]]), grant),

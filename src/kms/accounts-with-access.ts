@@ -1,5 +1,6 @@
 /** Finds the accounts that could use a key through its policy or grants. See identity/other-accounts.ts. */
 import type { KeyUsageType } from '../core/shapes/kms.ts';
+import { TimeSlice } from '../core/time-slice.ts';
 import type { Directory } from '../identity/iam/directory.ts';
 import { accountOf, allowsAccount, otherAccounts } from '../identity/other-accounts.ts';
 import type { GrantRecord, Grants } from './grants.ts';
@@ -65,7 +66,9 @@ async function othersOf(
   const found = new Set(await otherAccounts(shared, directory));
   const given: readonly GrantRecord[] =
     (key.grants ?? 0) === 0 ? [] : await grants.list(key, undefined, Number.MAX_SAFE_INTEGER, () => true);
+  const slice = new TimeSlice();
   for (const { grantee, operations } of given) {
+    await slice.yieldIfDue();
     const granted = actions.filter((action) => operations.some((name) => `kms:${name}` === action));
     const owner = granted.length === 0 ? undefined : await accountOf(grantee, directory);
     if (owner === undefined || owner === account || found.has(owner)) continue;

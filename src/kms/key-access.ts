@@ -1,5 +1,6 @@
 /** Finds the principals that could perform an action on a key, from its policy, identity policies and grants. */
 import { type AccountId, parseAccountId, rootArn } from '../core/ids.ts';
+import { TimeSlice } from '../core/time-slice.ts';
 import type { Directory } from '../identity/iam/directory.ts';
 import { entityArn, type Role, type User } from '../identity/iam/entity.ts';
 import { policiesOf } from '../identity/iam/operations/simulation.ts';
@@ -45,7 +46,9 @@ export async function keyAccess(
     operations.some((operation) => `kms:${operation}` === action),
   );
   const found: KeyAccess[] = [];
+  const slice = new TimeSlice();
   for (const candidate of await candidatesOf(key, grants, directory)) {
+    await slice.yieldIfDue();
     const access = accessOf(candidate, key, action, grants);
     if (access !== undefined) found.push(access);
   }

@@ -29,4 +29,4 @@ export const isProfileName = (name: string): boolean => /^[A-Za-z0-9][A-Za-z0-9_
 
 /** Whether a credentials file has the profile. */
 export const hasProfile = (text: string, profile: string): boolean =>
-  text.split('\n').some((line) => /^\s*\[\s*(.*?)\s*\]/.exec(line)?.[1] === profile);
+  text.split('\n').some((line) => /^\s*\[([^\]]*)\]/.exec(line)?.[1]?.trim() === profile);

@@ -45,7 +45,7 @@ const diskOf = (path: string): Promise<number | undefined> =>
 /** Returns the access key ids of all profiles in a credentials file. */
 async function accessKeysIn(path: string): Promise<readonly string[]> {
   const text = await readFile(path, 'utf8').catch(() => '');
-  return [...text.matchAll(/^\s*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
+  return [...text.matchAll(/^[\t \ufeff]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
 }
 
 /** Returns every backup that was completed, including deleted ones, with its current location. */

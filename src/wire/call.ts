@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Call, Caller, CallRecord } from '../core/call.ts';
 import type { AccountId, Region } from '../core/ids.ts';
+import { StepBudget } from '../core/step-budget.ts';
 import { isConflict } from '../store/conflict.ts';
 import type { OutboxEvent } from '../store/contract.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
@@ -41,6 +42,9 @@ const emptyRecord = (): CallRecord => ({
   additionalEventData: null,
 });
 
+const budgetOf = ({ type }: Caller): StepBudget =>
+  new StepBudget(type === 'Anonymous' || type === 'WebIdentityUser' ? 'unsigned' : 'signed');
+
 /** An operation's view of its call. It allows one commit, and only after a streamed body has been verified. */
 export class PipelineCall implements Call<RowsChange> {
   readonly bound: BoundOperation;
@@ -57,6 +61,7 @@ export class PipelineCall implements Call<RowsChange> {
   readonly tlsVersion: string | undefined;
   readonly chosenId: string | undefined;
   record: CallRecord = emptyRecord();
+  budget: StepBudget;
   /** Set once the input is decoded and valid. */
   input: Fields | undefined;
   /** `refused` until the call has been authorised. A `throttled` call does not run and has no event. */
@@ -79,6 +84,7 @@ export class PipelineCall implements Call<RowsChange> {
     this.account = facts.account ?? facts.caller.account;
     this.region = facts.region;
     this.caller = facts.caller;
+    this.budget = budgetOf(facts.caller);
     this.sourceIp = facts.sourceIp;
     this.userAgent = facts.userAgent;
     this.tlsVersion = facts.tlsVersion;
@@ -97,6 +103,7 @@ export class PipelineCall implements Call<RowsChange> {
   /** Clears what the last run recorded. */
   restart(): void {
     this.record = emptyRecord();
+    this.budget = budgetOf(this.caller);
     this.commitBegun = false;
   }
 

@@ -51,7 +51,7 @@ export interface Request {
   readonly payloadHash: string;
   readonly stream?: RequestBody;
   /** Decodes the input. */
-  read(): Fields;
+  read(): Fields | Promise<Fields>;
 }
 
 /** A call from within Lockholm, on behalf of a user or of Lockholm itself. */
@@ -81,7 +81,7 @@ interface Arrival {
 
 /** Supplies a call's input and encodes its output. */
 interface Source<Answer> {
-  read(): Fields;
+  read(): Fields | Promise<Fields>;
   encode(output: unknown): Answer;
 }
 
@@ -168,7 +168,8 @@ export class Pipeline {
     let answer: Answer | undefined;
     let event: EncodedEvent;
     try {
-      const input = source.read();
+      const reading = source.read();
+      const input = reading instanceof Promise ? await reading : reading;
       validate(input);
       call.input = input;
       const output = await this.#retryConflicts(call, async () => {

@@ -55,7 +55,7 @@ interface RouteTo {
 /** A route whose body is read in full before the signature is verified. */
 export interface BufferedRoute extends RouteTo {
   readonly streamed: false;
-  decode(head: HttpHead, body: Buffer): Fields;
+  decode(head: HttpHead, body: Buffer): Fields | Promise<Fields>;
   /** Returns the payload hash that was signed. Default: the SHA-256 of the body. */
   payloadHash?(head: HttpHead, body: Buffer): string;
 }
@@ -64,7 +64,7 @@ export interface StreamedRoute extends RouteTo {
   readonly streamed: true;
   /** Wraps the body for verification. Throws ServiceError if the headers describe an invalid or unsupported body. */
   body(head: HttpHead, source: AsyncIterable<Buffer>): RequestBody;
-  decode(head: HttpHead, body: RequestBody): Fields;
+  decode(head: HttpHead, body: RequestBody): Fields | Promise<Fields>;
 }
 export type Route = BufferedRoute | StreamedRoute;
 

@@ -546,6 +546,11 @@ class Identity(IamTestCase):
         for given, decision in [({}, 'allowed'), ({'OrderedOrganizationPolicyInputList': levels}, 'implicitDeny')]:
             [result] = self.iam.simulate_custom_policy(**custom, **given)['EvaluationResults']
             self.assertEqual(result['EvalDecision'], decision)
+        actions, arns = ['kms:Encrypt', 's3:GetObject'], [f'arn:aws:s3:::{i}' for i in range(7)]
+        pages = self.iam.get_paginator('simulate_custom_policy').paginate(
+            PolicyInputList=[policy(ALLOW_KMS)], ActionNames=actions, ResourceArns=arns, PaginationConfig={'PageSize': 3})
+        pairs = [(each['EvalActionName'], each['EvalResourceName']) for each in pages.search('EvaluationResults')]
+        self.assertEqual(pairs, [(action, each) for action in actions for each in arns])
 
     def test_providers_and_instance_profiles_have_tags(self):
         name, tags = uuid.uuid4().hex, [{'Key': 'team', 'Value': 'blue'}]

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
 import { rootArn } from '../../src/core/ids.ts';
+import { StepBudget } from '../../src/core/step-budget.ts';
 import { PolicyAuthorizer } from '../../src/identity/policy-authorizer.ts';
 import { untypedTable } from '../../src/store/table.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
@@ -248,7 +249,12 @@ test("the key owner gets an event for each allowed cross-account call, without t
 test('a key policy and a trust policy with identical text are evaluated separately', () => {
   const arn = `arn:aws:iam::${ACCOUNT}:root`;
   const caller = { type: 'Root', account: ACCOUNT, arn, principalId: ACCOUNT };
-  const call = { caller, account: ACCOUNT, record: { allowedBy: [] } } as unknown as Call<never>;
+  const call = {
+    caller,
+    account: ACCOUNT,
+    record: { allowedBy: [] },
+    budget: new StepBudget(),
+  } as unknown as Call<never>;
   const policy = JSON.stringify({ Statement: { Effect: 'Allow', Principal: { AWS: arn }, Action: '*' } });
   const target = { resource: '*', account: ACCOUNT, policy, policyIsRequired: true };
   const authorizer = new PolicyAuthorizer({ rows: kms.rows, bindsRoot: () => true });

@@ -12,6 +12,7 @@ import type { Call, Caller, CallRecord, Operation, Service } from '../../src/cor
 import { canonicalContext } from '../../src/core/encryption-context.ts';
 import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/core/ids.ts';
 import type { JsonObject } from '../../src/core/json.ts';
+import { StepBudget } from '../../src/core/step-budget.ts';
 import { Directory } from '../../src/identity/iam/directory.ts';
 import { iamService } from '../../src/identity/iam/service.ts';
 import type { KeyRecord } from '../../src/kms/key.ts';
@@ -340,6 +341,7 @@ async function perform(node: TestNode, service: Service, name: string, caller: C
   };
   const context: Call<RowsChange> = {
     ...facts,
+    budget: new StepBudget(),
     eventId: facts.requestId,
     service: service.name,
     operation: name,

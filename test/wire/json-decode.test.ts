@@ -127,8 +127,14 @@ describe('decoding AWS JSON', () => {
   });
 
   test('deep nesting does not overflow the stack', () => {
-    const deep = `{"Nope":${'['.repeat(200_000)}${']'.repeat(200_000)},"S":"a"}`;
-    assert.deepEqual(from(deep), { S: 'a' });
+    const deep = (levels: number) => `{"Nope":${'['.repeat(levels)}${']'.repeat(levels)},"S":"a"}`;
+    assert.deepEqual(from(deep(19_000)), { S: 'a' });
+    assert.throws(() => from(deep(200_000)), { code: 'SerializationException' });
+  });
+
+  test('punctuation inside a string does not count towards the limit on values', () => {
+    const input = { S: '",:[{'.repeat(20_000) };
+    assert.deepEqual(from(JSON.stringify(input)), input);
   });
 
   test('a shape with a member named after an Object.prototype property fails to compile', () => {

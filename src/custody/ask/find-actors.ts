@@ -58,20 +58,19 @@ const kindsCalled = (name: string): readonly string[] =>
     [kind, called, role, ...also].some((words) => normalizeName(words) === name) ? [kind] : [],
   );
 
-const AUTHORITY = '(?:authority|authorities|government|court|police|agency|state)';
+const AUTHORITY = /^(?:authority|authorities|government|court|police|agency|state)$/;
 const lawForms = [
-  new RegExp(`^${AUTHORITY} under the law of (?<law>.+)$`),
-  new RegExp(`^${AUTHORITY} under (?<law>.+?)(?: law)?$`),
-  /^authority: ?(?<law>.+)$/,
-  new RegExp(`^(?<law>.+) ${AUTHORITY}$`),
-  new RegExp(`^${AUTHORITY}$`),
+  /^(?<noun>\w+) under the law of (?<law>.+)$/,
+  /^(?<noun>\w+) under (?<law>.+?)(?: law)?$/,
+  /^(?<noun>authority): ?(?<law>.+)$/,
+  /^(?:(?<law>.+) )?(?<noun>\w+)$/,
 ];
 
 /** Extracts `us` from `authority under us law`. Returns '' for any authority, and undefined for other names. */
 function lawIn(name: string): string | undefined {
   for (const form of lawForms) {
-    const match = form.exec(name);
-    if (match !== null) return match.groups?.law === 'any' ? '' : (match.groups?.law ?? '');
+    const { noun = '', law = '' } = form.exec(name)?.groups ?? {};
+    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law;
   }
   return undefined;
 }

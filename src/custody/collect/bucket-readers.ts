@@ -2,6 +2,7 @@
 import type { Directory } from '../../identity/iam/directory.ts';
 import { otherAccounts } from '../../identity/other-accounts.ts';
 import { type PolicyDocument, parsePolicy } from '../../identity/policy/document.ts';
+import { variablesIn } from '../../identity/policy/pattern.ts';
 import { isBlocked, policyReach } from '../../storage/objects/buckets/public-access.ts';
 import { objectArn } from '../../storage/objects/requests/names.ts';
 import type { StoredBucket } from '../../storage/objects/rows.ts';
@@ -33,7 +34,15 @@ export async function bucketReaders(
 /** Returns a sample ARN for each resource pattern in the policy. */
 const objectsIn = ({ statements }: PolicyDocument, bucket: string): readonly string[] => [
   objectArn(bucket, 'any'),
-  ...statements.flatMap(({ resource }) =>
-    (resource?.values ?? []).map((pattern) => pattern.replace(/\$\{[^}]*\}|[*?]/g, 'x')),
-  ),
+  ...statements.flatMap(({ resource }) => (resource?.values ?? []).map(exampleOf)),
 ];
+
+/** Replaces each variable and wildcard of a pattern with a letter. */
+function exampleOf(pattern: string): string {
+  let [example, from] = ['', 0];
+  for (const { start, end } of variablesIn(pattern)) {
+    example += `${pattern.slice(from, start)}x`;
+    from = end;
+  }
+  return (example + pattern.slice(from)).replace(/[*?]/g, 'x');
+}

@@ -20,7 +20,7 @@ export const limits = {
 } as const;
 
 /** White space does not count (IAM user guide, "IAM and AWS STS quotas"). */
-const sizeOf = (document: string): number => document.replace(/\s/g, '').length;
+const sizeOf = (document: string): number => document.replace(/\s+/g, '').length;
 
 /** Parses and validates a trust policy. Throws MalformedPolicyDocument or LimitExceeded. */
 export function requireTrustPolicy(document: string): PolicyDocument {
@@ -43,6 +43,9 @@ export function requireUniqueSids({ statements }: PolicyDocument): void {
     throw malformedPolicy('Statement IDs (SID) in a single policy must be unique.');
 }
 
+/** AWS's quota ignores white space, which alone would allow 20 MB in one row. */
+const MAX_INLINE_TEXT = 256 * 1024;
+
 /** Throws LimitExceeded if the combined size of an entity's inline policies exceeds the quota for its kind. */
 export function requireInlinePolicyQuota(
   kind: 'user' | 'group' | 'role',
@@ -51,6 +54,10 @@ export function requireInlinePolicyQuota(
 ): void {
   const limit = limits.inlinePolicies[kind];
   const size = Object.values(inline).reduce((sum, document) => sum + sizeOf(document), 0);
+  if (Object.values(inline).reduce((sum, { length }) => sum + length, 0) > MAX_INLINE_TEXT)
+    throw limitExceeded(
+      `The inline policies of ${kind} ${name} exceed ${MAX_INLINE_TEXT} characters including white space.`,
+    );
   if (size > limit) throw limitExceeded(`Maximum policy size of ${limit} bytes exceeded for ${kind} ${name}`);
 }
 

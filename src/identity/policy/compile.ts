@@ -1,14 +1,18 @@
 /** Compiles policies into matchers, so that evaluating a request involves no parsing of policies. */
+
+import type { StepBudget } from '../../core/step-budget.ts';
 import type { Condition, PolicyDocument, Statement, Values } from './document.ts';
 import { type Comparison, operatorNamed } from './operators.ts';
 import {
   type ArnPattern,
-  type Context,
   compileArnPattern,
   compileWildcards,
+  type Evaluation,
   lowerCase,
   matches,
   matchesArn,
+  VALUE_STEPS,
+  valuesOfKey,
 } from './pattern.ts';
 import {
   compilePrincipals,
@@ -17,13 +21,12 @@ import {
   type PrincipalMatcher,
 } from './principal.ts';
 
-export interface AccessRequest {
+export interface AccessRequest extends Evaluation {
   readonly principal: Principal;
   /** In lower case, such as `kms:decrypt`, because actions are case-insensitive. */
   readonly action: string;
   /** An ARN, or `*` for actions without a resource. */
   readonly resource: string;
-  readonly context: Context;
 }
 
 export interface CompiledStatement {
@@ -67,6 +70,7 @@ export function matchStatement(
   request: AccessRequest,
   hasBoundary: boolean,
 ): PrincipalMatch | undefined {
+  request.budget.spend(VALUE_STEPS);
   const match = principal === undefined ? 'caller' : principal(request.principal, hasBoundary);
   return match !== undefined && covers(request) ? match : undefined;
 }
@@ -83,24 +87,25 @@ function compileStatement(
     id,
     principal: principal && compilePrincipals(principal, effect),
     covers: (request) => {
-      if (!coversAction(request.action) || !coversResource(request)) return false;
-      for (const holds of conditions) if (!holds(request.context)) return false;
+      if (!coversAction(request.action, request.budget) || !coversResource(request)) return false;
+      for (const holds of conditions) if (!holds(request)) return false;
       return true;
     },
     unmet: (request) =>
-      coversAction(request.action) && coversResource(request)
-        ? statement.conditions.filter((_, index) => conditions[index]?.(request.context) === false)
+      coversAction(request.action, request.budget) && coversResource(request)
+        ? statement.conditions.filter((_, index) => conditions[index]?.(request) === false)
         : undefined,
   };
 }
 
 /** Returns a test for whether an action, in lower case, matches an Action or NotAction element. */
-export function compileActions({ not, values }: Values): (action: string) => boolean {
+export function compileActions({ not, values }: Values): (action: string, budget: StepBudget) => boolean {
   const names = values.map(lowerCase);
   if (names.includes('*')) return () => !not;
   const exact = new Set(names.filter((name) => !/[*?]/.test(name)));
   const patterns = names.filter((name) => /[*?]/.test(name)).map((name) => compileWildcards(name));
-  return (action) => (exact.has(action) || patterns.some((each) => matches(each, action))) !== not;
+  return (action, budget) =>
+    (exact.has(action) || patterns.some((each) => matches(each, action, budget))) !== not;
 }
 
 /**
@@ -116,10 +121,11 @@ function compileResources(
   const { not, values } = resource;
   if (values.includes('*')) return () => !not;
   const patterns = values.map((value) => compileResource(value, variables));
-  return ({ resource: arn, context }) => {
+  return (request) => {
     let unresolved = false;
     for (const pattern of patterns) {
-      const matched = pattern(arn, context);
+      request.budget.spend(VALUE_STEPS);
+      const matched = pattern(request.resource, request);
       if (matched) return !not;
       unresolved ||= matched === undefined;
     }
@@ -132,10 +138,10 @@ function compileResource(text: string, variables: boolean): Comparison {
   const parts: ArnPattern = compileArnPattern(text, variables);
   const reaches = /\*:/.test(text) && !text.includes('${');
   const whole = compileWildcards(text);
-  return (arn, context) => {
+  return (arn, evaluation) => {
     if (arn === '*') return false;
-    const matched = matchesArn(parts, arn, context);
-    return matched === false && reaches ? matches(whole, arn) : matched;
+    const matched = matchesArn(parts, arn, evaluation);
+    return matched === false && reaches ? matches(whole, arn, evaluation.budget) : matched;
   };
 }
 
@@ -146,7 +152,7 @@ function compileResource(text: string, variables: boolean): Comparison {
 const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
 
 /** Whether a condition of a statement holds. All of them must. */
-type ConditionTest = (context: Context) => boolean;
+type ConditionTest = (evaluation: Evaluation) => boolean;
 
 function compileCondition(
   { operator: name, key: keyName, values }: Condition,
@@ -159,14 +165,15 @@ function compileCondition(
   if (operator.isNull) {
     const absent = values.some((value) => value.toLowerCase() === 'true');
     const present = values.some((value) => value.toLowerCase() === 'false');
-    return (context) => ((context.get(key)?.length ?? 0) === 0 ? absent : present);
+    return (evaluation) => ((valuesOfKey(key, evaluation)?.length ?? 0) === 0 ? absent : present);
   }
   const comparisons = values.map((value) => operator.compile(value, variables));
   const { negated, quantifier, ifExists } = operator;
-  const matchesOne = (value: string, context: Context): boolean => {
+  const matchesOne = (value: string, evaluation: Evaluation): boolean => {
     let unresolved = false;
     for (const compare of comparisons) {
-      const matched = compare(value, context);
+      evaluation.budget.spend(VALUE_STEPS + value.length);
+      const matched = compare(value, evaluation);
       if (matched) return !negated;
       unresolved ||= matched === undefined;
     }
@@ -176,20 +183,20 @@ function compileCondition(
   if (quantifier === undefined) {
     // A caller must not mask `Team` with `team`: an Allow needs all values to match, a Deny only one.
     const needsAll = WITH_NAME.test(key) ? effect === 'Allow' : negated;
-    return (context) => {
-      const found = context.get(key);
+    return (evaluation) => {
+      const found = valuesOfKey(key, evaluation);
       if (found === undefined || found.length === 0) return ifExists || negated;
       return needsAll
-        ? found.every((value) => matchesOne(value, context))
-        : found.some((value) => matchesOne(value, context));
+        ? found.every((value) => matchesOne(value, evaluation))
+        : found.some((value) => matchesOne(value, evaluation));
     };
   }
-  return (context) => {
-    const found = context.get(key) ?? [];
+  return (evaluation) => {
+    const found = valuesOfKey(key, evaluation) ?? [];
     // An empty set always satisfies ForAllValues and never ForAnyValue, even with IfExists.
     if (found.every((value) => value === '')) return quantifier === 'ForAllValues';
     return quantifier === 'ForAllValues'
-      ? found.every((value) => matchesOne(value, context))
-      : found.some((value) => matchesOne(value, context));
+      ? found.every((value) => matchesOne(value, evaluation))
+      : found.some((value) => matchesOne(value, evaluation));
   };
 }

@@ -5,6 +5,7 @@
 import Type, { type Static } from 'typebox';
 import { type AccountId, parseAccountId } from '../../core/ids.ts';
 import { parseAs, SchemaError } from '../../core/schema.ts';
+import { StepBudget } from '../../core/step-budget.ts';
 import { anonymousCaller, type Caller, callerByArn, outsideCaller } from './caller.ts';
 import { type AccessRequest, type CompiledPolicy, compilePolicy } from './compile.ts';
 import { type Decision, decide, type Policies, type PolicyKind } from './decide.ts';
@@ -97,6 +98,7 @@ export function decideCase(document: unknown): DecisionResult {
     action: lowerCase(asked.action),
     resource: asked.resource,
     context: contextOf(asked, caller, resourceAccount),
+    budget: new StepBudget(),
   };
   const attachment = attachmentOf(request);
   const policies = withoutExemptions(compileAll(written, attachment), request, caller);

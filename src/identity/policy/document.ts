@@ -93,7 +93,7 @@ const ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+)$/;
 /** The keys of an OpenID Connect provider begin with its issuer, which can have a port and a path. */
 const CONDITION_KEY = /^[a-zA-Z0-9.-]+(?:\/[^\p{Cc}:]*)?:[^\p{Cc}]+$/u;
 /** IAM accepts actions and condition keys that no service has. They match no request. */
-const IDENTITY_ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9.-]+:(?!.*:)[\x20-\x7e]+)$/;
+const IDENTITY_ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9.-]+:[\x20-\x39\x3b-\x7e]+)$/;
 const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
 
 /** Parses the JSON text of a policy. Throws PolicyError. The running time depends only on the text's length. */

@@ -2,14 +2,21 @@
  * The condition operators, one row each.
  * Source: IAM user guide, "Condition operators" and "Single-valued vs. multivalued context keys".
  */
-import { BlockList, isIP } from 'node:net';
-import { type Context, compileArnPattern, compilePattern, fillIn, matches, matchesArn } from './pattern.ts';
+import { isIP } from 'node:net';
+import {
+  compileArnPattern,
+  compilePattern,
+  type Evaluation,
+  fillIn,
+  matches,
+  matchesArn,
+} from './pattern.ts';
 
 /**
  * Compares a request value with a policy value. Returns undefined if a variable is unresolved or the request value has
  * the wrong type for the operator.
  */
-export type Comparison = (value: string, context: Context) => boolean | undefined;
+export type Comparison = (value: string, evaluation: Evaluation) => boolean | undefined;
 
 interface Row {
   /** Whether the value is valid for this operator in a policy. */
@@ -25,6 +32,9 @@ export interface Operator extends Row {
   readonly isNull: boolean;
 }
 
+/** The cost of parsing a number, a date or an IP address. */
+const PARSE_STEPS = 100;
+
 const always = (): boolean => true;
 
 /** A string comparison that supports policy variables. */
@@ -32,10 +42,10 @@ const text = (wildcards: boolean): Row => ({
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards, variables });
-    return (value, context) => {
-      const filled = fillIn(pattern, context);
+    return (value, evaluation) => {
+      const filled = fillIn(pattern, evaluation);
       if (filled === undefined) return undefined;
-      return matches(filled, value);
+      return matches(filled, value, evaluation.budget);
     };
   },
 });
@@ -44,9 +54,11 @@ const ignoringCase: Row = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards: false, variables });
-    return (value, context) => {
-      const filled = fillIn(pattern, context);
-      return filled === undefined ? undefined : filled.plain.toLowerCase() === value.toLowerCase();
+    return (value, evaluation) => {
+      const filled = fillIn(pattern, evaluation);
+      if (filled === undefined) return undefined;
+      evaluation.budget.spend(filled.plain.length + value.length);
+      return filled.plain.toLowerCase() === value.toLowerCase();
     };
   },
 };
@@ -55,7 +67,7 @@ const arn: Row = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compileArnPattern(expected, variables);
-    return (value, context) => matchesArn(pattern, value, context);
+    return (value, evaluation) => matchesArn(pattern, value, evaluation);
   },
 };
 
@@ -82,7 +94,8 @@ const ordered = (
   accepts: (value) => parse(value) !== undefined,
   compile: (expected) => {
     const limit = parse(expected);
-    return (text) => {
+    return (text, { budget }) => {
+      budget.spend(PARSE_STEPS);
       const value = parse(text);
       return value === undefined || limit === undefined ? undefined : holds(value, limit);
     };
@@ -105,27 +118,49 @@ const address: Row = {
   accepts: (value) => rangeOf(value) !== undefined,
   compile: (expected) => {
     const range = rangeOf(expected);
-    const isIpv6Range = expected.includes(':');
-    return (value) => {
-      const version = isIP(value);
-      if (range === undefined || version === 0) return undefined;
-      // BlockList also tests an IPv4 address in its IPv6-mapped form, so ::/0 would match every IPv4 address.
-      if (version === 4 && isIpv6Range) return false;
-      return range.check(value, version === 6 ? 'ipv6' : 'ipv4');
+    return (text, { budget }) => {
+      if (text !== lastAddress.text) lastAddress = { text, parsed: parseAddress(text) };
+      budget.spend(PARSE_STEPS);
+      const value = lastAddress.parsed;
+      if (range === undefined || value === undefined) return undefined;
+      // IPv4 addresses are compared in their IPv6-mapped form, but ::/0 must not match them.
+      if (value.version === 4 && range.version === 6) return false;
+      return (value.bits ^ range.bits) >> range.hostBits === 0n;
     };
   },
 };
 
+/** A request's address is compared with many ranges in a row. */
+let lastAddress: { readonly text: string; readonly parsed?: Address | undefined } = { text: '' };
+
+interface Address {
+  readonly version: number;
+  /** 128 bits. An IPv4 address is mapped to IPv6 (RFC 4291, section 2.5.5.2). */
+  readonly bits: bigint;
+}
+
+/** Node's BlockList is not used, because it creates native objects for each range and each comparison. */
+function parseAddress(text: string): Address | undefined {
+  const version = isIP(text);
+  if (version === 0) return undefined;
+  const [withoutZone = ''] = text.split('%');
+  const [head = '', tail = ''] = (version === 4 ? `::ffff:${text}` : withoutZone)
+    .split('::')
+    .map((groups) => groups.split(':').map(hexOfGroup).join(''));
+  return { version, bits: BigInt(`0x${head}${tail.padStart(32 - head.length, '0')}`) };
+}
+
+const hexOfGroup = (group: string): string =>
+  group.includes('.') ? Buffer.from(group.split('.').map(Number)).toString('hex') : group.padStart(4, '0');
+
 /** Parses a CIDR range, or returns undefined. An address without a prefix length matches only itself. */
-function rangeOf(cidr: string): BlockList | undefined {
-  const [, network = '', prefix] = CIDR.exec(cidr) ?? [];
-  const version = isIP(network);
-  const bits = version === 6 ? 128 : 32;
-  const length = prefix === undefined ? bits : Number(prefix);
-  if (version === 0 || length > bits) return undefined;
-  const range = new BlockList();
-  range.addSubnet(network, length, version === 6 ? 'ipv6' : 'ipv4');
-  return range;
+function rangeOf(cidr: string): (Address & { readonly hostBits: bigint }) | undefined {
+  const [, text = '', prefix] = CIDR.exec(cidr) ?? [];
+  const network = parseAddress(text);
+  if (network === undefined) return undefined;
+  const { version, bits } = network;
+  const hostBits = prefix === undefined ? 0 : (version === 6 ? 128 : 32) - Number(prefix);
+  return hostBits < 0 ? undefined : { version, bits, hostBits: BigInt(hostBits) };
 }
 
 /** Null tests whether the key is absent, so its comparison is never used. */

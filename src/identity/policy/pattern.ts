@@ -2,10 +2,29 @@
  * Matches request values against policy strings, which may contain wildcards and policy variables. Source: IAM user
  * guide, "Variables and tags" and "Resource".
  */
+import type { StepBudget } from '../../core/step-budget.ts';
 
 /** The values of a request's condition keys, by the key's name in lower case. An absent key has none. */
 export interface Context {
   get(key: string): readonly string[] | undefined;
+}
+
+/** What comparisons need of a request. They throw BudgetExceeded instead of returning a guess. */
+export interface Evaluation {
+  readonly context: Context;
+  readonly budget: StepBudget;
+}
+
+/** Fixed costs in steps: of computing a condition key, of handling one value, and of starting a match. */
+const LOOKUP_STEPS = 200;
+export const VALUE_STEPS = 30;
+const MATCH_STEPS = 8;
+
+/** Returns the values of a condition key, and charges for computing them. */
+export function valuesOfKey(key: string, { context, budget }: Evaluation): readonly string[] | undefined {
+  const values = context.get(key);
+  budget.spend(LOOKUP_STEPS + VALUE_STEPS * (values?.length ?? 0));
+  return values;
 }
 
 /**
@@ -39,7 +58,31 @@ function toGlob(text: string): Glob {
     : { plain: text.slice(0, wildcard), rest: text.slice(wildcard) };
 }
 
-const VARIABLE = /\$\{(?:([*?$])|([^}',]+?)\s*(?:,\s*'([^']*)')?)\}/g;
+/** A variable as it is written, with its position in the text. */
+export interface WrittenVariable extends Variable {
+  readonly start: number;
+  readonly end: number;
+}
+
+const AFTER_KEY = /^(?:,\s*'([^']*)')?\}/;
+
+/** Yields each `${key}` and `${key, 'fallback'}` in linear time. Anything else is literal text. */
+export function* variablesIn(text: string): Generator<WrittenVariable> {
+  for (let start = text.indexOf('${'); start !== -1; ) {
+    let end = start + 2;
+    while (end < text.length && !"}',".includes(text.charAt(end))) end++;
+    const key = text.slice(start + 2, end);
+    const after = key === '' ? null : AFTER_KEY.exec(text.slice(end));
+    if (after !== null) {
+      end += after[0].length;
+      yield { key: key.trimEnd(), fallback: after[1], start, end };
+    }
+    // A `${` inside a malformed key would fail at the same character, so the search resumes after the key.
+    start = text.indexOf('${', end);
+  }
+}
+
+const ESCAPE = /^\$\{[*?$]\}$/;
 
 export interface PatternOptions {
   /** Whether `*` and `?` are wildcards rather than characters. */
@@ -55,10 +98,10 @@ export function compilePattern(text: string, { wildcards, variables }: PatternOp
   if (!variables || !text.includes('${')) return toGlob(literal(text));
   const parts: (string | Variable)[] = [];
   let end = 0;
-  for (const { 0: whole, 1: character, 2: key, 3: fallback, index } of text.matchAll(VARIABLE)) {
-    parts.push(literal(text.slice(end, index)));
-    parts.push(character ?? { key: lowerCase(key ?? ''), fallback });
-    end = index + whole.length;
+  for (const { key, fallback, start, end: next } of variablesIn(text)) {
+    parts.push(literal(text.slice(end, start)));
+    parts.push(ESCAPE.test(text.slice(start, next)) ? key : { key: lowerCase(key), fallback });
+    end = next;
   }
   parts.push(literal(text.slice(end)));
   return parts.every((part) => typeof part === 'string') ? toGlob(parts.join('')) : parts;
@@ -72,45 +115,61 @@ export const compileWildcards = (text: string): Glob =>
  * Substitutes the pattern's variables. Returns undefined if a variable has no value or several ("Variables and tags":
  * an unresolved variable invalidates the statement).
  */
-export function fillIn(pattern: Pattern, context: Context): Glob | undefined {
+export function fillIn(pattern: Pattern, evaluation: Evaluation): Glob | undefined {
   if ('plain' in pattern) return pattern;
   let filled = '';
   for (const part of pattern) {
-    const value = typeof part === 'string' ? part : resolve(part, context);
+    const value = typeof part === 'string' ? part : resolve(part, evaluation);
     if (value === undefined) return undefined;
+    evaluation.budget.spend(MATCH_STEPS + value.length);
     filled += value;
   }
   return toGlob(filled);
 }
 
-function resolve({ key, fallback }: Variable, context: Context): string | undefined {
-  const values = context.get(key);
+function resolve({ key, fallback }: Variable, evaluation: Evaluation): string | undefined {
+  const values = valuesOfKey(key, evaluation);
   if (values === undefined || values.length === 0) return fallback;
   const [value] = values;
+  evaluation.budget.spend(value?.length ?? 0);
   return values.length === 1 && value !== undefined && !WILDCARDS.test(value) ? value : undefined;
 }
 
-/** The backtracking budget, in steps per character of pattern and text. Beyond it, the automaton takes over. */
+/** The limit on backtracking, in steps per character of pattern and text. Beyond it, the automaton takes over. */
 const MAX_STEPS = 8;
 
 /** Whether the part of `text` from `start` to `end` matches. */
-export function matches({ plain, rest }: Glob, text: string, start = 0, end = text.length): boolean {
+export function matches(
+  { plain, rest }: Glob,
+  text: string,
+  budget: StepBudget,
+  start = 0,
+  end = text.length,
+): boolean {
+  budget.spend(MATCH_STEPS + plain.length);
   const from = start + plain.length;
   if (from > end || !text.startsWith(plain, start)) return false;
-  return rest === '' ? from === end : rest === ANY || matchesWildcards(rest, text, from, end);
+  return rest === '' ? from === end : rest === ANY || matchesWildcards(rest, text, budget, from, end);
 }
 
 /**
  * Backtracks only to the last `*`, which typically takes two or three steps per character. A tenant could craft input
- * that makes this slow, so it falls back to `matchesByAutomaton` when the budget runs out.
+ * that makes this slow, so it falls back to `matchesByAutomaton` at `MAX_STEPS`.
  */
-function matchesWildcards(pattern: string, text: string, start: number, end: number): boolean {
+function matchesWildcards(
+  pattern: string,
+  text: string,
+  budget: StepBudget,
+  start: number,
+  end: number,
+): boolean {
   let at = 0;
   let read = start;
   let star = -1;
   let resume = 0;
   let steps = MAX_STEPS * (pattern.length + end - start);
   while (read < end) {
+    budget.spend(1);
     const expected = pattern.charCodeAt(at);
     if (expected === ANY_CODE) {
       star = at++;
@@ -125,8 +184,9 @@ function matchesWildcards(pattern: string, text: string, start: number, end: num
       at = star + 1;
       read = ++resume;
     } else return false;
-    if (--steps < 0) return matchesByAutomaton(pattern, text.slice(start, end));
+    if (--steps < 0) return matchesByAutomaton(pattern, text.slice(start, end), budget);
   }
+  budget.spend(pattern.length - at);
   while (pattern.charCodeAt(at) === ANY_CODE) at++;
   return at === pattern.length;
 }
@@ -138,7 +198,8 @@ const widthAt = (text: string, at: number): number => ((text.codePointAt(at) ?? 
  * Matches by bit-parallel simulation of the pattern's automaton, which advances 64 states per step for any pattern
  * (Navarro and Raffinot, "Flexible Pattern Matching in Strings", section 4.3).
  */
-function matchesByAutomaton(wildcards: string, text: string): boolean {
+function matchesByAutomaton(wildcards: string, text: string, budget: StepBudget): boolean {
+  budget.spend(text.length * (VALUE_STEPS + (wildcards.length >> 4)) + 2 * VALUE_STEPS * wildcards.length);
   const pattern = [...wildcards.replace(/\ufffe+/g, ANY)];
   const bitsOf = (character: string): bigint =>
     BigInt(
@@ -150,6 +211,7 @@ function matchesByAutomaton(wildcards: string, text: string): boolean {
   for (const character of text) {
     let bits = advancing.get(character);
     if (bits === undefined) {
+      budget.spend(VALUE_STEPS * pattern.length);
       bits = pattern.includes(character) ? bitsOf(character) | one : one;
       advancing.set(character, bits);
     }
@@ -187,13 +249,13 @@ export function compileArnPattern(text: string, variables: boolean): ArnPattern 
  * Whether an ARN matches part by part. A wildcard does not match a colon, except in the resource (IAM user guide, "ARN
  * condition operators"). Returns undefined if a variable is unresolved.
  */
-export function matchesArn(pattern: ArnPattern, arn: string, context: Context): boolean | undefined {
+export function matchesArn(pattern: ArnPattern, arn: string, evaluation: Evaluation): boolean | undefined {
   let start = 0;
   for (const [i, part] of pattern.entries()) {
-    const glob = fillIn(part, context);
+    const glob = fillIn(part, evaluation);
     if (glob === undefined) return undefined;
     const end = i === ARN_PARTS - 1 ? arn.length : arn.indexOf(':', start);
-    if (end === -1 || !matches(glob, arn, start, end)) return false;
+    if (end === -1 || !matches(glob, arn, evaluation.budget, start, end)) return false;
     start = end + 1;
   }
   return true;

@@ -2,6 +2,8 @@
  * Determines whether a principal could perform an action, without a concrete request. Conditions on the caller are
  * evaluated. Conditions that depend on the request stay open, and are reported.
  */
+
+import { BudgetExceeded, StepBudget } from '../../core/step-budget.ts';
 import type { Caller } from './caller.ts';
 import { type CompiledPolicy, compilePolicy, matchStatement } from './compile.ts';
 import { decide, type Policies, type Subject } from './decide.ts';
@@ -25,19 +27,40 @@ export interface ApplyingDocuments {
   readonly grant?: Policies['grant'];
 }
 
-/** Returns the conditions that access depends on (none if it is unconditional), or undefined if it is impossible. */
+type Access = { readonly conditions: readonly string[] } | undefined;
+
+/**
+ * Returns the conditions that access depends on (none if it is unconditional), or undefined if it is impossible. If the
+ * budget runs out, access counts as possible, so that a complex policy cannot hide a reader from a report.
+ */
 export function possibleAccess(
   question: Question,
   documents: ApplyingDocuments,
-): { readonly conditions: readonly string[] } | undefined {
+  budget = new StepBudget(),
+): Access {
+  try {
+    return evaluate(question, documents, budget);
+  } catch (error) {
+    if (!(error instanceof BudgetExceeded)) throw error;
+    return { conditions: ['if policies that are too complex to analyse allow it'] };
+  }
+}
+
+function evaluate(question: Question, documents: ApplyingDocuments, budget: StepBudget): Access {
   const { caller, action, resource, subject } = question;
   const known = new Map(Object.entries(caller.keys).map(([key, value]) => [key, [value]]));
   const { account } = caller.principal;
   if (account !== undefined) known.set('kms:calleraccount', [account]);
-  const request = { principal: caller.principal, action: lowerCase(action), resource, context: known };
+  const request = {
+    principal: caller.principal,
+    action: lowerCase(action),
+    resource,
+    context: known,
+    budget,
+  };
   const isOpen = ({ key }: Condition): boolean => !known.has(lowerCase(key));
   const outcome = (fulfilled: 'Allow' | 'Deny') =>
-    decide(request, subject, policiesIf(documents, fulfilled, isOpen)).outcome;
+    decide(request, subject, policiesIf(documents, fulfilled, isOpen, [...known.keys()])).outcome;
   // In the best case, the open conditions hold in every Allow and in no Deny. The worst case is the reverse.
   if (outcome('Allow') !== 'allowed') return undefined;
   if (outcome('Deny') === 'allowed') return { conditions: [] };
@@ -60,18 +83,27 @@ const without = (statement: Statement, isOpen: IsOpen): Statement => ({
   conditions: statement.conditions.filter((condition) => !isOpen(condition)),
 });
 
+/** Reports ask about one document for many principals, actions and resources. */
+const variants = new WeakMap<PolicyDocument, Map<string, CompiledPolicy>>();
+
 /** Compiles the policies as if open conditions held only in statements whose effect is `fulfilled`. */
 function policiesIf(
   { identity, resource, boundary, grant }: ApplyingDocuments,
   fulfilled: Statement['effect'],
   isOpen: IsOpen,
+  knownKeys: readonly string[],
 ): Policies {
-  const compile = ({ statements, variables }: PolicyDocument): CompiledPolicy => {
+  const variant = [fulfilled, ...knownKeys].join();
+  const compileVariant = ({ statements, variables }: PolicyDocument): CompiledPolicy => {
     const counted = statements.filter(
       ({ effect, conditions }) => effect === fulfilled || !conditions.some(isOpen),
     );
     return compilePolicy({ variables, statements: counted.map((each) => without(each, isOpen)) }, '');
   };
+  const compile = (document: PolicyDocument): CompiledPolicy =>
+    variants
+      .getOrInsertComputed(document, () => new Map())
+      .getOrInsertComputed(variant, () => compileVariant(document));
   return {
     identity: identity?.map(compile),
     resource: compile(resource),

@@ -29,7 +29,7 @@ const ANYONE = 'AWS:*';
 const ROOT_NAME = /^AWS:([0-9]{12}):root$/;
 
 /** Partition and service are ignored when principals are compared. So is the path, which session ARNs do not have. */
-const ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(?:((?:user|role)\/)(?:.*\/)?)?([^/].*)$/;
+const ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(?:((?:user|role)\/)(?:.*\/)?)?([^/].*)$/s;
 
 /** Returns the canonical form of a principal's name, in which statements and callers are compared. */
 export function principalName(kind: string, name: string): string {

@@ -25,6 +25,8 @@ export interface WebIdentityParts {
 /** The accepted signature algorithms (IAM user guide, "Create an OpenID Connect identity provider"). */
 const ALGORITHMS = ['RS256', 'RS384', 'RS512', 'ES256', 'ES384', 'ES512'];
 const MAX_SUBJECT = 255;
+/** The model's limit, in characters. The token is parsed before the input is validated. */
+const MAX_TOKEN = 20_000;
 /** Seconds by which an issuer's clock may be ahead. AWS documents no value, so this follows Kerberos. */
 const CLOCK_TOLERANCE = 300;
 /** The maximum age of a token in seconds. AWS has the same, undocumented limit. */
@@ -47,7 +49,7 @@ export class WebIdentityVerifier {
     const issuer = issuerOf(token);
     if (!allowedIssuers().some((allowed) => withoutSlash(allowed) === withoutSlash(issuer)))
       throw invalidToken(`The operator of this server does not allow the issuer ${issuer.slice(0, 255)}.`);
-    const account = parseAccountId(roleArn.split(':')[4] ?? '');
+    const account = parseAccountId(roleArn.split(':', 5)[4] ?? '');
     const provider = withoutSlash(issuer).replace(/^https?:\/\//, '');
     const found = account && (await directory.find(account, 'oidc-provider', provider));
     // The directory lookup ignores case, but an issuer's path is case-sensitive.
@@ -103,7 +105,7 @@ const withoutSlash = (url: string): string => url.replace(/\/$/, '');
 function issuerOf(token: string): string {
   let payload: JWTPayload | undefined;
   try {
-    payload = decodeJwt(token);
+    if (token.length <= MAX_TOKEN) payload = decodeJwt(token);
   } catch {
     // Refused below.
   }

@@ -74,29 +74,45 @@ export function conditionValues(
   call: Pick<Call, 'account' | 'operation' | 'time'>,
   kms: Kms,
 ): NonNullable<Target['conditions']> {
+  // A policy can test thousands of names, so each list of the request is indexed once.
+  let context: Indexed | undefined;
+  let requestTags: Indexed | undefined;
+  let resourceTags: Indexed | undefined;
+  let constraints: { readonly types: ConditionValues } | undefined;
+  let members: ReadonlyMap<string, string> | undefined;
   return (asked) => {
     // Few policies test a condition key, so this work is deferred until one does.
-    const members = new Map(Object.entries(conditions).map(([name, member]) => [name.toLowerCase(), member]));
+    members ??= new Map(Object.entries(conditions).map(([name, member]) => [name.toLowerCase(), member]));
     const member = members.get(asked);
     if (member !== undefined) return one(input[member] ?? defaults.get(asked));
-    if (asked.startsWith('kms:encryptioncontext')) return encryptionContext(asked, input, members);
+    if (asked.startsWith('kms:encryptioncontext')) {
+      context ??= indexed(encryptionContext(input, members));
+      if (asked === 'kms:encryptioncontextkeys') return context.names;
+      return asked.startsWith(CONTEXT) ? context.values.get(asked.slice(CONTEXT.length)) : undefined;
+    }
     if (isMeasurement(asked) && input.Recipient !== undefined)
       return kms.recipients.measurement(input.Recipient as RecipientInfo, asked, call);
-    if (asked === 'kms:grantconstrainttype') return constraintTypes(input);
+    if (asked === 'kms:grantconstrainttype') {
+      constraints ??= { types: constraintTypes(input) };
+      return constraints.types;
+    }
     if (asked === 'kms:grantconstraintsourcearn') return one(constraintsIn(input).SourceArn);
     if (asked === 'kms:encryptionalgorithm' && MAKES_DATA_KEY.test(call.operation))
       return one(defaults.get(asked));
     if (asked === 'kms:requestalias') return one(alias);
     if (asked === 'kms:reencryptonsamekey') return one(staysUnderKey);
     if (asked === 'aws:tagkeys') return tagsIn(input)?.map(([name]) => name) ?? tagKeysIn(input);
-    if (asked.startsWith(REQUEST_TAG)) return valuesOf(tagsIn(input), asked.slice(REQUEST_TAG.length));
+    if (asked.startsWith(REQUEST_TAG)) {
+      requestTags ??= indexed(tagsIn(input));
+      return requestTags.values.get(asked.slice(REQUEST_TAG.length));
+    }
     if (key === undefined) return newKey && keyValues.get(asked)?.(newKey);
     if (asked === 'kms:trailingdayswithoutkeyusage')
       return DISABLES_KEY.test(call.operation) ? idleDays(key, call.time, kms) : undefined;
     if (asked === 'kms:resourcealiases') return aliasesOf(key, kms);
     if (asked.startsWith(RESOURCE_TAG)) {
-      const tags = key.tags.map(({ TagKey, TagValue }) => [TagKey, TagValue] as const);
-      return valuesOf(tags, asked.slice(RESOURCE_TAG.length));
+      resourceTags ??= indexed(key.tags.map(({ TagKey, TagValue }) => [TagKey, TagValue]));
+      return resourceTags.values.get(asked.slice(RESOURCE_TAG.length));
     }
     return keyValues.get(asked)?.(key);
   };
@@ -106,29 +122,28 @@ export function conditionValues(
  * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant they come from
  * the grant's constraints.
  */
-function encryptionContext(
-  asked: string,
-  input: Input,
-  members: ReadonlyMap<string, string>,
-): ConditionValues {
+function encryptionContext(input: Input, members: ReadonlyMap<string, string>): Tags {
   const member = members.get('kms:encryptioncontext');
   const { EncryptionContextEquals, EncryptionContextSubset } = constraintsIn(input);
-  const context = Object.entries(
+  return Object.entries(
     member === undefined
       ? { ...EncryptionContextSubset, ...EncryptionContextEquals }
       : ((input[member] ?? {}) as EncryptionContext),
   );
-  if (asked === 'kms:encryptioncontextkeys')
-    return context.length === 0 ? undefined : context.map(([name]) => name);
-  return asked.startsWith(CONTEXT) ? valuesOf(context, asked.slice(CONTEXT.length)) : undefined;
 }
 
 type Tags = readonly (readonly [name: string, value: string])[];
 
-/** Condition keys are case-insensitive, so several tags can match. */
-function valuesOf(tags: Tags = [], name: string): ConditionValues {
-  const found = tags.filter(([each]) => each.toLowerCase() === name);
-  return found.length === 0 ? undefined : found.map(([, value]) => value);
+interface Indexed {
+  readonly names: ConditionValues;
+  /** By lower-case name. Condition keys are case-insensitive, so several tags can match. */
+  readonly values: ReadonlyMap<string, readonly string[]>;
+}
+
+function indexed(tags: Tags = []): Indexed {
+  const values = new Map<string, string[]>();
+  for (const [name, value] of tags) values.getOrInsert(name.toLowerCase(), []).push(value);
+  return { names: tags.length === 0 ? undefined : tags.map(([name]) => name), values };
 }
 
 const tagsIn = ({ Tags: tags }: Input): Tags | undefined =>

@@ -49,7 +49,7 @@ export function grantCheckFor(
 }
 
 const childIn = ({ Operations, Constraints }: Input): Use['child'] => ({
-  operations: Operations as readonly GrantOperation[],
+  operations: [...new Set(Operations as readonly GrantOperation[])],
   ...(Constraints !== undefined && { constraints: Constraints as GrantConstraints }),
 });
 
@@ -119,4 +119,9 @@ function isAsStrict(child: GrantConstraints = {}, parent: GrantConstraints): boo
 const contains = (context: EncryptionContext, part: EncryptionContext): boolean =>
   Object.entries(part).every(([name, value]) => Object.hasOwn(context, name) && context[name] === value);
 const isEqual = (a: EncryptionContext, b: EncryptionContext): boolean =>
-  Object.keys(a).length === Object.keys(b).length && contains(a, b);
+  contains(a, b) && sizeOf(a) === Object.keys(b).length;
+
+/** A request's context can be large, and is compared with up to 1,000 grants of each principal. */
+const sizes = new WeakMap<EncryptionContext, number>();
+const sizeOf = (context: EncryptionContext): number =>
+  sizes.getOrInsertComputed(context, () => Object.keys(context).length);

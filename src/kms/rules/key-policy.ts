@@ -2,6 +2,7 @@
 import type { Caller } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, rootArn } from '../../core/ids.ts';
+import { StepBudget } from '../../core/step-budget.ts';
 import { type CompiledStatement, compilePolicy, matchStatement } from '../../identity/policy/compile.ts';
 import { type PolicyDocument, PolicyError, parsePolicy } from '../../identity/policy/document.ts';
 import { principalOf } from '../../identity/principal-of.ts';
@@ -128,6 +129,7 @@ function letsChangePolicy(
     action: 'kms:putkeypolicy',
     resource,
     context: new Map(),
+    budget: new StepBudget(),
   };
   const covers = (statement: CompiledStatement): boolean =>
     matchStatement(statement, request, false) !== undefined;

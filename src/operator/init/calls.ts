@@ -50,7 +50,7 @@ export class InitCalls {
     body?: Buffer,
     headers?: Readonly<Record<string, string>>,
   ): Promise<S3Document> {
-    const { name, input } = internalRequest(method, target, body, headers);
+    const { name, input } = await internalRequest(method, target, body, headers);
     return this.call<S3Document>(`s3.${name}`, { ...input });
   }
 }

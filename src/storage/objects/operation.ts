@@ -52,14 +52,14 @@ export interface S3Operation<Input = unknown> {
   /** The supported query parameters. */
   readonly query?: readonly string[];
   readonly body?: 'document' | 'object' | 'form';
-  /** Overrides the default size limit of the document, in bytes. */
+  /** The size limit in bytes of a document that is read with `parseLongXml`. */
   readonly bodyLimit?: number;
   /**
    * Set if the response may start before the operation ends. A later failure is then reported with status 200 (S3 API
    * reference, "CopyObject").
    */
   readonly isLong?: true;
-  decode(request: S3Request): Input;
+  decode(request: S3Request): Input | Promise<Input>;
   /** The source of a copy, which the caller needs permission to read. */
   source?(input: Input): CopySource;
   /** The objects of a batch operation. Each is authorised separately, instead of the bucket. */

@@ -262,6 +262,7 @@ async function refusedObjects(
 ): Promise<ReadonlyMap<ObjectName, ServiceError>> {
   const refused = new Map<ObjectName, ServiceError>();
   for (const object of objects) {
+    await call.budget.nextItem();
     const { key, version } = object;
     const resource = `${bucket.resource}/${key}`;
     const ofVersion: Partial<Target> =

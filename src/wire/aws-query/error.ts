@@ -4,7 +4,7 @@
 import type { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Reply } from '../protocol.ts';
-import { writeXml } from '../rest-xml/xml.ts';
+import { errorText, writeXml } from '../rest-xml/xml.ts';
 import { XML_TYPE } from './encode.ts';
 
 /** Maps internal error codes to this protocol's HTTP status and code. */
@@ -35,7 +35,7 @@ const NOT_IN_XML = /[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}
 export function errorReply(error: ServiceError, namespaceOf: (head: HttpHead) => string | undefined): Reply {
   const isClients = error.fault === 'client';
   const [status, code] = common.get(error.code) ?? [isClients ? 400 : 500, error.code];
-  const message = (error.wireMessage ?? code).replace(NOT_IN_XML, '\ufffd');
+  const message = errorText(error.wireMessage ?? code).replace(NOT_IN_XML, '\ufffd');
   const facts = { Type: isClients ? 'Sender' : 'Receiver', Code: code, Message: message };
   return {
     status,

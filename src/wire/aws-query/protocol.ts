@@ -6,6 +6,7 @@ import type { Service } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Authenticated, Authenticator } from '../../identity/authenticator.ts';
+import { bodyTooLarge } from '../errors.ts';
 import { jsonBodyLimit } from '../json/body-limit.ts';
 import type { BufferedRoute, NamedInBody, Protocol, Reply } from '../protocol.ts';
 import { serviceInSignature } from '../service-in-signature.ts';
@@ -62,7 +63,11 @@ export class AwsQuery implements Protocol {
   /** Routes an unsigned request. It can reach only the operations that need no signature. */
   #unsigned(head: HttpHead): NamedInBody {
     const services = [...this.#services.values()].filter(({ unsigned }) => unsigned !== undefined);
-    const bodyLimit = Math.max(...services.map((served) => served.bodyLimit));
+    const bodyLimit = Math.max(
+      ...services.flatMap(({ operations, unsigned }) =>
+        [...operations].filter(([name]) => unsigned?.has(name)).map(([, route]) => route.bodyLimit),
+      ),
+    );
     return {
       streamed: false,
       bodyLimit,
@@ -116,8 +121,10 @@ function find(
   const found = action === undefined ? undefined : operations.get(action);
   const known = found && head.get('accept') === JSON_TYPE ? { ...found, encode: found.encodeJson } : found;
   const identify = unsigned?.get(action ?? '');
+  // A forged signature must not buy an unsigned operation the larger limit of its service.
+  if (known !== undefined && identify !== undefined && form.length > known.bodyLimit) return bodyTooLarge();
   if (known !== undefined && identify !== undefined)
-    return { ...known, authenticator: { authenticate: async () => identify(parseForm(form)) } };
+    return { ...known, authenticator: { authenticate: async () => identify(parseForm(form, 'unsigned')) } };
   if (known !== undefined) return known;
   if (action === undefined) return new ServiceError('MissingAction', 'The request names no Action.');
   return new ServiceError('InvalidAction', `Could not find operation ${action} for version ${apiVersion}`);

@@ -52,12 +52,17 @@ const range = (min: number | undefined, max: number | undefined): Constraint[] =
   return out;
 };
 
-function pattern(source: string): Constraint {
+/** Compiles a pattern of a service model. */
+export function modelPattern(source: string): RegExp {
   // The models' patterns must match the whole value, even if they are not anchored. Unicode classes need the `u` flag,
   // but it makes some escapes in other patterns invalid. Java's `\s` matches only ASCII white space; the models use it
   // only inside brackets.
   const ascii = source.replaceAll('\\s', ' \\t\\n\\v\\f\\r');
-  const form = new RegExp(`^(?:${ascii})$`, source.includes('\\p{') ? 'u' : '');
+  return new RegExp(`^(?:${ascii})$`, source.includes('\\p{') ? 'u' : '');
+}
+
+function pattern(source: string): Constraint {
+  const form = modelPattern(source);
   return {
     text: `Member must satisfy regular expression pattern: ${source}`,
     holds: (value) => form.test(value as string),

@@ -141,9 +141,29 @@ function tokenName(json: unknown): string {
   return 'STRING_VALUE';
 }
 
+/** The maximum number of names and values in a body. Parsing costs far more per value than per byte. */
+export const MAX_VALUES = 20_000;
+export const tooManyValues = (): ServiceError =>
+  serialization(`The request has more than ${MAX_VALUES} names and values.`);
+
+const [QUOTE, BACKSLASH, COMMA, COLON, BRACKET, BRACE] = Buffer.from('"\\,:[{');
+
+/** Counts the characters outside strings that introduce a name or a value. */
+function countValues(json: Buffer): number {
+  let [count, isInString] = [0, false];
+  for (let i = 0; i < json.length; i++) {
+    const byte = json[i];
+    if (byte === BACKSLASH) i++;
+    else if (byte === QUOTE) isInString = !isInString;
+    else if (!isInString && (byte === COMMA || byte === COLON || byte === BRACKET || byte === BRACE)) count++;
+  }
+  return count;
+}
+
 /** Parses a UTF-8 JSON body. As on AWS, malformed JSON causes a SerializationException without a message. */
 export function parseBody(body: Buffer): unknown {
   if (!isUtf8(body)) throw serialization();
+  if (body.length > MAX_VALUES && countValues(body) > MAX_VALUES) throw tooManyValues();
   try {
     return JSON.parse(body.toString());
   } catch {

@@ -3,7 +3,7 @@ import type { ServiceError } from '../../core/errors.ts';
 import { MalformedSessionToken } from '../../identity/sigv4/verifier.ts';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
 import { RestXmlError } from './error.ts';
-import { writeXml, XML_TYPE } from './xml.ts';
+import { errorText, writeXml, XML_TYPE } from './xml.ts';
 
 /** Maps protocol-independent errors to S3's status and code (S3 API reference, "Error responses"). */
 const common: ReadonlyMap<string, readonly [number, string]> = new Map([
@@ -40,7 +40,7 @@ function statusAndCode(error: ServiceError): readonly [number, string] {
 export function errorReply(error: ServiceError, requestIdHeader: string): Reply {
   const [status, code] = statusAndCode(error);
   const facts = error instanceof RestXmlError ? error.facts : {};
-  const Message = error.wireMessage ?? code;
+  const texts = Object.entries({ Message: error.wireMessage ?? code, ...facts.elements });
   return {
     status,
     contentType: XML_TYPE,
@@ -49,8 +49,7 @@ export function errorReply(error: ServiceError, requestIdHeader: string): Reply 
     body: ({ head, requestId }: AnsweredRequest) =>
       writeXml('Error', {
         Code: code,
-        Message,
-        ...facts.elements,
+        ...Object.fromEntries(texts.map(([name, text]) => [name, errorText(text)])),
         Resource: head.path,
         RequestId: requestId,
       }),

@@ -1,5 +1,6 @@
 /** The body encodings that S3 accepts, selected by `x-amz-content-sha256` ("Authenticating requests"). */
 import type { HttpHead } from '../../core/http-head.ts';
+import { TimeSlice } from '../../core/time-slice.ts';
 import type { Authenticated } from '../../identity/authenticator.ts';
 import { chunkVerifier, SIGNED_CHUNKS } from '../../identity/sigv4/chunk-signatures.ts';
 import { isPresigned } from '../../identity/sigv4/presigned.ts';
@@ -152,9 +153,12 @@ class ChunkedPayload implements Payload {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     const decoder = new ChunkedDecoder(this.#form());
-    let size = 0;
+    const slice = new TimeSlice();
+    let [size, pieces] = [0, 0];
     for await (const bytes of this.#source) {
       for (const data of decoder.push(bytes)) {
+        // One read from the socket can hold 10,000 chunks of one byte.
+        if (++pieces % 64 === 0) await slice.yieldIfDue();
         size += data.length;
         if (size > this.length) throw incompleteBody(DECODED_LENGTH);
         yield data;

@@ -1,5 +1,8 @@
 /** Reads and writes XML 1.0 (fifth edition) bodies, preserving text content exactly. */
 import { SaxesParser } from 'saxes';
+import { TaskQueue } from '../../core/task-queue.ts';
+import { TimeSlice } from '../../core/time-slice.ts';
+import { tooManyBodies } from '../errors.ts';
 import { RestXmlError } from './error.ts';
 
 export const XML_TYPE = 'application/xml';
@@ -54,13 +57,13 @@ const enclose = (name: string, attributes: string, content: string): string =>
  */
 function escapeText(text: string): string {
   if (PLAIN.test(text)) return text;
-  return ETAG.test(text) ? `&quot;${text.slice(1, -1)}&quot;` : text.replaceAll(ESCAPED, reference);
+  return ETAG.test(text)
+    ? `&quot;${text.slice(1, -1)}&quot;`
+    : escapeAscii(text).replaceAll(/[\ufffe\uffff]/g, reference);
 }
 /** Fast paths for most values. Testing for them is cheaper than searching for characters to escape. */
 const PLAIN = /^[ !#-%'-;=?-~]*$/;
 const ETAG = /^"[0-9a-f-]*"$/;
-/** The characters that cannot appear literally in both elements and attributes. */
-const ESCAPED = /[^ !#-%'-;=?-\u{fffd}\u{10000}-\u{10ffff}]/gu;
 /** The AWS SDK for JavaScript decodes line endings only in the spellings that `reference` produces. */
 const references: Readonly<Record<string, string>> = {
   '&': '&amp;',
@@ -71,6 +74,35 @@ const references: Readonly<Record<string, string>> = {
 };
 const reference = (character: string): string =>
   references[character] ?? `&#x${character.charCodeAt(0).toString(16).toUpperCase()};`;
+
+/** By character code, the references for what cannot appear literally in both elements and attributes. */
+const referenceBytes = Array.from({ length: 256 }, (_, code) => {
+  const character = String.fromCharCode(code);
+  return code < 0x20 || character in references ? Buffer.from(reference(character)) : undefined;
+});
+const LONGEST_REFERENCE = 6;
+
+/** A listing can hold a million characters to escape, for which `replaceAll` with a function is too slow. */
+function escapeAscii(text: string): string {
+  const bytes = Buffer.from(text);
+  const escaped = Buffer.allocUnsafe(bytes.length * LONGEST_REFERENCE);
+  let end = 0;
+  for (let i = 0; i < bytes.length; i++) {
+    const byte = bytes[i] as number;
+    const replacement = referenceBytes[byte];
+    if (replacement === undefined) escaped[end++] = byte;
+    else for (let k = 0; k < replacement.length; k++) escaped[end++] = replacement[k] as number;
+  }
+  return escaped.toString('utf8', 0, end);
+}
+
+const MAX_ERROR_TEXT = 16 * 1024;
+
+/** Truncates a text of an error response. Errors quote their input, and escaping megabytes of it is slow. */
+export const errorText = (text: string): string =>
+  text.length > MAX_ERROR_TEXT
+    ? `${text.slice(0, MAX_ERROR_TEXT / 2)}...${text.slice(-MAX_ERROR_TEXT / 2)}`
+    : text;
 
 /** Returns S3's error for a body that is not well-formed or does not have the expected structure. */
 export const malformedXml = (): RestXmlError =>
@@ -131,32 +163,74 @@ export class XmlNode {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const DEPTH = 32;
+/** Bytes. Operations that accept longer documents MUST use `parseLongXml`. */
+export const MAX_SHORT_XML = 64 * 1024;
+/** The maximum number of elements. A list of 10,000 parts with checksums has 40,001. */
+const MAX_ELEMENTS = { short: 4096, long: 80_000 } as const;
+const MAX_ATTRIBUTES = 32;
+const CHUNK_CHARACTERS = 4096;
 
 /**
  * Returns the root element, which must be named `root` in any namespace, or throws MalformedXML. DOCTYPE is refused, so
  * only XML's five predefined entities can occur.
  */
 export function parseXml(body: Buffer, root: string): XmlNode {
-  let document: XmlNode | undefined;
   try {
-    document = parse(utf8.decode(body));
+    const parser = createParser(root, MAX_ELEMENTS.short);
+    parser.write(utf8.decode(body));
+    return parser.finish();
   } catch {
     throw malformedXml();
   }
-  if (document?.name !== root) throw malformedXml();
-  return document;
 }
 
-function parse(text: string): XmlNode | undefined {
+/** Long documents are parsed one at a time, because a tree takes many times the memory of its text. */
+const longDocuments = new TaskQueue();
+const MAX_QUEUED_BYTES = 64 * 1024 ** 2;
+let queuedBytes = 0;
+
+/** Like `parseXml`, but yields to the event loop. Rejects with ThrottlingException if too many documents are queued. */
+export async function parseLongXml(body: Buffer, root: string): Promise<XmlNode> {
+  if (body.length <= MAX_SHORT_XML) return parseInSlices(body, root);
+  if (queuedBytes + body.length > MAX_QUEUED_BYTES) throw tooManyBodies();
+  queuedBytes += body.length;
+  try {
+    return await longDocuments.run(() => parseInSlices(body, root));
+  } finally {
+    queuedBytes -= body.length;
+  }
+}
+
+async function parseInSlices(body: Buffer, root: string): Promise<XmlNode> {
+  const slice = new TimeSlice();
+  try {
+    const parser = createParser(root, MAX_ELEMENTS.long);
+    const text = utf8.decode(body);
+    for (let at = 0; at < text.length; at += CHUNK_CHARACTERS) {
+      parser.write(text.slice(at, at + CHUNK_CHARACTERS));
+      await slice.yieldIfDue();
+    }
+    return parser.finish();
+  } catch {
+    throw malformedXml();
+  }
+}
+
+function createParser(rootName: string, maxElements: number) {
   const parser = new SaxesParser({ xmlns: true, defaultXMLVersion: '1.0', forceXMLVersion: true });
   const open: XmlNode[] = [];
   let root: XmlNode | undefined;
   const take = (characters: string) => open.at(-1)?.add(characters);
+  let [elements, attributes] = [0, 0];
+  parser.on('attribute', () => {
+    if (++attributes > MAX_ATTRIBUTES) throw malformedXml();
+  });
   parser.on('opentag', ({ local }) => {
+    attributes = 0;
     const node = new XmlNode(local);
     open.at(-1)?.add(node);
     root ??= node;
-    if (open.push(node) > DEPTH) throw malformedXml();
+    if (open.push(node) > DEPTH || ++elements > maxElements) throw malformedXml();
   });
   parser.on('closetag', () => void open.pop());
   parser.on('text', take);
@@ -167,6 +241,12 @@ function parse(text: string): XmlNode | undefined {
   parser.on('doctype', () => {
     throw malformedXml();
   });
-  parser.write(text).close();
-  return root;
+  return {
+    write: (text: string): void => void parser.write(text),
+    finish(): XmlNode {
+      parser.close();
+      if (root?.name !== rootName) throw malformedXml();
+      return root;
+    },
+  };
 }

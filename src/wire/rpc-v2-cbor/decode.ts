@@ -1,7 +1,16 @@
 /** CBOR as Smithy RPC v2 uses it: maps with text keys, byte strings for blobs, tag 1 for timestamps. */
-import { decode } from 'cborg';
+import { decode, Tokenizer } from 'cborg';
+import { ServiceError } from '../../core/errors.ts';
 import type { StructureShape } from '../../core/shape.ts';
-import { compileDecoder, decodeTimestamp, type Leaves, mismatch, serialization } from '../json/decode.ts';
+import {
+  compileDecoder,
+  decodeTimestamp,
+  type Leaves,
+  MAX_VALUES,
+  mismatch,
+  serialization,
+  tooManyValues,
+} from '../json/decode.ts';
 import type { Fields } from '../services.ts';
 
 /** Seconds since the epoch (RFC 8949, section 3.4.2). */
@@ -30,11 +39,17 @@ export function compileBody(shape: StructureShape): (body: Buffer) => Fields {
 
 function parse(body: Buffer): unknown {
   try {
+    if (body.length > MAX_VALUES) checkValueCount(body);
     const options = { useMaps: true, strictUtf8: true, tags: { [EPOCH_TAG]: epochTime } };
     return withObjects(decode(body, options));
-  } catch {
-    throw serialization();
+  } catch (error) {
+    throw error instanceof ServiceError ? error : serialization();
   }
+}
+
+function checkValueCount(body: Buffer): void {
+  const tokens = new Tokenizer(body, { allowBigInt: true });
+  for (let count = 0; !tokens.done(); tokens.next()) if (++count > MAX_VALUES) throw tooManyValues();
 }
 
 const epochTime = (content: () => unknown): EpochTime => new EpochTime(content());

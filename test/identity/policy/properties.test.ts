@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { StepBudget } from '../../../src/core/step-budget.ts';
 import { type DecisionResult, decideCase } from '../../../src/identity/policy/decision-case.ts';
 import { PolicyError, parsePolicy } from '../../../src/identity/policy/document.ts';
 import { compileWildcards, matches } from '../../../src/identity/policy/pattern.ts';
@@ -135,7 +136,7 @@ test('wildcards match as an equivalent regular expression does', () => {
   fc.assert(
     fc.property(letters('aaab😀*?'), letters('aaaab😀'), (pattern, text) => {
       const expression = new RegExp(`^${pattern.replaceAll(/\*+/g, '.*').replaceAll('?', '.')}$`, 'su');
-      assert.equal(matches(compileWildcards(pattern), text), expression.test(text));
+      assert.equal(matches(compileWildcards(pattern), text, new StepBudget()), expression.test(text));
     }),
     { numRuns: 3000 },
   );
@@ -144,6 +145,6 @@ test('wildcards match as an equivalent regular expression does', () => {
 test('a pathological pattern is matched correctly by the fallback search', () => {
   const text = 'a'.repeat(4000);
   const slow = (end: string) => compileWildcards(`*${'a'.repeat(1000)}?${end}`);
-  assert.equal(matches(slow('b'), text), false);
-  assert.equal(matches(slow('b*'), `${text}xb${text}`), true);
+  assert.equal(matches(slow('b'), text, new StepBudget()), false);
+  assert.equal(matches(slow('b*'), `${text}xb${text}`, new StepBudget()), true);
 });

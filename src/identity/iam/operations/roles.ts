@@ -23,7 +23,7 @@ const DEFAULT_SESSION = 3600;
 
 /** The actions that are valid in a trust policy. A misspelt action would silently allow nothing. */
 const TRUST_ACTION =
-  /^(?:\*|sts:(?:AssumeRole(?:With(?:SAML|WebIdentity))?|TagSession|SetSourceIdentity|SetContext|.*[*?].*))$/i;
+  /^(?:\*|sts:(?:AssumeRole(?:With(?:SAML|WebIdentity))?|TagSession|SetSourceIdentity|SetContext|[^*?]*[*?].*))$/i;
 
 function trustFrom(directory: Directory, document: string): Promise<string> {
   const { statements } = requireTrustPolicy(document);

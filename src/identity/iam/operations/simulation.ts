@@ -1,5 +1,6 @@
 /** IAM API reference: the policy simulator, which evaluates policies without performing a request. */
 
+import type { Call } from '../../../core/call.ts';
 import { type AccountId, parseAccountId } from '../../../core/ids.ts';
 import type {
   ContextEntry,
@@ -8,17 +9,18 @@ import type {
   SimulateCustomPolicyRequest,
   SimulatePrincipalPolicyRequest,
 } from '../../../core/shapes/iam.ts';
+import { StepBudget } from '../../../core/step-budget.ts';
 import { callerByArn } from '../../policy/caller.ts';
 import { type CompiledPolicy, compilePolicy } from '../../policy/compile.ts';
 import { decide, type Policies } from '../../policy/decide.ts';
-import { type Attachment, parsePolicy } from '../../policy/document.ts';
+import { type Attachment, type PolicyDocument, parsePolicy } from '../../policy/document.ts';
 import { decidingStatements } from '../../policy/explain.ts';
-import { lowerCase } from '../../policy/pattern.ts';
+import { lowerCase, variablesIn } from '../../policy/pattern.ts';
 import type { Directory } from '../directory.ts';
 import { entityArn, type Group, type Role, type User } from '../entity.ts';
 import { checkingPolicy, invalidInput, noSuchEntity } from '../errors.ts';
 import { onAccount } from '../handler.ts';
-import { type PageRequest, pageOfList } from '../paging.ts';
+import { type PageRequest, pageOf } from '../paging.ts';
 import { loadPolicy } from '../policy-reference.ts';
 
 interface Source {
@@ -29,16 +31,34 @@ interface Source {
 const named = (documents: readonly string[] | undefined, member: string): readonly Source[] =>
   (documents ?? []).map((document, index) => ({ name: `${member}.${index + 1}`, document }));
 
-const compileAll = (
+/** Costs in steps: of parsing or compiling one character of a policy, and of one XML element of the answer. */
+const PARSE_STEPS = 20;
+const ELEMENT_STEPS = 100;
+
+async function parse(document: string, attachment: Attachment, budget: StepBudget): Promise<PolicyDocument> {
+  await budget.nextItem();
+  budget.spend(PARSE_STEPS * document.length);
+  const parsed = checkingPolicy(() => parsePolicy(document, attachment));
+  await budget.nextItem();
+  budget.spend(PARSE_STEPS * document.length);
+  return parsed;
+}
+
+async function compileAll(
   sources: readonly Source[],
+  budget: StepBudget,
   attachment: Attachment = 'identity',
-): readonly CompiledPolicy[] =>
-  sources.map(({ name, document }) =>
-    compilePolicy(
-      checkingPolicy(() => parsePolicy(document, attachment)),
-      name,
-    ),
-  );
+): Promise<readonly CompiledPolicy[]> {
+  const compiled: CompiledPolicy[] = [];
+  for (const { name, document } of sources)
+    compiled.push(compilePolicy(await parse(document, attachment, budget), name));
+  return compiled;
+}
+
+/** Charges for the texts of an answer. An answer is encoded in one turn, so it has a budget of its own. */
+function spendOnAnswer(answer: StepBudget, texts: readonly string[]): void {
+  for (const text of texts) answer.spend(ELEMENT_STEPS + 2 * text.length);
+}
 
 const ACTION_NAME = /^[a-z0-9-]+:[a-z0-9]+$/i;
 
@@ -49,15 +69,20 @@ async function simulate(
   identity: readonly Source[],
   limits: Pick<Policies, 'boundary' | 'scp'>,
   callerArn: string,
-  account: AccountId,
+  { account, budget }: Pick<Call, 'account' | 'budget'>,
 ) {
   const caller = callerByArn(callerArn);
   if (caller === undefined) throw invalidInput(`Invalid CallerArn ${callerArn}.`);
-  const [resourcePolicy] = compileAll(
+  const [resourcePolicy] = await compileAll(
     input.ResourcePolicy === undefined ? [] : named([input.ResourcePolicy], 'ResourcePolicy'),
+    budget,
     'resource',
   );
-  const applied: Policies = { identity: compileAll(identity), ...limits, resource: resourcePolicy };
+  const applied: Policies = {
+    identity: await compileAll(identity, budget),
+    ...limits,
+    resource: resourcePolicy,
+  };
   const resourceAccount = parseAccountId(
     input.ResourceOwner?.split(':')[4] ?? input.ResourceOwner ?? account,
   );
@@ -65,29 +90,52 @@ async function simulate(
   const invalid = input.ActionNames.find((action) => !ACTION_NAME.test(action));
   if (invalid !== undefined) throw invalidInput(`Invalid action name: ${invalid}`);
   const context = contextOf(caller.keys, input.ContextEntries ?? []);
-  const missing = contextKeys(identity.map(({ document }) => document)).filter(
-    (key) => !context.has(lowerCase(key)),
+  const missing = (
+    await contextKeys(
+      identity.map(({ document }) => document),
+      budget,
+    )
+  ).filter((key) => !context.has(lowerCase(key)));
+  const { items, ...page } = await pageOf(
+    input,
+    (after) => pairsAfter(input, after),
+    ({ index }) => String(index),
   );
-  const results = input.ActionNames.flatMap((action) =>
-    (input.ResourceArns ?? ['*']).map((resource) => {
-      const request = { principal: caller.principal, action: lowerCase(action), resource, context };
-      const subject = { resourceAccount, policyIsRequired: resource.split(':')[2] === 'kms' };
-      const decision = decide(request, subject, applied);
-      return {
-        EvalActionName: action,
-        EvalResourceName: resource,
-        EvalDecision: decision.outcome,
-        MatchedStatements: decidingStatements(decision, request, applied).map(({ policy }) => ({
-          SourcePolicyId: policy,
-          SourcePolicyType: policy.startsWith('ResourcePolicy') ? 'Resource Policy' : 'IAM Policy',
-        })),
-        MissingContextValues: missing,
-      };
-    }),
-  );
-  const ordered = results.map((result, index) => ({ result, key: String(index).padStart(6, '0') }));
-  const { items, ...page } = await pageOfList(input, ordered, ({ key }) => key);
-  return { EvaluationResults: items.map(({ result }) => result), ...page };
+  const answer = new StepBudget();
+  const results = [];
+  for (const { action, resource } of items) {
+    await budget.nextItem();
+    const request = { principal: caller.principal, action: lowerCase(action), resource, context, budget };
+    const subject = { resourceAccount, policyIsRequired: resource.split(':', 3)[2] === 'kms' };
+    const decision = decide(request, subject, applied);
+    const matched = decidingStatements(decision, request, applied).map(({ policy }) => policy);
+    spendOnAnswer(answer, [action, resource, ...matched, ...missing]);
+    results.push({
+      EvalActionName: action,
+      EvalResourceName: resource,
+      EvalDecision: decision.outcome,
+      MatchedStatements: matched.map((policy) => ({
+        SourcePolicyId: policy,
+        SourcePolicyType: policy.startsWith('ResourcePolicy') ? 'Resource Policy' : 'IAM Policy',
+      })),
+      MissingContextValues: missing,
+    });
+  }
+  return { EvaluationResults: results, ...page };
+}
+
+/** Yields the pairs of action and resource that follow the pair with index `after`, without listing earlier ones. */
+function* pairsAfter(
+  { ActionNames: actions, ResourceArns: resources = ['*'] }: Simulation,
+  after: string | undefined,
+) {
+  if (after !== undefined && !/^[0-9]{1,15}$/.test(after)) throw invalidInput('Invalid Marker.');
+  for (let index = Number(after ?? -1) + 1; ; index++) {
+    const action = actions[Math.floor(index / resources.length)];
+    const resource = resources[index % resources.length];
+    if (action === undefined || resource === undefined) return;
+    yield { index, action, resource };
+  }
 }
 
 function contextOf(known: Readonly<Record<string, string>>, entries: readonly ContextEntry[]) {
@@ -99,33 +147,36 @@ function contextOf(known: Readonly<Record<string, string>>, entries: readonly Co
   return values;
 }
 
-const boundaryOf = (documents: readonly string[] | undefined): Pick<Policies, 'boundary'> =>
+const boundaryOf = async (
+  documents: readonly string[] | undefined,
+  budget: StepBudget,
+): Promise<Pick<Policies, 'boundary'>> =>
   documents === undefined || documents.length === 0
     ? {}
-    : { boundary: compileAll(named(documents, 'PermissionsBoundaryPolicyInputList')) };
+    : { boundary: await compileAll(named(documents, 'PermissionsBoundaryPolicyInputList'), budget) };
 
 export const simulateCustomPolicy = onAccount<SimulateCustomPolicyRequest, unknown>(
   true,
-  (input, { account }) =>
-    simulate(
+  async (input, { account, budget }) => {
+    const boundary = await boundaryOf(input.PermissionsBoundaryPolicyInputList, budget);
+    const scp = [];
+    for (const [index, level] of (input.OrderedOrganizationPolicyInputList ?? []).entries()) {
+      const member = `OrderedOrganizationPolicyInputList.${index + 1}`;
+      scp.push(await compileAll(named(level.ServiceControlPolicyInputList, member), budget));
+    }
+    return simulate(
       input,
       named(input.PolicyInputList, 'PolicyInputList'),
-      {
-        ...boundaryOf(input.PermissionsBoundaryPolicyInputList),
-        scp: input.OrderedOrganizationPolicyInputList?.map((level, index) =>
-          compileAll(
-            named(level.ServiceControlPolicyInputList, `OrderedOrganizationPolicyInputList.${index + 1}`),
-          ),
-        ),
-      },
+      { ...boundary, scp },
       input.CallerArn ?? `arn:aws:iam::${account}:user/simulated`,
-      account,
-    ),
+      { account, budget },
+    );
+  },
 );
 
 export const simulatePrincipalPolicy = onAccount<SimulatePrincipalPolicyRequest, unknown>(
   true,
-  async (input, { account }, { directory }) => {
+  async (input, { account, budget }, { directory }) => {
     if ((input.PolicyExclusionList ?? []).length > 0)
       throw invalidInput('PolicyExclusionList is not supported.');
     const entity = await requireSource(directory, account, input.PolicySourceArn);
@@ -135,11 +186,12 @@ export const simulatePrincipalPolicy = onAccount<SimulatePrincipalPolicyRequest,
       input,
       [...own, ...named(input.PolicyInputList, 'PolicyInputList')],
       {
-        ...(boundary !== undefined && { boundary: compileAll([boundary]) }),
-        ...boundaryOf(input.PermissionsBoundaryPolicyInputList),
+        ...(boundary !== undefined && { boundary: await compileAll([boundary], budget) }),
+        ...(await boundaryOf(input.PermissionsBoundaryPolicyInputList, budget)),
       },
-      input.CallerArn ?? input.PolicySourceArn.replace(/:group\/.*$/, ':user/simulated'),
-      account,
+      input.CallerArn ??
+        ('members' in entity ? `arn:aws:iam::${account}:user/simulated` : input.PolicySourceArn),
+      { account, budget },
     );
   },
 );
@@ -177,26 +229,36 @@ export async function policiesOf(
 }
 
 /** Returns the condition keys and policy variables that the documents use, in their original spelling. */
-function contextKeys(documents: readonly string[]): readonly string[] {
-  const keys = documents.flatMap((document) => {
-    const { statements } = checkingPolicy(() => parsePolicy(document, 'identity'));
-    const variables = [...document.matchAll(/\$\{([^}',]*?:[^}',]*?)\s*(?:,[^}]*)?\}/g)].map(
-      ([, key = '']) => key,
-    );
-    return [...statements.flatMap(({ conditions }) => conditions.map(({ key }) => key)), ...variables];
-  });
-  return [...new Set(keys)].sort();
+async function contextKeys(documents: readonly string[], budget: StepBudget): Promise<readonly string[]> {
+  const keys = new Set<string>();
+  const answer = new StepBudget();
+  for (const document of documents) {
+    const { statements } = await parse(document, 'identity', budget);
+    const variables = variablesIn(document).filter(({ key }) => key.includes(':'));
+    for (const { key } of [...statements.flatMap(({ conditions }) => conditions), ...variables]) {
+      if (!keys.has(key)) spendOnAnswer(answer, [key]);
+      keys.add(key);
+    }
+  }
+  return [...keys].sort();
 }
 
 export const getContextKeysForCustomPolicy = onAccount<GetContextKeysForCustomPolicyRequest, unknown>(
   true,
-  ({ PolicyInputList }) => ({ ContextKeyNames: contextKeys(PolicyInputList) }),
+  async ({ PolicyInputList }, { budget }) => ({
+    ContextKeyNames: await contextKeys(PolicyInputList, budget),
+  }),
 );
 
 export const getContextKeysForPrincipalPolicy = onAccount<GetContextKeysForPrincipalPolicyRequest, unknown>(
   true,
-  async ({ PolicySourceArn, PolicyInputList = [] }, { account }, { directory }) => {
+  async ({ PolicySourceArn, PolicyInputList = [] }, { account, budget }, { directory }) => {
     const own = await policiesOf(directory, await requireSource(directory, account, PolicySourceArn));
-    return { ContextKeyNames: contextKeys([...own.map(({ document }) => document), ...PolicyInputList]) };
+    return {
+      ContextKeyNames: await contextKeys(
+        [...own.map(({ document }) => document), ...PolicyInputList],
+        budget,
+      ),
+    };
   },
 );

@@ -56,7 +56,7 @@ function parseGrants([name, value]: readonly [string, string]): readonly Grant[]
   });
 }
 
-const GRANTEE = /^(?:id|uri|emailAddress)\s*=\s*(?:"([^"]+)"|([^"]+))$/i;
+const GRANTEE = /^(?:id|uri|emailAddress)\s*=\s*(?:"([^"]+)"|([^"\s][^"]*))$/i;
 
 /** Returns the ACL of PutBucketAcl or PutObjectAcl. Throws unless either the headers or the body have a valid one. */
 export function requestedAcl(head: HttpHead, body: Buffer): RequestedAcl {

@@ -1,6 +1,7 @@
 /** Validates bucket policies before they are stored. The error messages are S3's. */
 import type { Call } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
+import type { StepBudget } from '../../../core/step-budget.ts';
 import {
   type PolicyDocument,
   PolicyError,
@@ -25,13 +26,13 @@ const ACTION = /^(?:\*|s3:.+)$/i;
 export async function validateBucketPolicy(
   text: string,
   { id, value }: StoredBucket,
-  { caller }: Call<never>,
+  { caller, budget }: Call<never>,
   { principals, rows }: Pick<S3, 'principals' | 'rows'>,
 ): Promise<string> {
   if (Buffer.byteLength(text) > MAX_POLICY_BYTES)
     throw malformedPolicy('Policies must not exceed the maximum allowed size of 20480 bytes');
   const { statements } = parse(text);
-  for (const statement of statements) checkStatement(statement, id);
+  for (const statement of statements) checkStatement(statement, id, budget);
   const stored = await withIds(text, principals);
   if (reachOf(statements).isPublic && (await isBlocked('BlockPublicPolicy', value, rows)))
     throw accessDenied(
@@ -40,9 +41,13 @@ export async function validateBucketPolicy(
   return stored;
 }
 
-function checkStatement({ action, resource, effect, principal }: Statement, bucket: string): void {
+function checkStatement(
+  { action, resource, effect, principal }: Statement,
+  bucket: string,
+  budget: StepBudget,
+): void {
   if (!action.values.every((name) => ACTION.test(name))) throw malformedPolicy('Policy has invalid action');
-  if (!resource?.values.every((name) => isWithin(name, bucket)))
+  if (!resource?.values.every((name) => isWithin(name, bucket, budget)))
     throw malformedPolicy('Policy has invalid resource');
   if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
   // No caller here has a canonical user id or the token of an identity provider.
@@ -51,9 +56,9 @@ function checkStatement({ action, resource, effect, principal }: Statement, buck
 }
 
 /** Whether the pattern can match the bucket or an object in it. */
-function isWithin(resource: string, bucket: string): boolean {
+function isWithin(resource: string, bucket: string, budget: StepBudget): boolean {
   const [, name] = /^arn:aws:s3:::([^/]*)/.exec(resource) ?? [];
-  return resource === '*' || (name !== undefined && matches(compileWildcards(name), bucket));
+  return resource === '*' || (name !== undefined && matches(compileWildcards(name), bucket, budget));
 }
 
 async function withIds(text: string, principals: S3['principals']): Promise<string> {

@@ -1,4 +1,6 @@
 /** Parses and matches the CORS rules of a bucket (S3 user guide, "Elements of a CORS configuration"). */
+
+import { StepBudget } from '../../../core/step-budget.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../wire/rest-xml/xml.ts';
 import { invalidRequest } from '../errors.ts';
 
@@ -84,22 +86,36 @@ export interface CorsRequest {
   readonly headers: readonly string[];
 }
 
-/** Returns the first rule that allows the origin, the method and all headers of the request. */
-export const findRule = (
+/** The fixed cost of one comparison, in steps. */
+const COMPARISON_STEPS = 10;
+
+/** Returns the first rule that allows the origin, the method and all headers of the request. Throws BudgetExceeded. */
+export function findRule(
   rules: readonly CorsRule[],
   { origin, method, headers }: CorsRequest,
-): CorsRule | undefined =>
-  rules.find(
+): CorsRule | undefined {
+  const budget = new StepBudget('unsigned');
+  const allowsHeader = (rule: CorsRule, name: string): boolean =>
+    rule.headers.some((pattern) => {
+      budget.spend(COMPARISON_STEPS + pattern.length);
+      return matches(pattern.toLowerCase(), name);
+    });
+  return rules.find(
     (rule) =>
       rule.methods.includes(method) &&
       rule.origins.some((pattern) => matches(pattern, origin)) &&
-      headers.every((name) => rule.headers.some((pattern) => matches(pattern.toLowerCase(), name))),
+      headers.every((name) => allowsHeader(rule, name)),
   );
+}
 
 function matches(pattern: string, text: string): boolean {
-  const [start = '', end] = pattern.split('*');
-  if (end === undefined) return pattern === text;
-  return text.length >= start.length + end.length && text.startsWith(start) && text.endsWith(end);
+  const star = pattern.indexOf('*');
+  if (star === -1) return pattern === text;
+  return (
+    text.length >= pattern.length - 1 &&
+    text.startsWith(pattern.slice(0, star)) &&
+    text.endsWith(pattern.slice(star + 1))
+  );
 }
 
 /** Returns the CORS response headers, as alternating names and values. */

@@ -4,6 +4,7 @@
  */
 
 import { LruCache, MIB } from '../../../core/lru-cache.ts';
+import { StepBudget } from '../../../core/step-budget.ts';
 import { anonymous } from '../../../identity/anonymous.ts';
 import { compileActions } from '../../../identity/policy/compile.ts';
 import { compiledSize } from '../../../identity/policy/compiled-size.ts';
@@ -109,7 +110,10 @@ export function reachOf(statements: readonly Statement[]): PolicyReach {
   return {
     isPublic: open.some(({ conditions }) => !conditions.some(isFixed)),
     isOpen: open.length > 0,
-    isOpenFor: (action) => actions.some((covers) => covers(action.toLowerCase())),
+    isOpenFor: (action) => {
+      const budget = new StepBudget('unsigned');
+      return actions.some((covers) => covers(action.toLowerCase(), budget));
+    },
   };
 }
 

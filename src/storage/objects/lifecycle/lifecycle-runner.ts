@@ -4,6 +4,7 @@
  */
 
 import { type Clock, DAY_MS } from '../../../core/clock.ts';
+import { TimeSlice } from '../../../core/time-slice.ts';
 import { isConflict, retryConflicts } from '../../../store/conflict.ts';
 import type { RowsChange, Stored } from '../../../store/rows-contract.ts';
 import { scanAll } from '../../../store/scan-all.ts';
@@ -101,6 +102,7 @@ class BucketRun {
   readonly #bucket: StoredBucket;
   readonly #rules: readonly LifecycleRule[];
   readonly #now: number;
+  readonly #slice = new TimeSlice();
   #due: Due[] = [];
 
   constructor(parts: LifecycleParts, bucket: StoredBucket, rules: readonly LifecycleRule[], now: number) {
@@ -160,11 +162,12 @@ class BucketRun {
 
   /** Returns the id of a rule that expires the noncurrent version now. See `Noncurrent` for `since` and `newer`. */
   async #ruleFor(key: string, row: StoredVersion, since: number, newer: number): Promise<string | undefined> {
+    const version = this.#expirable(key, row);
     for (const rule of this.#rules) {
       const { noncurrent } = rule;
       if (noncurrent === undefined || newer < (noncurrent.newer ?? 0)) continue;
       if (midnightAfter(since, noncurrent.days ?? 0) > this.#now) continue;
-      if (await applies(rule, this.#expirable(key, row))) return rule.id;
+      if (await applies(rule, version)) return rule.id;
     }
     return undefined;
   }
@@ -221,6 +224,7 @@ class BucketRun {
   async *#scan<T>(table: Table<T>, prefix: string): AsyncGenerator<Stored<T>> {
     const { rows, reclaimer } = this.#parts.s3;
     for await (const row of scanAll(rows, table, prefix)) {
+      await this.#slice.yieldIfDue();
       reclaimer.checkOpen();
       yield row;
     }
@@ -228,14 +232,14 @@ class BucketRun {
 
   #expirable(key: string, row: StoredVersion): Expirable {
     const { value } = row;
-    return {
-      key,
-      size: isMarker(value) ? undefined : value.size,
-      tags: async () =>
-        isMarker(value)
-          ? {}
-          : ((await openHead(this.#bucket, key, row as StoredObject, this.#parts.s3)).head.tags ?? {}),
+    if (isMarker(value)) return { key, size: undefined, tags: () => ({}) };
+    // Up to 1,000 rules may ask for the tags, which are decrypted only once.
+    let opened: ReturnType<typeof openHead> | undefined;
+    const tags = async () => {
+      opened ??= openHead(this.#bucket, key, row as StoredObject, this.#parts.s3);
+      return (await opened).head.tags ?? {};
     };
+    return { key, size: value.size, tags };
   }
 
   async #add(due: Due): Promise<void> {
@@ -286,8 +290,13 @@ class BucketRun {
 
 /** Returns the distinct prefixes of the rules, omitting any that a shorter prefix covers. */
 const prefixesOf = (rules: readonly LifecycleRule[]): readonly string[] => {
-  const all = [...new Set(rules.map(rulePrefix))];
-  return all.filter((prefix) => !all.some((other) => other !== prefix && prefix.startsWith(other)));
+  const kept: string[] = [];
+  // In sorted order, a prefix comes directly before those that it covers.
+  for (const prefix of rules.map(rulePrefix).sort()) {
+    const last = kept.at(-1);
+    if (last === undefined || !prefix.startsWith(last)) kept.push(prefix);
+  }
+  return kept;
 };
 
 /** A version that is not current. */

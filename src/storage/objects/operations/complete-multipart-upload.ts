@@ -1,6 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { TimeSlice } from '../../../core/time-slice.ts';
 import { retryConflicts } from '../../../store/conflict.ts';
-import { malformedXml, parseXml, type XmlNode } from '../../../wire/rest-xml/xml.ts';
+import { malformedXml, parseLongXml, type XmlNode } from '../../../wire/rest-xml/xml.ts';
 import type { Checksum } from '../../envelope/manifest.ts';
 import { encryptionReply } from '../encryption.ts';
 import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
@@ -67,9 +68,9 @@ export const completeMultipartUpload = operation<Input>({
     'if-match': 'any',
     'if-none-match': 'any',
   },
-  decode: ({ head, query, body }) => ({
+  decode: async ({ head, query, body }) => ({
     upload: query.get('uploadId') ?? '',
-    parts: parseParts(body),
+    parts: await parseParts(body),
     conditions: writeConditions(head),
     size: parseSize(head.get(SIZE), SIZE),
     checksum: givenChecksum(head),
@@ -145,9 +146,15 @@ async function completedBefore(input: Input, target: S3Target, call: S3Call, s3:
 const checksumElements = algorithms.map((name) => [name, `Checksum${name.toUpperCase()}`] as const);
 const PART = ['PartNumber', 'ETag', ...checksumElements.map(([, element]) => element)];
 
-function parseParts(body: Buffer): readonly NamedPart[] {
+async function parseParts(body: Buffer): Promise<readonly NamedPart[]> {
   if (body.length === 0) throw invalidRequest('You must specify at least one part');
-  const parts = parseXml(body, 'CompleteMultipartUpload').only('Part').all('Part').map(parsePart);
+  const document = await parseLongXml(body, 'CompleteMultipartUpload');
+  const slice = new TimeSlice();
+  const parts: NamedPart[] = [];
+  for (const part of document.only('Part').all('Part')) {
+    parts.push(parsePart(part));
+    await slice.yieldIfDue();
+  }
   if (parts.length === 0 || parts.length > PARTS_MAX) throw malformedXml();
   if (parts.some(({ number }, i) => number <= (parts[i - 1]?.number ?? 0))) throw invalidPartOrder();
   return parts;

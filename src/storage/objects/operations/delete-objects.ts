@@ -1,7 +1,7 @@
 import { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
-import { malformedXml, parseXml, type XmlElement, type XmlNode } from '../../../wire/rest-xml/xml.ts';
+import { malformedXml, parseLongXml, type XmlElement, type XmlNode } from '../../../wire/rest-xml/xml.ts';
 import { accessDenied } from '../errors.ts';
 import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../lock.ts';
 import { operation } from '../operation.ts';
@@ -29,11 +29,14 @@ export const deleteObjects = operation<Input>({
   versionAction: 's3:DeleteObjectVersion',
   readOnly: false,
   body: 'document',
+  // This fits 1,000 keys of 1,024 bytes. It is tight because the body is read before the signature is checked.
+  bodyLimit: 1.25 * 1024 ** 2,
   headers: { ...checksumHeaders, ...bypassHeaders },
-  decode({ head, body }) {
-    const document = parseXml(body, 'Delete').only('Object', 'Quiet');
-    const removals = document.all('Object').map(removalOf);
-    if (removals.length === 0 || removals.length > MAX_OBJECTS) throw malformedXml();
+  async decode({ head, body }) {
+    const document = (await parseLongXml(body, 'Delete')).only('Object', 'Quiet');
+    const objects = document.all('Object');
+    if (objects.length === 0 || objects.length > MAX_OBJECTS) throw malformedXml();
+    const removals = objects.map(removalOf);
     return { head, body, removals, quiet: document.one('Quiet')?.token === 'true' };
   },
   objects: ({ removals }) => removals,
@@ -41,16 +44,16 @@ export const deleteObjects = operation<Input>({
   async run({ head, body, removals, quiet }, { bucket, refused: undeletable, may }, call, s3) {
     checkDocument(head, body, 'required');
     const refused = new Map(undeletable);
-    for (const removal of removals)
+    const asked: Removal[] = [];
+    for (const removal of removals) {
+      await call.budget.nextItem();
       for (const action of conditionActions(removal, removal.version))
         if (!refused.has(removal) && !(await may(action, removal)))
           refused.set(removal, accessDenied('Access Denied'));
+      if (refused.has(removal)) continue;
+      asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
+    }
     const allowed = removals.filter((removal) => !refused.has(removal));
-    const asked = wantsBypass(head)
-      ? await Promise.all(
-          allowed.map(async (removal) => ({ ...removal, bypasses: await may(BYPASS_ACTION, removal) })),
-        )
-      : allowed;
     const removed = await removeObjects(assertDefined(bucket, 'bucket'), asked, call, s3);
     const outcomes = new Map(allowed.map((removal, i) => [removal, removed[i]]));
     const deleted: XmlElement[] = [];

@@ -21,7 +21,6 @@ export const putBucketCors = operation<Input>({
   action: 's3:PutBucketCORS',
   readOnly: false,
   body: 'document',
-  bodyLimit: 64 * 1024,
   headers: checksumHeaders,
   decode: ({ head, body }) => ({ head, body, cors: parseCors(parseXml(body, 'CORSConfiguration')) }),
   audit: ({ cors }) => ({ corsConfiguration: { rules: cors.length } }),

@@ -1,5 +1,5 @@
 import type { HttpHead } from '../../../core/http-head.ts';
-import { parseXml } from '../../../wire/rest-xml/xml.ts';
+import { parseLongXml } from '../../../wire/rest-xml/xml.ts';
 import { changeBucket } from '../buckets/change-bucket.ts';
 import { invalidRequest } from '../errors.ts';
 import {
@@ -30,10 +30,10 @@ export const putBucketLifecycleConfiguration = operation<Input>({
   body: 'document',
   bodyLimit: 512 * 1024,
   headers: { ...checksumHeaders, [MINIMUM_SIZE]: 'any' },
-  decode: ({ head, body }) => ({
+  decode: async ({ head, body }) => ({
     head,
     body,
-    rules: parseLifecycle(parseXml(body, 'LifecycleConfiguration')),
+    rules: parseLifecycle(await parseLongXml(body, 'LifecycleConfiguration')),
     minimumSize: parseMinimumSize(head.get(MINIMUM_SIZE)),
   }),
   audit: ({ rules }) => ({ lifecycleConfiguration: { rules: rules.length } }),

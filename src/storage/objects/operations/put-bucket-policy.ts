@@ -19,7 +19,6 @@ export const putBucketPolicy = operation<Input>({
   action: 's3:PutBucketPolicy',
   readOnly: false,
   body: 'document',
-  bodyLimit: 64 * 1024,
   headers: { ...checksumHeaders, 'x-amz-confirm-remove-self-bucket-access': 'any' },
   decode: ({ head, body }) => ({ head, body }),
   audit: ({ body }) => ({ bucketPolicy: body.toString() }),

@@ -21,7 +21,6 @@ export const putBucketTagging = operation<Input>({
   action: 's3:PutBucketTagging',
   readOnly: false,
   body: 'document',
-  bodyLimit: 64 * 1024,
   headers: checksumHeaders,
   decode: ({ head, body }) => ({ head, body, tags: parseTagging(parseXml(body, 'Tagging'), bucketTagLimit) }),
   bucketTags: ({ tags }) => tags,

@@ -24,7 +24,6 @@ export const putObjectTagging = operation<Input>({
   versionAction: 's3:PutObjectVersionTagging',
   readOnly: false,
   body: 'document',
-  bodyLimit: 64 * 1024,
   headers: checksumHeaders,
   query: ['versionId'],
   decode: (request) => ({

@@ -31,7 +31,6 @@ export const updateObjectEncryption = operation<Input>({
   action: 's3:UpdateObjectEncryption',
   readOnly: false,
   body: 'document',
-  bodyLimit: 64 * 1024,
   headers: checksumHeaders,
   query: ['versionId'],
   decode: (request) => ({

@@ -12,12 +12,12 @@ import { createRequest, parseRequestTarget } from './request.ts';
 export type S3Document = Pick<S3Answer, 'xml' | 'json'>;
 
 /** Returns the operation's name and decoded input. `target` is the encoded path and query. Throws ServiceError. */
-export function internalRequest(
+export async function internalRequest(
   method: string,
   target: string,
   body: Buffer = Buffer.alloc(0),
   headers: Readonly<Record<string, string>> = {},
-): { readonly name: string; readonly input: S3Input } {
+): Promise<{ readonly name: string; readonly input: S3Input }> {
   const own = {
     'content-length': String(body.length),
     'content-md5': hash('md5', body, 'base64'),
@@ -35,6 +35,6 @@ export function internalRequest(
   const { bucket, key } = request;
   return {
     name: row.name,
-    input: { bucket, key, owner: undefined, request, customerKeys: {}, input: row.decode(request) },
+    input: { bucket, key, owner: undefined, request, customerKeys: {}, input: await row.decode(request) },
   };
 }

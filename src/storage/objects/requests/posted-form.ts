@@ -13,7 +13,7 @@ import { checkKey } from './names.ts';
 import { checkPostPolicy, type Fields, type SizeRange } from './post-policy.ts';
 import { headerLine, type RequestTarget, type S3Request } from './request.ts';
 
-const BOUNDARY = /^multipart\/form-data\s*;(?:.*;)?\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i;
+const BOUNDARY = /^multipart\/form-data\s*;(?:[^;]*;)*\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i;
 /** The names are capitalised as in the error for a missing field. */
 const signatureFields = ['X-Amz-Algorithm', 'X-Amz-Credential', 'X-Amz-Date', 'X-Amz-Signature', 'policy'];
 const isSignatureField = (name: string): boolean =>

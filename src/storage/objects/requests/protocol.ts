@@ -15,8 +15,8 @@ import type { Rows } from '../../../store/rows-contract.ts';
 import type { BufferedRoute, Protocol, Reply, Route, StreamedRoute } from '../../../wire/protocol.ts';
 import { errorReply } from '../../../wire/rest-xml/error-reply.ts';
 import { declaredHash, openPayload, type Payload } from '../../../wire/rest-xml/payload.ts';
-import { DECLARATION, writeXml, XML_TYPE } from '../../../wire/rest-xml/xml.ts';
-import { type BoundOperation, bindOperations } from '../../../wire/services.ts';
+import { DECLARATION, MAX_SHORT_XML, writeXml, XML_TYPE } from '../../../wire/rest-xml/xml.ts';
+import { type BoundOperation, bindOperations, type Fields } from '../../../wire/services.ts';
 import { accountRequest } from '../buckets/account-operation.ts';
 import { AnonymousAccess } from '../buckets/anonymous-access.ts';
 import { BucketCors } from '../buckets/bucket-cors.ts';
@@ -43,11 +43,6 @@ const REQUEST_ID = 'x-amz-request-id';
 const opening = { status: 200, contentType: XML_TYPE, requestIdHeader: REQUEST_ID, body: DECLARATION };
 /** S3's size limit for a single PutObject. */
 const OBJECT_MAX = 5 * 1024 ** 3;
-/**
- * Enough for DeleteObjects with 1,000 keys of 1,024 bytes. The limit is tight because the body is read before the
- * signature can be checked (SECURITY.md, "Requests").
- */
-const DOCUMENT_MAX = 1.25 * 1024 ** 2;
 const SCOPE = /\/s3\/aws4_request\b/;
 /** Signature Version 2, in a header. */
 const isVersion2 = (credential: string): boolean => credential.startsWith('AWS ');
@@ -139,9 +134,7 @@ export class S3Protocol implements Protocol {
       bound: this.#boundOf(row),
       bodyLimit: OBJECT_MAX,
       body: (head, source) => openPayload(head, source, OBJECT_MAX, () => this.#seeds.get(head)),
-      decode: (head, body) => ({
-        ...this.#decode(row, createRequest(head, named, { payload: body as Payload })),
-      }),
+      decode: (head, body) => this.#decode(row, createRequest(head, named, { payload: body as Payload })),
       encode,
     };
   }
@@ -167,7 +160,7 @@ export class S3Protocol implements Protocol {
       },
       decode: (head, body) => {
         checkSupported({ ...row, headers: {} }, { head });
-        return { ...this.#decode(row, (body as PostedForm).request(head, named)) };
+        return this.#decode(row, (body as PostedForm).request(head, named));
       },
     };
   }
@@ -176,25 +169,28 @@ export class S3Protocol implements Protocol {
     return {
       streamed: false,
       bound: this.#boundOf(row),
-      bodyLimit: row.bodyLimit ?? (row.body === 'document' ? DOCUMENT_MAX : 0),
+      bodyLimit: row.bodyLimit ?? (row.body === 'document' ? MAX_SHORT_XML : 0),
       payloadHash: () => declared,
       ...(row.isLong && { opening }),
       decode: (head, body) => {
         if (declared !== 'UNSIGNED-PAYLOAD' && declared !== hash('sha256', body, 'hex'))
           throw payloadHashMismatch();
-        return { ...this.#decode(row, createRequest(head, named, { body })) };
+        return this.#decode(row, createRequest(head, named, { body }));
       },
       encode,
     };
   }
 
-  #decode(row: S3Operation, request: S3Request): S3Input {
+  #decode(row: S3Operation, request: S3Request): Fields | Promise<Fields> {
     const { head, bucket, key } = request;
     checkSupported(row, request);
     const owner = head.get('x-amz-expected-bucket-owner');
     if (owner !== undefined && parseAccountId(owner) === undefined) throw invalidBucketOwner(owner);
     const customerKeys = customerKeysOf(head, !row.readOnly, this.#takesCustomerKeys);
-    return { bucket, key, owner, request, customerKeys, input: row.decode(request) };
+    const fieldsOf = (input: unknown) =>
+      ({ bucket, key, owner, request, customerKeys, input }) satisfies S3Input;
+    const input = row.decode(request);
+    return input instanceof Promise ? input.then(fieldsOf) : fieldsOf(input);
   }
 
   #boundOf({ name }: S3Operation): BoundOperation {

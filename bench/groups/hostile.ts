@@ -1,0 +1,77 @@
+/**
+ * Measures how long one hostile request holds the server's event loop. Health checks run back to back during each
+ * request, and the slowest of them counts as that request's latency.
+ */
+import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
+import { type HostileCall, hostileCalls, senderOf } from '../hostile-calls.ts';
+import { kmsMessage, type Target } from '../requests.ts';
+import { median } from '../results.ts';
+import type { Group, Subject } from './group.ts';
+
+const harmless: HostileCall = { name: 'harmless', answer: /^200/, prepare: () => kmsMessage('ListKeys', {}) };
+const names = hostileCalls.map(({ name }) => name);
+
+/** Returns the milliseconds of the slowest health check before `request` settled. */
+async function longestWait({ port }: Target, request: Promise<unknown>): Promise<number> {
+  let [longest, isSettled] = [0, false];
+  void Promise.allSettled([request]).then(() => {
+    isSettled = true;
+  });
+  while (!isSettled) {
+    const began = performance.now();
+    await (await fetch(`http://127.0.0.1:${port}/healthz`)).text();
+    longest = Math.max(longest, performance.now() - began);
+  }
+  return longest;
+}
+
+async function subjectOf(
+  target: Target,
+  { name, answer, isUnsigned, prepare }: HostileCall,
+): Promise<Subject> {
+  const message = await prepare(target);
+  return {
+    name,
+    async turn(duration) {
+      const send = await senderOf(target, message, isUnsigned);
+      const waits: number[] = [];
+      const wrong: string[] = [];
+      const began = performance.now();
+      while (performance.now() - began < duration * 1000) {
+        const request = send();
+        waits.push(await longestWait(target, request));
+        const text = await request;
+        if (!answer.test(text)) wrong.push(text.slice(0, 300));
+      }
+      const seconds = (performance.now() - began) / 1000;
+      waits.sort((a, b) => a - b);
+      return {
+        seconds,
+        answers: waits.length - wrong.length,
+        errors: wrong.length,
+        firstError: wrong[0] ?? '',
+        p50Ms: median(waits),
+        p99Ms: waits[Math.floor(waits.length * 0.99)] ?? 0,
+        maxMs: waits.at(-1) ?? 0,
+        requestsPerSecond: waits.length / seconds,
+        requestsPerCpuSecond: undefined,
+      };
+    },
+  };
+}
+
+export const hostile: Group = {
+  name: 'hostile',
+  yardstick: harmless.name,
+  contenders: names,
+  ours: names,
+  operations: ['HealthCheck'],
+  async prepare(bench) {
+    const { port, folder } = await bench.start(lockholm);
+    const target = { port, credentials: credentialsIn(folder) };
+    const subjects: Subject[] = [];
+    for (const each of [harmless, ...hostileCalls.filter(({ name }) => bench.wants(name))])
+      subjects.push(await subjectOf(target, each));
+    return [{ operation: 'HealthCheck', connections: 1, subjects }];
+  },
+};

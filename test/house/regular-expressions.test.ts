@@ -1,0 +1,82 @@
+/** Every regular expression that the server runs takes linear time, according to the ReDoS checker recheck. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { check } from 'recheck';
+import { parseSync, Visitor } from 'rolldown/utils';
+import { modelPattern } from '../../src/wire/json/constraints.ts';
+import { read, sourceFiles } from './source.ts';
+
+/** Each distinct expression, by its text, with a file that has it. */
+const expressions = new Map<string, { readonly path: string; readonly expression: RegExp }>();
+const builtAtRunTime: string[] = [];
+
+for (const path of sourceFiles()) {
+  const add = (expression: RegExp) => expressions.set(String(expression), { path, expression });
+  const noteCall = ({ callee }: { readonly callee: object }) => {
+    if ('name' in callee && callee.name === 'RegExp') builtAtRunTime.push(path);
+  };
+  new Visitor({
+    NewExpression: noteCall,
+    CallExpression: noteCall,
+    Literal(node) {
+      if ('regex' in node) add(new RegExp(node.regex.pattern, node.regex.flags));
+    },
+    // Service models and JSON schemas have their patterns as strings. Those of schemas are all anchored.
+    Property({ key, value }) {
+      if (!('name' in key) || key.name !== 'pattern') return;
+      if (value.type !== 'Literal' || typeof value.value !== 'string') return;
+      add(modelPattern(value.value));
+    },
+  }).visit(parseSync(path, read(path)).program);
+}
+
+/**
+ * The checker unrolls counted repetitions, which takes minutes. So a large count is read as unlimited, which is
+ * stricter. A character that is repeated a nearly fixed number of times gets a small count instead.
+ */
+const withShortCounts = (source: string): string =>
+  source.replace(
+    /(?<!\\u?)\{(\d+)(?:,(\d*))?\}/g,
+    (whole, from: string, to: string | undefined, at: number) => {
+      const [min, max] = [Number(from), to === '' ? Number.POSITIVE_INFINITY : Number(to ?? from)];
+      if (max <= 4) return whole;
+      if (source[at - 1] === ')' || max - min > 8) return min === 0 ? '*' : '+';
+      return min === max ? '{2}' : `{${Math.min(min, 1)},2}`;
+    },
+  );
+
+/** Without time limits and with a fixed seed, the verdict does not depend on the machine or its load. */
+const deterministic = {
+  timeout: null,
+  attackTimeout: null,
+  incubationTimeout: null,
+  seedingTimeout: null,
+  randomSeed: 1,
+};
+
+async function isLinear({ source, flags }: RegExp): Promise<boolean> {
+  const short = withShortCounts(source);
+  if (!/[*+]/.test(short)) return true;
+  const analysed = await check(short, flags, { ...deterministic, checker: 'automaton' });
+  if (analysed.status !== 'unknown') return analysed.status === 'safe';
+  // Automata cannot express lookarounds and back references.
+  return (await check(source, flags, { ...deterministic, checker: 'fuzz' })).status === 'safe';
+}
+
+test('the checker finds quadratic and exponential expressions', async () => {
+  for (const slow of [/\s+$/, /^(?:a+)+$/, /^(?:a{1,70}){1,70}$/, /^(?=a)(?:a|a)*$/])
+    assert.equal(await isLinear(slow), false, String(slow));
+});
+
+test('every regular expression in the source and the service models is linear', async () => {
+  assert.ok(expressions.size > 300);
+  const slow: string[] = [];
+  for (const { path, expression } of expressions.values()) {
+    if (!(await isLinear(expression))) slow.push(`${path}: ${expression}`);
+  }
+  assert.deepEqual(slow, []);
+});
+
+test('only the patterns of the service models are compiled at run time', () => {
+  assert.deepEqual(builtAtRunTime, ['src/wire/json/constraints.ts']);
+});
