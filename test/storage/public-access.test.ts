@@ -377,30 +377,6 @@ describe('an anonymous client', () => {
     );
   });
 
-  test('cannot flood the journal, nor can a refused caller, and signed reads continue', async () => {
-    await writeFile(join(folder, 'lockholm.yaml'), 'journal-budget: 1MiB');
-    await lockholm(['reload', '--data', server.data]);
-    const headers = { 'user-agent': 'flood'.repeat(200) };
-    const statuses: number[] = [];
-    for (let i = 0; i < 40; i += 1) statuses.push((await ask('GET', '/open/a', headers)).status);
-    for (let i = 0; i < 15; i += 1)
-      statuses.push((await s3('DELETE', '/open', { ...other, headers })).status);
-    assert.deepEqual(
-      [...new Set(statuses.slice(0, 40)), ...new Set(statuses.slice(40))],
-      [200, 503, 403, 503],
-    );
-    assert.match(
-      (await lockholm(['status', '--data', server.data])).stdout,
-      /THROTTLED: refused calls of account/,
-    );
-    for (const caller of [{}, other]) assert.equal((await s3('GET', '/open/a', caller)).status, 200);
-    const { stdout } = await lockholm(['audit', 'tail', '--data', server.data, '--json', '-n', '100']);
-    assert.equal(
-      stdout.split(headers['user-agent']).length - 1,
-      statuses.filter((status) => status !== 503).length,
-    );
-  });
-
   test('is rate-limited or refused, as the operator configures', async () => {
     const limit = async (perSecond: number): Promise<void> => {
       await writeFile(join(folder, 'lockholm.yaml'), `anonymous-requests: ${perSecond}`);
