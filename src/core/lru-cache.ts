@@ -53,7 +53,7 @@ export class LruCache<V> {
   getOrCreate(key: string, create: (key: string) => V): V {
     const known = this.get(key);
     if (known !== undefined) return known;
-    const value = create(detached(key));
+    const value = create(key);
     this.set(key, value);
     return value;
   }
@@ -74,7 +74,7 @@ export class LruCache<V> {
       this.#young = new Map();
       this.#youngSize = 0;
     }
-    this.#young.set(detached(key), value);
+    this.#young.set(key, value);
     this.#youngSize += size;
   }
 
@@ -97,9 +97,6 @@ export class LruCache<V> {
     this.#youngSize = 0;
   }
 }
-
-/** Copies a string. In V8 a substring keeps its whole source alive, which may be a large request. */
-const detached = (text: string): string => JSON.parse(JSON.stringify(text));
 
 /** Caches the results of a pure function in at most `bytes` of memory. */
 export function memoize<V extends string | boolean>(
