@@ -19,6 +19,7 @@ import { wrappingAlgorithms, wrappingKeySpecs } from '../src/kms/rules/import.ts
 import { refusedSettings } from '../src/storage/objects/buckets/refused-settings.ts';
 import type { S3Operation } from '../src/storage/objects/operation.ts';
 import { operationTable as s3Operations } from '../src/storage/objects/operation-table.ts';
+import { conditionKeyGaps } from './condition-key-gaps.ts';
 
 const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');
 
@@ -144,7 +145,28 @@ ${identitySection(iam, Object.keys(iamOperations), new Set(iamTable.keys()))}
 ${identitySection(sts, Object.keys(stsOperations), new Set(Object.keys(stsTable)))}
 ${cloudHsmSection()}
 ${taggingSection()}
-${s3Section()}`;
+${s3Section()}
+${conditionKeySection()}`;
+}
+
+function conditionKeySection(): string {
+  const list = (names: readonly string[]): string => names.map((name) => `\`${name}\``).join(', ');
+  const lines = conditionKeyGaps.map(
+    ({ keys, actions, reason }) => `| ${list(keys)} | ${list(actions)} | ${reason} |`,
+  );
+  return `## Condition keys
+
+A test compares the condition keys that a running server supplies with AWS's service authorization reference. The keys
+below have no value here. Policies may name them, but **a Deny that requires one of them to match has no effect**.
+
+| condition keys | actions | reason |
+|---|---|---|
+${lines.join('\n')}
+
+The test does not cover \`s3:BypassGovernanceRetention\` and \`s3:UntagResource\`, nor the keys that only users, chained
+sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](decisions/condition-keys.md) lists the
+values that are not confirmed on AWS.
+`;
 }
 
 function identitySection(

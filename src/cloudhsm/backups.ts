@@ -20,9 +20,7 @@ export class Backups {
 
   /** Throws CloudHsmResourceNotFoundException if there is none, or if it is destroyed. */
   async require(accountRegion: AccountRegion, id: string): Promise<StoredBackup> {
-    const found = await this.get(accountRegion, id);
-    if (found === undefined || found.value.state === 'DELETED') throw noBackup(id);
-    return found;
+    return requireBackup(await this.get(accountRegion, id), id);
   }
 
   /** Includes destroyed backups. In byte order of the ids. */
@@ -46,3 +44,9 @@ export class Backups {
 /** Returns the CloudHsmResourceNotFoundException for a missing or destroyed backup. */
 export const noBackup = (id: string) =>
   resourceNotFound(`The backup ${id} was not found. Check the ID and the Region.`);
+
+/** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
+export function requireBackup(found: StoredBackup | undefined, id: string): StoredBackup {
+  if (found === undefined || found.value.state === 'DELETED') throw noBackup(id);
+  return found;
+}

@@ -22,9 +22,7 @@ export class Clusters {
 
   /** Throws CloudHsmResourceNotFoundException if there is none, or if it is deleted. */
   async require(accountRegion: AccountRegion, id: string): Promise<StoredCluster> {
-    const found = await this.get(accountRegion, id);
-    if (found === undefined || found.value.state === 'DELETED') throw noCluster(id);
-    return found;
+    return requireCluster(await this.get(accountRegion, id), id);
   }
 
   /** Includes deleted clusters. In byte order of the ids. */
@@ -63,3 +61,9 @@ export interface Counted {
 /** Returns the CloudHsmResourceNotFoundException for a missing or deleted cluster. */
 export const noCluster = (id: string) =>
   resourceNotFound(`The cluster ${id} was not found. Check the ID and the Region.`);
+
+/** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
+export function requireCluster(found: StoredCluster | undefined, id: string): StoredCluster {
+  if (found === undefined || found.value.state === 'DELETED') throw noCluster(id);
+  return found;
+}

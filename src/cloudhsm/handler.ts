@@ -14,6 +14,8 @@ interface Common {
 /** An operation on the account and Region. */
 export interface AccountRow<Input, Output> extends Common {
   readonly kind: 'account';
+  /** Returns the id of a backup that the operation reads. The call is then authorised against that backup. */
+  sourceBackup?(input: Input): string | undefined;
   run(input: Input, call: CloudHsmCall, parts: CloudHsm): Promise<Output>;
 }
 /** An operation on the cluster that ClusterId names. */

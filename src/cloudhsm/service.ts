@@ -6,10 +6,14 @@ import type { Operation, Service } from '../core/call.ts';
 import type { Json } from '../core/json.ts';
 import { requestParameters } from '../core/request-parameters.ts';
 import { serviceOperations } from '../core/service-operations.ts';
-import { operations as model } from '../core/shapes/cloudhsmv2.ts';
+import { operations as model, type Tag } from '../core/shapes/cloudhsmv2.ts';
 import type { OperationModel } from '../core/shapes/operation-model.ts';
+import { tagCondition } from '../identity/tag-conditions.ts';
 import type { RowsChange } from '../store/rows-contract.ts';
+import { requireBackup } from './backups.ts';
 import type { CloudHsm, CloudHsmCall } from './cloudhsm.ts';
+import { tagsOf } from './cluster/describe.ts';
+import { requireCluster } from './clusters.ts';
 import { notSupported } from './errors.ts';
 import type { OperationRow, Tagged } from './handler.ts';
 import { backupArn, clusterArn } from './ids.ts';
@@ -39,19 +43,29 @@ function build({ name, input, output }: OperationModel, row: OperationRow, parts
   const on = <Resolved>(
     find: (input: Input, call: CloudHsmCall) => Promise<Found<Resolved>>,
     run: Built<Resolved>['run'],
-  ): Built<Resolved> => ({
+  ): Built<Found<Resolved>> => ({
     ...wire,
     async resolve(given, call) {
-      const { resolved, resource } = await find(given, call);
+      const found = await find(given, call);
+      const { resource } = found;
       if (resource !== '*') call.record.resources.push(resource);
-      return { resolved, targets: [{ action, resource, account: call.account }] };
+      const tags = {
+        resource: found.tags,
+        added: given.TagList as readonly Tag[] | undefined,
+        removed: given.TagKeyList as readonly string[] | undefined,
+      };
+      const conditions = (key: string) => tagCondition(key, tags);
+      return { resolved: found, targets: [{ action, resource, account: call.account, conditions }] };
     },
-    run,
+    run: (given, call, found) => run(given, call, found.require()),
   });
   switch (row.kind) {
     case 'account':
-      return on(
-        async () => ({ resolved: null, resource: '*' }),
+      return on<unknown>(
+        async (given, call) => {
+          const id = row.sourceBackup?.(given);
+          return id === undefined ? NO_RESOURCE : findBackup(id, call, parts);
+        },
         (given, call) => row.run(given, call, parts),
       );
     case 'cluster':
@@ -73,25 +87,39 @@ function build({ name, input, output }: OperationModel, row: OperationRow, parts
 }
 
 interface Found<Resolved> {
-  readonly resolved: Resolved;
-  /** Its ARN. */
+  /** The ARN, whether or not the resource exists. */
   readonly resource: string;
+  readonly tags: readonly Tag[] | undefined;
+  /** Returns the resource, or throws CloudHsmResourceNotFoundException. Call it only after authorisation. */
+  require(): Resolved;
 }
+
+const NO_RESOURCE: Found<null> = { resource: '*', tags: undefined, require: () => null };
 
 /** Resources of other accounts are not found, as on AWS. */
 async function findCluster(id: string, call: CloudHsmCall, { clusters }: CloudHsm) {
-  return { resolved: await clusters.require(call, id), resource: clusterArn(call, id) };
+  const stored = await clusters.get(call, id);
+  return {
+    resource: clusterArn(call, id),
+    tags: stored && tagsOf(stored.value),
+    require: () => requireCluster(stored, id),
+  };
 }
 
 async function findBackup(id: string, call: CloudHsmCall, { backups }: CloudHsm) {
-  return { resolved: await backups.require(call, id), resource: backupArn(call, id) };
+  const stored = await backups.get(call, id);
+  return {
+    resource: backupArn(call, id),
+    tags: stored?.value.tags,
+    require: () => requireBackup(stored, id),
+  };
 }
 
 async function findTagged(id: string, call: CloudHsmCall, parts: CloudHsm): Promise<Found<Tagged>> {
   if (id.startsWith('cluster-')) {
-    const { resolved, resource } = await findCluster(id, call, parts);
-    return { resolved: { kind: 'cluster', stored: resolved }, resource };
+    const found = await findCluster(id, call, parts);
+    return { ...found, require: () => ({ kind: 'cluster', stored: found.require() }) };
   }
-  const { resolved, resource } = await findBackup(id, call, parts);
-  return { resolved: { kind: 'backup', stored: resolved }, resource };
+  const found = await findBackup(id, call, parts);
+  return { ...found, require: () => ({ kind: 'backup', stored: found.require() }) };
 }

@@ -42,6 +42,7 @@ export interface WebIdentity {
   readonly issuer: string;
   /** The issuer without its scheme, as condition keys and providers name it. */
   readonly provider: string;
+  /** The claim `azp` if the token has it, otherwise the `aud` that the provider lists. */
   readonly audience: string;
   readonly subject: string;
   /** The claims that policies can test, keyed by lower-case name. */
@@ -73,8 +74,20 @@ export interface SessionClaims {
   readonly provider?: string;
   readonly audience?: string;
   readonly subject?: string;
+  /** The authentication methods that the token lists. */
+  readonly amr?: readonly string[];
   /** Pads the token to the length that the client requested. */
   readonly padding?: string;
+}
+
+/** How a request was signed, according to the signature that was verified. */
+export interface Signature {
+  /** Where the signature is, in the words of `s3:authType`. */
+  readonly type: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
+  /** The signing time, in milliseconds since the epoch. */
+  readonly time: number;
+  /** The hash of the body that the signature covers, or a placeholder such as UNSIGNED-PAYLOAD. */
+  readonly payloadHash: string;
 }
 
 /** A counter value that an engine issued for one use of one key. */
@@ -139,6 +152,9 @@ export interface Call<Change = unknown> {
   readonly caller: Caller;
   readonly sourceIp: string;
   readonly userAgent: string;
+  readonly referer?: string | undefined;
+  /** Absent for unsigned requests and internal calls. */
+  readonly signature?: Signature | undefined;
   /**
    * The TLS version of the client's connection, such as 1.3: the value of `s3:TlsVersion`. It is 0 if the client uses
    * TLS and its version is unknown; undefined if the connection is not encrypted.
@@ -176,6 +192,8 @@ export interface Target {
   readonly region?: Region;
   /** Every authenticated caller is allowed, regardless of policies. */
   readonly needsNoPermission?: true;
+  /** Policies apply to a root user even if the operator has yet to enforce them (identity/enforcement.ts). */
+  readonly bindsRoot?: true;
   /** The resource's own policy, where it has one. */
   readonly policy?: string;
   /** If true, identity policies apply only as far as the resource's policy delegates to them. */

@@ -1,4 +1,4 @@
-import type { Caller } from '../core/call.ts';
+import type { Caller, Signature } from '../core/call.ts';
 import type { HttpHead } from '../core/http-head.ts';
 import type { AccountId, Region } from '../core/ids.ts';
 
@@ -7,6 +7,8 @@ import type { ANY_SIGNATURE, ChunkSeed } from './sigv4/chunk-signatures.ts';
 export interface Authenticated {
   readonly caller: Caller;
   readonly region: Region;
+  /** Absent if the request is not signed. */
+  readonly signature?: Signature;
   /** Set if the caller has no account: the account that owns the resources and logs the call. */
   readonly account?: AccountId;
   /** Set if the body is sent in signed chunks: the start of their signature chain. */

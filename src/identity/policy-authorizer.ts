@@ -58,7 +58,8 @@ export class PolicyAuthorizer implements Authorizer {
     // A service that acts on behalf of a resource (`sourceArn`) is not exempt: it needs a policy or grant, as on AWS.
     if (caller.type === 'Operator' || (caller.type === 'AWSService' && caller.sourceArn === undefined))
       return ownerAuthorizer.authorize(call, target);
-    if (caller.type === 'Root' && !this.#bindsRoot()) return ownerAuthorizer.authorize(call, target);
+    if (caller.type === 'Root' && !this.#bindsRoot() && !target.bindsRoot)
+      return ownerAuthorizer.authorize(call, target);
     const permissions = this.#permissions.get(caller);
     if (permissions instanceof Promise) return permissions.then((later) => this.#decide(call, target, later));
     return this.#decide(call, target, permissions);

@@ -3,6 +3,7 @@
  * guide, "AWS global condition context keys".
  */
 import type { Call, ConditionValues, Target } from '../core/call.ts';
+import { entityArn } from './iam/entity.ts';
 import type { Context } from './policy/pattern.ts';
 import { principalArnOf } from './principal-of.ts';
 
@@ -10,21 +11,47 @@ type Value = (call: Call<never>, target: Target) => string | undefined;
 
 const seconds = (milliseconds: number): string => new Date(milliseconds).toISOString().replace(/\.\d+/, '');
 
+/** Limits a key to the actions of one service, given by a prefix such as `s3:`. */
+const only =
+  (prefix: string, value: Value): Value =>
+  (call, target) =>
+    target.action.startsWith(prefix) ? value(call, target) : undefined;
+
+const serviceName: Value = ({ caller }) => (caller.type === 'AWSService' ? caller.principalId : undefined);
+
+/** The bearer of a web identity token is not a member of the account that registered its issuer. */
+const principalAccount: Value = ({ caller }) =>
+  caller.type === 'WebIdentityUser' ? undefined : caller.account;
+
+const federatedProvider: Value = ({ caller: { account, session, webIdentity } }) => {
+  const name = (session ?? webIdentity)?.provider;
+  return name === undefined ? undefined : entityArn('oidc-provider', { account, path: '/', name });
+};
+
 const globalKeys: Readonly<Record<string, Value>> = {
   'aws:currenttime': ({ time }) => seconds(time),
   'aws:epochtime': ({ time }) => String(Math.floor(time / 1000)),
   'aws:sourceip': ({ caller, sourceIp }) => (caller.invokedBy === undefined ? sourceIp : undefined),
   'aws:securetransport': ({ tlsVersion }) => String(tlsVersion !== undefined),
-  's3:tlsversion': ({ tlsVersion }, { action }) => (action.startsWith('s3:') ? tlsVersion : undefined),
+  's3:tlsversion': only('s3:', ({ tlsVersion }) => tlsVersion),
+  's3:authtype': only('s3:', ({ signature }) => signature?.type),
+  's3:signatureversion': only('s3:', ({ signature }) => signature && 'AWS4-HMAC-SHA256'),
+  's3:signatureage': only(
+    's3:',
+    ({ signature, time }) => signature && String(Math.max(0, time - signature.time)),
+  ),
+  's3:x-amz-content-sha256': only('s3:', ({ signature }) => signature?.payloadHash),
+  'aws:referer': ({ referer }) => referer,
   'aws:sourcearn': ({ caller }) => caller.sourceArn,
   'aws:sourceaccount': ({ caller }) => caller.sourceArn?.split(':')[4] || undefined,
-  'aws:principalservicename': ({ caller }) => (caller.type === 'AWSService' ? caller.principalId : undefined),
+  'aws:principalservicename': serviceName,
+  'aws:principalservicenameslist': serviceName,
   'aws:useragent': ({ userAgent }) => userAgent || undefined,
   'aws:requestedregion': ({ region }, target) => target.region ?? region,
   'aws:resourceaccount': (_call, { account }) => account,
   's3:resourceaccount': (_call, { account }) => account,
-  'aws:principalaccount': ({ caller }) => caller.account,
-  'aws:principalarn': ({ caller }) => principalArnOf(caller) || undefined,
+  'aws:principalaccount': principalAccount,
+  'aws:principalarn': ({ caller }) => (isUnsigned(caller) ? undefined : principalArnOf(caller) || undefined),
   'aws:principaltype': ({ caller }) => principalTypes[caller.type],
   'aws:principalisawsservice': ({ caller }) =>
     isUnsigned(caller) ? undefined : String(caller.type === 'AWSService'),
@@ -36,12 +63,12 @@ const globalKeys: Readonly<Record<string, Value>> = {
   // MFA is not supported. As on AWS, the key is present only for temporary credentials.
   'aws:multifactorauthpresent': ({ caller }) => (caller.session === undefined ? undefined : 'false'),
   'aws:sourceidentity': ({ caller }) => caller.session?.sourceIdentity,
-  'aws:federatedprovider': ({ caller }) => caller.session?.provider ?? caller.webIdentity?.provider,
+  'aws:federatedprovider': federatedProvider,
   'aws:viaawsservice': ({ caller }) => String(caller.invokedBy !== undefined),
   'aws:calledviafirst': ({ caller }) => caller.invokedBy,
   'aws:calledvialast': ({ caller }) => caller.invokedBy,
   'aws:calledvia': ({ caller }) => caller.invokedBy,
-  'kms:calleraccount': ({ caller }) => caller.account,
+  'kms:calleraccount': principalAccount,
   'kms:grantisforawsresource': ({ caller }) => String(caller.invokedBy !== undefined),
   'kms:viaservice': ({ caller, region }) =>
     caller.invokedBy?.replace('.amazonaws.com', `.${region}.amazonaws.com`),
@@ -88,7 +115,7 @@ export const requestContext = (
     if (key.startsWith(PRINCIPAL_TAG)) return listOf(tags.get(key.slice(PRINCIPAL_TAG.length)));
     if (read.has(key)) return read.get(key);
     const ofProvider = valueOfProvider(call.caller, key);
-    if (ofProvider !== undefined) return [ofProvider];
+    if (ofProvider !== undefined) return ofProvider;
     const value = target.conditions?.(key);
     if (value instanceof Promise) throw new ValueIsPending(key, value);
     return value;
@@ -96,12 +123,13 @@ export const requestContext = (
 });
 
 /** Returns a claim that the session retains from its web identity token, for a key such as `token.example.com:sub`. */
-function valueOfProvider({ session }: Call['caller'], key: string): string | undefined {
-  const { provider, audience, subject } = session ?? {};
+function valueOfProvider({ session }: Call['caller'], key: string): ConditionValues {
+  const { provider, audience, subject, amr } = session ?? {};
   if (provider === undefined) return undefined;
   const issuer = provider.toLowerCase();
-  if (key === `${issuer}:aud`) return audience;
-  return key === `${issuer}:sub` ? subject : undefined;
+  if (key === `${issuer}:aud`) return listOf(audience);
+  if (key === `${issuer}:amr`) return amr;
+  return key === `${issuer}:sub` ? listOf(subject) : undefined;
 }
 
 const listOf = (value: string | undefined): readonly string[] | undefined =>

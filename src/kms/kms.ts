@@ -1,6 +1,7 @@
 /** The dependencies of KMS operations. `server/` composes them. */
 import type { Call } from '../core/call.ts';
 import type { Region } from '../core/ids.ts';
+import type { Authorizer } from '../identity/authorizer.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import type { Recipients } from './attestation/recipients.ts';
@@ -39,6 +40,8 @@ export interface Kms {
   readonly rows: Rows;
   readonly keys: Keys;
   readonly keyQuota: KeyQuota;
+  /** Decides the lockout safety check. */
+  readonly authorizer: Authorizer;
   readonly principals: Principals;
   /** Whether callers may choose the ids of their keys. */
   readonly takesChosenIds: boolean;

@@ -1,7 +1,7 @@
 /** The state of one call in the pipeline. */
 
 import { randomUUID } from 'node:crypto';
-import type { Call, Caller, CallRecord } from '../core/call.ts';
+import type { Call, Caller, CallRecord, Signature } from '../core/call.ts';
 import type { AccountId, Region } from '../core/ids.ts';
 import { StepBudget } from '../core/step-budget.ts';
 import { isConflict } from '../store/conflict.ts';
@@ -23,6 +23,8 @@ export interface CallFacts {
   readonly sourceIp: string;
   readonly userAgent: string;
   readonly tlsVersion: string | undefined;
+  readonly referer?: string | undefined;
+  readonly signature?: Signature | undefined;
   readonly stream?: RequestBody | undefined;
   readonly chosenId?: string;
   /** Whether Lockholm makes the call, as a step of another call or of a job. */
@@ -59,6 +61,8 @@ export class PipelineCall implements Call<RowsChange> {
   readonly sourceIp: string;
   readonly userAgent: string;
   readonly tlsVersion: string | undefined;
+  readonly referer: string | undefined;
+  readonly signature: Signature | undefined;
   readonly chosenId: string | undefined;
   record: CallRecord = emptyRecord();
   budget: StepBudget;
@@ -88,6 +92,8 @@ export class PipelineCall implements Call<RowsChange> {
     this.sourceIp = facts.sourceIp;
     this.userAgent = facts.userAgent;
     this.tlsVersion = facts.tlsVersion;
+    this.referer = facts.referer;
+    this.signature = facts.signature;
     this.chosenId = facts.chosenId;
     // An internal call is a step of work that was already admitted, so it is never throttled.
     this.admission = facts.isInternal ? 'authorised' : 'refused';

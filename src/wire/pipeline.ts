@@ -236,7 +236,7 @@ export class Pipeline {
 
   #callOf(
     { head, requestId, route, stream }: Request,
-    { caller, region, account }: Authenticated,
+    { caller, region, account, signature }: Authenticated,
   ): PipelineCall {
     const facts = {
       bound: route.bound,
@@ -247,6 +247,8 @@ export class Pipeline {
       account,
       ...this.#parts.clientOf(head),
       userAgent: head.get('user-agent') ?? '',
+      referer: head.get('referer'),
+      signature,
       stream,
     };
     return new PipelineCall(facts, this.#commit);

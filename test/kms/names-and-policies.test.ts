@@ -373,7 +373,7 @@ test('a policy that is malformed, or that would lock its author out, is refused 
     statement({}).replace('"Statement":', '"Id":"a","Id":"b","Statement":'),
     statement({ Condition: {} }).replace('{}', '{"Bool":{"a":"true"},"\\u0042ool":{"a":"false"}}'),
     statement({ Principal: { AWS: 'arn:aws:iam::999999999999:root' } }),
-    statement({ Condition: { Bool: { 'aws:SecureTransport': 'true' } } }),
+    statement({ Condition: { Bool: { 'aws:SecureTransport': 'false' } } }),
   ];
   for (const Policy of bad) {
     assert.equal(await code('PutKeyPolicy', { KeyId, Policy }), 'MalformedPolicyDocumentException', Policy);

@@ -15,6 +15,7 @@ import type { JsonObject } from '../../src/core/json.ts';
 import { StepBudget } from '../../src/core/step-budget.ts';
 import { Directory } from '../../src/identity/iam/directory.ts';
 import { iamService } from '../../src/identity/iam/service.ts';
+import { PolicyAuthorizer } from '../../src/identity/policy-authorizer.ts';
 import type { KeyRecord } from '../../src/kms/key.ts';
 import type { Kms } from '../../src/kms/kms.ts';
 import { newKey, SYMMETRIC } from '../../src/kms/new-key.ts';
@@ -128,6 +129,7 @@ export async function startNode(
   const keyStores = bindKeyStores({ ...noClusters, rows, engine, events, clock, erase });
   const lastUsage = { trackingStart: 0, get: () => undefined };
   const kms = bindKms({
+    authorizer: new PolicyAuthorizer({ rows, bindsRoot: () => true }),
     rows,
     engine,
     events,

@@ -80,6 +80,7 @@ type Given = Partial<
     readonly attestationRoots: string;
     readonly limitsRequests: () => boolean;
     readonly takesChosenIds: boolean;
+    readonly bindsRoot: () => boolean;
   }
 >;
 
@@ -88,6 +89,7 @@ export async function startKms({
   attestationRoots,
   limitsRequests = () => false,
   takesChosenIds = false,
+  bindsRoot = () => true,
   ...given
 }: Given = {}): Promise<TestKms> {
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-kms-'));
@@ -104,6 +106,7 @@ export async function startKms({
   const erase = coalesceRuns(() => store.erase());
   const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
   const kms = bindKms({
+    authorizer: new PolicyAuthorizer({ rows, bindsRoot }),
     rows,
     engine,
     events,
@@ -126,7 +129,7 @@ export async function startKms({
     rows,
     journal,
     encodeEvent,
-    authorizer: new PolicyAuthorizer({ rows, bindsRoot: () => true }),
+    authorizer: kms.authorizer,
     clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
     clock,
     log,

@@ -33,6 +33,7 @@ export const createCluster = onAccount<CreateClusterRequest, CreateClusterRespon
     'SubnetIds',
     'TagList',
   ],
+  sourceBackup: ({ SourceBackupId }) => SourceBackupId && backupIdIn(SourceBackupId),
   async run(input, call, parts) {
     const cluster = await newCluster(input, call, parts);
     const counted = await parts.clusters.counted(call);
@@ -91,13 +92,15 @@ async function newCluster(
   };
 }
 
+const backupIdIn = (idOrArn: string): string => idOrArn.slice(idOrArn.lastIndexOf('/') + 1);
+
 /** The backup that SourceBackupId names by id or ARN. Backups of other accounts and Regions are not found. */
 async function sourceBackup(
   idOrArn: string,
   accountRegion: AccountRegion,
   { backups }: CloudHsm,
 ): Promise<BackupRecord> {
-  const id = idOrArn.slice(idOrArn.lastIndexOf('/') + 1);
+  const id = backupIdIn(idOrArn);
   if (idOrArn !== id && idOrArn !== backupArn(accountRegion, id)) throw noBackup(idOrArn);
   const { value } = await backups.require(accountRegion, id);
   if (value.state !== 'READY')

@@ -2,8 +2,7 @@
  * Authentication for `--dev`: any signature is accepted, and the access key id alone identifies the caller. Policies,
  * the expiry of sessions and presigned URLs, and payload hashes are still enforced.
  */
-
-import type { Caller } from '../../core/call.ts';
+import type { Caller, Signature } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
@@ -17,6 +16,7 @@ import { type Credential, parseAuthorization } from '../sigv4/authorization.ts';
 import { ANY_SIGNATURE, SIGNED_CHUNKS } from '../sigv4/chunk-signatures.ts';
 import { isPresigned, parsePresigned } from '../sigv4/presigned.ts';
 import { parseSignedForm } from '../sigv4/signed-form.ts';
+import { signatureTime } from '../sigv4/time.ts';
 import {
   authorizationHeader,
   checkPayloadHash,
@@ -58,38 +58,48 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   async authenticate(head: HttpHead, service: string, payloadHash: string): Promise<Authenticated> {
     refuseCrossSiteRequest(head, this.#parts.domain);
     const policy = this.#policies.get(service) ?? standardPolicy;
-    const { credential, token } = this.#claimed(head, policy, payloadHash);
+    const { credential, token, signature } = this.#claimed(head, policy, payloadHash);
     const region = servedRegion(credential, policy, this.#parts.regions);
     if (region === undefined) throw new UnservedRegion(credential.regionText);
     const caller = await this.#callerOf(credential.accessKeyId, token);
-    return { caller, region, ...(payloadHash.startsWith(SIGNED_CHUNKS) && { chunkSeed: ANY_SIGNATURE }) };
+    return {
+      caller,
+      region,
+      signature,
+      ...(payloadHash.startsWith(SIGNED_CHUNKS) && { chunkSeed: ANY_SIGNATURE }),
+    };
   }
 
   async authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated> {
     refuseCrossSiteRequest(head, this.#parts.domain);
-    const { credential } = parseSignedForm(form).terms;
+    const { terms, time } = parseSignedForm(form);
+    const { credential } = terms;
+    const signature: Signature = { type: 'POST', time: time.ms, payloadHash: 'UNSIGNED-PAYLOAD' };
     const region = servedRegion(
       credential,
       this.#policies.get(service) ?? standardPolicy,
       this.#parts.regions,
     );
     if (region === undefined) throw new UnservedRegion(credential.regionText);
-    return { caller: await this.#callerOf(credential.accessKeyId, form.token), region };
+    return { caller: await this.#callerOf(credential.accessKeyId, form.token), region, signature };
   }
 
-  /** Returns the credential and session token from the request's headers or query, without verifying them. */
+  /** Returns the credential, session token and signature from the request's headers or query, without verifying them. */
   #claimed(
     head: HttpHead,
     policy: SigV4Policy,
     payloadHash: string,
-  ): { readonly credential: Credential; readonly token: string | undefined } {
+  ): { readonly credential: Credential; readonly token: string | undefined; readonly signature: Signature } {
     if (policy.presigned && isPresigned(head)) {
-      const { terms, sessionToken } = parsePresigned(head, this.#parts.clock.now());
-      return { credential: terms.credential, token: sessionToken };
+      const { terms, time, sessionToken } = parsePresigned(head, this.#parts.clock.now());
+      const signature: Signature = { type: 'REST-QUERY-STRING', time: time.ms, payloadHash };
+      return { credential: terms.credential, signature, token: sessionToken };
     }
     const { terms } = parseAuthorization(authorizationHeader(head), true);
     checkPayloadHash(head, payloadHash);
-    return { credential: terms.credential, token: head.get('x-amz-security-token') };
+    const time = signatureTime(head)?.ms ?? this.#parts.clock.now();
+    const signature: Signature = { type: 'REST-HEADER', time, payloadHash };
+    return { credential: terms.credential, signature, token: head.get('x-amz-security-token') };
   }
 
   async #callerOf(accessKeyId: string, token: string | undefined): Promise<Caller> {

@@ -3,8 +3,9 @@
  * policies. Source: service authorization reference, "AWS Identity and Access Management (IAM)".
  */
 import type { ConditionValues } from '../../core/call.ts';
-import { parseAccountId } from '../../core/ids.ts';
+import type { AccountId } from '../../core/ids.ts';
 import type { Tag } from '../../core/shapes/iam.ts';
+import { tagCondition } from '../tag-conditions.ts';
 import type { Directory } from './directory.ts';
 import type { EntityKind, Role, User } from './entity.ts';
 import { loadPolicy } from './policy-reference.ts';
@@ -33,52 +34,46 @@ const SEES_BOUNDARY =
 const NAMES_POLICY = /^(?:Attach|Detach)(?:User|Group|Role)Policy$/;
 
 const one = (value: string | undefined): ConditionValues => (value === undefined ? undefined : [value]);
-/** Returns the values of `aws:RequestTag/<key>` or `aws:TagKeys`. `key` must be in lower case. */
-export function requestTags(tags: readonly Tag[] | undefined, key: string): ConditionValues {
-  if (key === 'aws:tagkeys') return tags?.map(({ Key }) => Key);
-  return key.startsWith(REQUEST_TAG) ? tagIn(tags, key.slice(REQUEST_TAG.length)) : undefined;
-}
-const REQUEST_TAG = 'aws:requesttag/';
 
-/** Returns the value of `aws:ResourceTag/<key>` or `iam:ResourceTag/<key>`. `key` must be in lower case. */
-export const resourceTag = (tags: readonly Tag[] | undefined, key: string): ConditionValues =>
-  /^(?:aws|iam):resourcetag\//.test(key) ? tagIn(tags, key.slice(key.indexOf('/') + 1)) : undefined;
-
-const tagIn = (tags: readonly Tag[] | undefined, key: string): ConditionValues =>
-  one(tags?.find(({ Key }) => Key.toLowerCase() === key)?.Value);
+/** Translates the lower-case key `iam:ResourceTag/<name>` to its synonym `aws:ResourceTag/<name>`. */
+export const globalTagKey = (key: string): string => key.replace(/^iam:resourcetag\//, 'aws:resourcetag/');
 
 /** Returns a lookup function for lower-case condition keys. It loads the entity only if a policy needs it. */
-export function iamConditions(operation: string, input: Conditional, resource: string, directory: Directory) {
+export function iamConditions(
+  operation: string,
+  input: Conditional,
+  resource: string,
+  account: AccountId,
+  directory: Directory,
+) {
   return (key: string): ConditionValues | Promise<ConditionValues> => {
-    const [name = '', tag = ''] = [key.split('/', 1)[0], key.slice(key.indexOf('/') + 1)];
-    switch (name) {
-      case 'aws:requesttag':
-        return requestTags(input.Tags, key);
-      case 'aws:tagkeys':
-        return requestTags(input.Tags, key) ?? input.TagKeys;
+    const tags = { resource: undefined, added: input.Tags, removed: input.TagKeys };
+    switch (key.split('/', 1)[0]) {
       case 'aws:resourcetag':
       case 'iam:resourcetag':
-        return findByArn(directory, resource).then((entity) => tagIn(entity?.tags, tag));
+        return findByArn(directory, account, resource).then((entity) =>
+          tagCondition(globalTagKey(key), { ...tags, resource: entity?.tags }),
+        );
       case 'iam:policyarn':
         return NAMES_POLICY.test(operation) ? one(input.PolicyArn) : undefined;
       case 'iam:permissionsboundary':
         if (input.PermissionsBoundary !== undefined) return [input.PermissionsBoundary];
-        return SEES_BOUNDARY.test(operation) ? boundaryOf(directory, resource) : undefined;
+        return SEES_BOUNDARY.test(operation) ? boundaryOf(directory, account, resource) : undefined;
       default:
-        return undefined;
+        return tagCondition(key, tags);
     }
   };
 }
 
-async function findByArn(directory: Directory, arn: string) {
+async function findByArn(directory: Directory, account: AccountId, arn: string) {
   const [, owner = '', kind = '', path = ''] = /^arn:aws:iam::([0-9]{12}):([a-z-]+)\/(.+)$/.exec(arn) ?? [];
-  const account = parseAccountId(owner);
-  if (account === undefined || !isKind(kind)) return undefined;
+  // A caller can name any ARN, and must not learn the tags of another account's entities through its own policies.
+  if (owner !== account || !isKind(kind)) return undefined;
   const name = kind === 'oidc-provider' ? path : path.slice(path.lastIndexOf('/') + 1);
   return (await directory.find(account, kind, name))?.value;
 }
 
-async function boundaryOf(directory: Directory, arn: string): Promise<ConditionValues> {
-  const { boundary = null } = ((await findByArn(directory, arn)) ?? {}) as Partial<User | Role>;
+async function boundaryOf(directory: Directory, account: AccountId, arn: string): Promise<ConditionValues> {
+  const { boundary = null } = ((await findByArn(directory, account, arn)) ?? {}) as Partial<User | Role>;
   return boundary === null ? undefined : one((await loadPolicy(directory, boundary))?.arn);
 }

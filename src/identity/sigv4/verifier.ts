@@ -4,7 +4,7 @@
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { Caller } from '../../core/call.ts';
+import type { Signature } from '../../core/call.ts';
 import { type Clock, DAY_MS } from '../../core/clock.ts';
 import { accessDenied, ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
@@ -24,7 +24,7 @@ import {
   termsPrefix,
 } from './authorization.ts';
 import { type Collapsed, canonicalRequest, type PathStyle, stringToSign } from './canonical.ts';
-import { type ChunkSeed, SIGNED_CHUNKS } from './chunk-signatures.ts';
+import { SIGNED_CHUNKS } from './chunk-signatures.ts';
 import { isPresigned, parsePresigned } from './presigned.ts';
 import { EMPTY_HEAD, parseSignedForm } from './signed-form.ts';
 import { type SigningKey, SigningKeys } from './signing-keys.ts';
@@ -90,14 +90,23 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     this.#checkSignedHeaders(head, terms, policy);
     checkPayloadHash(head, payloadHash);
     const chunks = payloadHash.startsWith(SIGNED_CHUNKS);
-    const signed = { head, terms, signature, time, payloadHash, path: policy.path, chunks };
+    const signed: SignedRequest = {
+      type: 'REST-HEADER',
+      head,
+      terms,
+      signature,
+      time,
+      payloadHash,
+      path: policy.path,
+      chunks,
+    };
     const token = head.get('x-amz-security-token');
     if (token !== undefined) return this.#authenticateSession(signed, token, region, now);
     const key = this.#keys.cached(terms.credential, now);
     if (key === undefined) return this.#load(signed, region, now);
-    const caller = verifySignature(signed, key);
+    const sender = verifySignature(signed, key, region);
     if (!seen) this.#remember(terms);
-    return chunks ? { caller, region, ...seedOf(signed, key) } : { caller, region };
+    return sender;
   }
 
   /** A form's signature may be up to seven days old. The caller must check the expiration in the signed policy. */
@@ -107,20 +116,19 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const region = this.#checkScope(terms.credential, service, time, this.#policyOf(service));
     if (Math.abs(now - time.ms) > MAX_FORM_AGE) throw accessDenied('Request has expired');
     const signed: SignedRequest = {
+      type: 'POST',
       head: EMPTY_HEAD,
       terms,
       signature,
       time,
-      payloadHash: '',
+      payloadHash: 'UNSIGNED-PAYLOAD',
       path: 'encoded-once',
       chunks: false,
       text: form.text,
     };
     if (form.token !== undefined) return this.#authenticateSession(signed, form.token, region, now);
     const key = this.#keys.cached(terms.credential, now);
-    return key === undefined
-      ? this.#load(signed, region, now)
-      : { caller: verifySignature(signed, key), region };
+    return key === undefined ? this.#load(signed, region, now) : verifySignature(signed, key, region);
   }
 
   #policyOf(service: string): SigV4Policy {
@@ -141,6 +149,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     this.#checkSignedHeaders(head, terms, policy);
     const signed: SignedRequest = {
       ...presigned,
+      type: 'REST-QUERY-STRING',
       payloadHash: payloadHash || 'UNSIGNED-PAYLOAD',
       path: 'encoded-once',
       chunks: false,
@@ -148,7 +157,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     if (sessionToken !== undefined) return this.#authenticateSession(signed, sessionToken, region, now);
     const key = this.#keys.cached(terms.credential, now);
     if (key === undefined) return this.#load(signed, region, now);
-    return { caller: verifySignature(signed, key), region };
+    return verifySignature(signed, key, region);
   }
 
   /** Authenticates temporary credentials. The key is derived from the claims, so a valid signature proves them too. */
@@ -165,9 +174,9 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     if (!isSessionLive(claims, this.#parts.sessionKeys(), now)) throw expired();
     const key = cached ?? (await this.#keys.loadSession(credential, token, claims));
     if (key === undefined) throw unrecognized();
-    const caller = verifySignature(signed, key);
+    const sender = verifySignature(signed, key, region);
     if (cached === undefined) this.#keys.cacheSession(credential, token, key);
-    return { caller, region, ...seedOf(signed, key) };
+    return sender;
   }
 
   /** Rejects for an unknown access key before anything is canonicalised. */
@@ -175,10 +184,10 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const { terms } = signed;
     const key = await this.#keys.load(terms.credential, now);
     if (key === undefined) throw unrecognized();
-    const caller = verifySignature(signed, key);
+    const sender = verifySignature(signed, key, region);
     this.#keys.cache(terms.credential, key);
     this.#remember(terms);
-    return { caller, region, ...seedOf(signed, key) };
+    return sender;
   }
 
   /** Caches only headers with a valid signature, so that attackers cannot evict them. */
@@ -233,6 +242,7 @@ export function servedRegion(
 
 /** A request with its parsed, still unverified signature. */
 interface SignedRequest {
+  readonly type: Signature['type'];
   readonly head: HttpHead;
   readonly terms: SignatureTerms;
   readonly signature: string;
@@ -245,18 +255,19 @@ interface SignedRequest {
   readonly text?: string;
 }
 
-function seedOf(
-  { terms, signature, time, chunks }: SignedRequest,
-  { key }: SigningKey,
-): { readonly chunkSeed?: ChunkSeed } {
-  return chunks ? { chunkSeed: { key, signature, time: time.text, scope: terms.credential.scope } } : {};
+function senderOf(signed: SignedRequest, { key, caller }: SigningKey, region: Region): Authenticated {
+  const { type, terms, signature, time, payloadHash, chunks } = signed;
+  const sender = { caller, region, signature: { type, time: time.ms, payloadHash } };
+  if (!chunks) return sender;
+  return { ...sender, chunkSeed: { key, signature, time: time.text, scope: terms.credential.scope } };
 }
 
-/** Returns the key's caller if the signature is valid, and throws InvalidSignatureException otherwise. */
-function verifySignature(signed: SignedRequest, key: SigningKey): Caller {
+/** Returns the sender if the signature is valid, and throws InvalidSignatureException otherwise. */
+function verifySignature(signed: SignedRequest, key: SigningKey, region: Region): Authenticated {
   const matches = (collapsed?: Collapsed): boolean =>
     signatureMatches(key, textToSign(signed, collapsed), signed.signature);
-  if (matches() || (signed.head.values.some(hasTab) && matches('spaces'))) return key.caller;
+  if (matches() || (signed.head.values.some(hasTab) && matches('spaces')))
+    return senderOf(signed, key, region);
   throw mismatch();
 }
 

@@ -67,19 +67,21 @@ export class WebIdentityVerifier {
     const now = Math.floor(this.#parts.clock.now() / 1000);
     const { payload } = await jwtVerify(token, keys, {
       issuer,
-      audience: [...audiences],
       algorithms: ALGORITHMS,
       currentDate: new Date(now * 1000),
       clockTolerance: CLOCK_TOLERANCE,
       maxTokenAge: MAX_AGE - CLOCK_TOLERANCE,
-      requiredClaims: ['sub', 'iat', 'exp'],
+      requiredClaims: ['aud', 'sub', 'iat', 'exp'],
     }).catch((error: unknown) => {
       throw refusalOf(error, now);
     });
     // Like AWS, grant no tolerance here: a token that has expired may have leaked.
     if (payload.exp === undefined || payload.exp <= now) throw expired(payload, now);
-    const audience =
-      [payload.aud].flat().find((each) => each !== undefined && audiences.includes(each)) ?? '';
+    // The authorised party takes the place of the audience (IAM user guide, "Available keys for AWS OIDC federation").
+    const audience = [payload.azp ?? payload.aud]
+      .flat()
+      .find((each): each is string => typeof each === 'string' && audiences.includes(each));
+    if (audience === undefined) throw invalidToken('Incorrect token audience');
     const { sub: subject } = payload;
     if (typeof subject !== 'string' || subject === '' || subject.length > MAX_SUBJECT)
       throw invalidToken(`The claim sub must have 1 to ${MAX_SUBJECT} characters.`);
@@ -91,14 +93,21 @@ export class WebIdentityVerifier {
   }
 }
 
-const comparable = (payload: JWTPayload): WebIdentity['claims'] =>
-  new Map(
-    Object.entries(payload).flatMap(([name, value]) => {
-      const values: unknown[] = [value].flat();
-      const isComparable = values.every((each) => ['string', 'number', 'boolean'].includes(typeof each));
-      return isComparable ? [[name.toLowerCase(), values.map(String)] as const] : [];
-    }),
-  );
+/** Returns the claims by the names in condition keys. A member of an object is named like `google/organization_number`. */
+function comparable(payload: JWTPayload): WebIdentity['claims'] {
+  const claims = new Map<string, readonly string[]>();
+  const add = (name: string, value: unknown): void => {
+    const key = name.toLowerCase();
+    const values = [value].flat().filter((each) => typeof each !== 'object');
+    // Claims whose names differ only in case share a key, and neither may hide the other.
+    if (values.length > 0) claims.set(key, [...(claims.get(key) ?? []), ...values.map(String)]);
+  };
+  for (const [name, value] of Object.entries(payload)) {
+    if (typeof value !== 'object' || Array.isArray(value)) add(name, value);
+    else for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);
+  }
+  return claims.set('oaud', [payload.aud].flat().map(String));
+}
 
 const withoutSlash = (url: string): string => url.replace(/\/$/, '');
 

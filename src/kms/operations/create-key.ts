@@ -32,18 +32,13 @@ export const createKey = onAccount<CreateKeyRequest, CreateKeyResponse>({
     'Tags',
   ],
   conditions: { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' },
-  newKey: (input, { region }) => ({
-    region,
-    keySpec: specOf(input),
-    usage: input.KeyUsage ?? 'ENCRYPT_DECRYPT',
-    origin: input.Origin ?? 'AWS_KMS',
-    multiRegion: input.MultiRegion ?? false,
-  }),
+  newKey: requestedKey,
   alsoNeeds: ({ Tags: tags = [], MultiRegion }, call) => newKeyTagTarget(tags, call, newKeyId(MultiRegion)),
   async run(input, call, kms) {
     const kind = requireSupportedKind(input);
     // The key has no id yet, so check against a random ARN, which only a wildcard can match.
-    const policy = await newKeyPolicy(input, keyArn(call, newKeyId(input.MultiRegion)), call, kms);
+    const arn = keyArn(call, newKeyId(input.MultiRegion));
+    const policy = await newKeyPolicy(input, { arn, newKey: requestedKey(input, call) }, call, kms);
     const tags = input.Tags ?? [];
     requireValidTags(tags);
     const id = await chosenKeyId(call, input, kms);
@@ -71,6 +66,18 @@ export const createKey = onAccount<CreateKeyRequest, CreateKeyResponse>({
     }
   },
 });
+
+/** Returns the properties of the new key that policies can test. */
+function requestedKey(input: CreateKeyRequest, { region }: KmsCall) {
+  return {
+    region,
+    keySpec: specOf(input),
+    usage: input.KeyUsage ?? 'ENCRYPT_DECRYPT',
+    origin: input.Origin ?? 'AWS_KMS',
+    multiRegion: input.MultiRegion ?? false,
+    tags: input.Tags ?? [],
+  };
+}
 
 async function buildKey(
   { Origin: origin, CustomKeyStoreId: id }: CreateKeyRequest,

@@ -2,7 +2,7 @@ import type { PutKeyPolicyRequest } from '../../core/shapes/kms.ts';
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
-import { requireAcceptablePolicy, requirePolicyName, withPrincipalIds } from '../rules/key-policy.ts';
+import { newKeyPolicy, requirePolicyName } from '../rules/key-policy.ts';
 
 /** KMS API reference, "PutKeyPolicy". */
 export const putKeyPolicy = onKey<PutKeyPolicyRequest, void>({
@@ -15,9 +15,7 @@ export const putKeyPolicy = onKey<PutKeyPolicyRequest, void>({
   audit: ['KeyId', 'PolicyName', 'Policy', 'BypassPolicyLockoutSafetyCheck'],
   async run(input, call, key, kms) {
     requirePolicyName(input.PolicyName);
-    const bypass = input.BypassPolicyLockoutSafetyCheck ?? false;
-    requireAcceptablePolicy(input.Policy, arnOf(key.value), call.caller, bypass);
-    const policy = await withPrincipalIds(input.Policy, kms);
+    const policy = await newKeyPolicy(input, { arn: arnOf(key.value), key: key.value }, call, kms);
     // A restore needs the unique ids, because a name may belong to another user or role in the backup.
     if (policy !== input.Policy) call.record.additionalEventData = { storedPolicy: policy };
     await call.commit(putKey(key, { policy }));

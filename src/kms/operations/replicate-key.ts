@@ -7,6 +7,7 @@ import type { StoredKey } from '../kms.ts';
 import { isReplica, regionsOf } from '../related-keys.ts';
 import { putReplica, replicaOf } from '../replica.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';
+import type { Subject } from '../rules/condition-values.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
 import { newKeyPolicy } from '../rules/key-policy.ts';
 import { requireKey } from '../rules/key-rule.ts';
@@ -19,6 +20,8 @@ const rule = { action: 'kms:ReplicateKey', state: 'enabled' } as const;
 interface Replication {
   readonly primary: FoundKey;
   readonly region: Region;
+  /** The properties of the replica that policies can test. */
+  readonly newKey: Subject['newKey'];
 }
 
 /**
@@ -35,18 +38,19 @@ export const replicateKey = custom<ReplicateKeyRequest, ReplicateKeyResponse, Re
   },
   async find(input, call, kms) {
     const primary = await findKey(input.KeyId, 'id-or-arn', call, kms);
-    return { primary, region: requireServed(input.ReplicaRegion, kms) };
+    const region = requireServed(input.ReplicaRegion, kms);
+    const key = primary.key?.value;
+    const newKey = key && { ...key, regions: regionsOf(key), region, tags: input.Tags ?? [] };
+    return { primary, region, newKey };
   },
-  targets: ({ primary, region }, call) => [
+  targets: ({ primary, region, newKey }, call) => [
     keyTarget(primary, rule.action, call),
     {
       action: 'kms:CreateKey',
       resource: '*',
       account: call.account,
       region,
-      subject: {
-        newKey: primary.key && { ...primary.key.value, regions: regionsOf(primary.key.value), region },
-      },
+      subject: { newKey },
       members: { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' },
     },
   ],
@@ -59,7 +63,7 @@ export const replicateKey = custom<ReplicateKeyRequest, ReplicateKeyResponse, Re
       region,
     }));
   },
-  async run(input, call, { primary: found, region }, kms) {
+  async run(input, call, { primary: found, region, newKey }, kms) {
     const primary = requireFound(found);
     requirePrimary(primary);
     requireKey(primary, rule, undefined, call);
@@ -67,7 +71,12 @@ export const replicateKey = custom<ReplicateKeyRequest, ReplicateKeyResponse, Re
     if ((await kms.keys.get(accountRegion, primary.value.id)) !== undefined)
       throw alreadyExists('You can create only one replica of each primary key in each AWS Region.');
     const { Description: description = '', Tags: tags = [] } = input;
-    const policy = await newKeyPolicy(input, keyArn(accountRegion, primary.value.id), call, kms);
+    const policy = await newKeyPolicy(
+      input,
+      { arn: keyArn(accountRegion, primary.value.id), newKey },
+      call,
+      kms,
+    );
     requireValidTags(tags);
     const replica = replicaOf(primary.value, { region, description, policy, tags }, call.time);
     const unclaim = await kms.keyQuota.claim(accountRegion, call.time);

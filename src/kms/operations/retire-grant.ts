@@ -44,7 +44,7 @@ export const retireGrant = custom<RetireGrantRequest, void, Found>({
       resource: arnOf(key.value),
       account: key.value.account,
       unnamed: UNNAMED_KEY,
-      subject: { key: key.value },
+      subject: { key: key.value, constraints: grant.value.constraints },
       matchGrant: (caller) => canRetire(caller, grant.value),
     },
   ],

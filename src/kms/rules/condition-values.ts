@@ -7,9 +7,10 @@ import { DAY_MS } from '../../core/clock.ts';
 import type { EncryptionContext } from '../../core/encryption-context.ts';
 import type { Json } from '../../core/json.ts';
 import type { GrantConstraints, RecipientInfo } from '../../core/shapes/kms.ts';
+import { tagCondition, tagKeys, tagValues } from '../../identity/tag-conditions.ts';
 import { isMeasurement } from '../attestation/recipients.ts';
 import type { OperationRow } from '../handler.ts';
-import { arnOf, type KeyFacts, type KeyRecord } from '../key.ts';
+import { arnOf, type KeyFacts, type KeyRecord, type Tag } from '../key.ts';
 import type { Kms } from '../kms.ts';
 import { isReplica } from '../related-keys.ts';
 import { WINDOW_DAYS } from './deletion.ts';
@@ -18,8 +19,6 @@ import { DEFAULT_ROTATION_DAYS } from './rotation.ts';
 type Input = Readonly<Record<string, Json>>;
 
 const CONTEXT = 'kms:encryptioncontext:';
-const RESOURCE_TAG = 'aws:resourcetag/';
-const REQUEST_TAG = 'aws:requesttag/';
 const MAKES_DATA_KEY = /^GenerateDataKey/;
 const DISABLES_KEY = /^(?:DisableKey|ScheduleKeyDeletion)$/;
 
@@ -30,6 +29,7 @@ type KeyTraits = Pick<KeyFacts, 'multiRegion' | 'region' | 'regions'> & {
   readonly origin: string;
   readonly keySpec: string;
   readonly usage: string;
+  readonly tags: readonly Tag[];
 };
 
 const ofKey: Readonly<Record<string, (key: KeyTraits) => ConditionValues>> = {
@@ -64,103 +64,78 @@ export interface Subject {
   readonly alias?: string | undefined;
   /** Whether source and destination are the same key. For ReEncrypt only. */
   readonly staysUnderKey?: boolean;
+  /** The constraints of the grant. For RetireGrant only. */
+  readonly constraints?: GrantConstraints | undefined;
 }
 
 /** Returns the look-up function for lower-case condition keys. The subject is empty for operations without a key. */
 export function conditionValues(
   conditions: OperationRow['conditions'] = {},
   input: Input,
-  { key, newKey, alias, staysUnderKey }: Subject,
+  { key, newKey, alias, staysUnderKey, constraints: ofGrant }: Subject,
   call: Pick<Call, 'account' | 'operation' | 'time'>,
   kms: Kms,
 ): NonNullable<Target['conditions']> {
-  // A policy can test thousands of names, so each list of the request is indexed once.
-  let context: Indexed | undefined;
-  let requestTags: Indexed | undefined;
-  let resourceTags: Indexed | undefined;
-  let constraints: { readonly types: ConditionValues } | undefined;
+  // A policy can test thousands of keys, so these are computed once.
   let members: ReadonlyMap<string, string> | undefined;
+  let context: EncryptionContext | undefined;
   return (asked) => {
     // Few policies test a condition key, so this work is deferred until one does.
     members ??= new Map(Object.entries(conditions).map(([name, member]) => [name.toLowerCase(), member]));
     const member = members.get(asked);
+    const constraints = ofGrant ?? ((input.Constraints ?? {}) as GrantConstraints);
+    // Policies give this time in seconds, whereas decoded inputs have milliseconds.
+    if (member === 'ValidTo' && typeof input.ValidTo === 'number')
+      return one(Math.floor(input.ValidTo / 1000));
     if (member !== undefined) return one(input[member] ?? defaults.get(asked));
     if (asked.startsWith('kms:encryptioncontext')) {
-      context ??= indexed(encryptionContext(input, members));
-      if (asked === 'kms:encryptioncontextkeys') return context.names;
-      return asked.startsWith(CONTEXT) ? context.values.get(asked.slice(CONTEXT.length)) : undefined;
+      context ??= encryptionContext(input, members, constraints);
+      if (asked === 'kms:encryptioncontextkeys') return tagKeys(context);
+      return asked.startsWith(CONTEXT) ? tagValues(context, asked.slice(CONTEXT.length)) : undefined;
     }
     if (isMeasurement(asked) && input.Recipient !== undefined)
       return kms.recipients.measurement(input.Recipient as RecipientInfo, asked, call);
-    if (asked === 'kms:grantconstrainttype') {
-      constraints ??= { types: constraintTypes(input) };
-      return constraints.types;
-    }
-    if (asked === 'kms:grantconstraintsourcearn') return one(constraintsIn(input).SourceArn);
+    if (asked === 'kms:grantconstrainttype') return constraintTypes(constraints);
+    if (asked === 'kms:grantconstraintsourcearn') return one(constraints.SourceArn);
     if (asked === 'kms:encryptionalgorithm' && MAKES_DATA_KEY.test(call.operation))
       return one(defaults.get(asked));
     if (asked === 'kms:requestalias') return one(alias);
     if (asked === 'kms:reencryptonsamekey') return one(staysUnderKey);
-    if (asked === 'aws:tagkeys') return tagsIn(input)?.map(([name]) => name) ?? tagKeysIn(input);
-    if (asked.startsWith(REQUEST_TAG)) {
-      requestTags ??= indexed(tagsIn(input));
-      return requestTags.values.get(asked.slice(REQUEST_TAG.length));
-    }
+    if (asked.startsWith('aws:'))
+      return tagCondition(asked, {
+        resource: (key ?? newKey)?.tags,
+        added: input.Tags as readonly Tag[] | undefined,
+        removed: input.TagKeys as readonly string[] | undefined,
+      });
     if (key === undefined) return newKey && keyValues.get(asked)?.(newKey);
     if (asked === 'kms:trailingdayswithoutkeyusage')
       return DISABLES_KEY.test(call.operation) ? idleDays(key, call.time, kms) : undefined;
     if (asked === 'kms:resourcealiases') return aliasesOf(key, kms);
-    if (asked.startsWith(RESOURCE_TAG)) {
-      resourceTags ??= indexed(key.tags.map(({ TagKey, TagValue }) => [TagKey, TagValue]));
-      return resourceTags.values.get(asked.slice(RESOURCE_TAG.length));
-    }
     return keyValues.get(asked)?.(key);
   };
 }
 
 /**
- * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant they come from
- * the grant's constraints.
+ * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant and RetireGrant
+ * they come from the grant's constraints.
  */
-function encryptionContext(input: Input, members: ReadonlyMap<string, string>): Tags {
+function encryptionContext(
+  input: Input,
+  members: ReadonlyMap<string, string>,
+  { EncryptionContextEquals, EncryptionContextSubset }: GrantConstraints,
+): EncryptionContext {
   const member = members.get('kms:encryptioncontext');
-  const { EncryptionContextEquals, EncryptionContextSubset } = constraintsIn(input);
-  return Object.entries(
-    member === undefined
-      ? { ...EncryptionContextSubset, ...EncryptionContextEquals }
-      : ((input[member] ?? {}) as EncryptionContext),
-  );
+  return member === undefined
+    ? { ...EncryptionContextSubset, ...EncryptionContextEquals }
+    : ((input[member] ?? {}) as EncryptionContext);
 }
-
-type Tags = readonly (readonly [name: string, value: string])[];
-
-interface Indexed {
-  readonly names: ConditionValues;
-  /** By lower-case name. Condition keys are case-insensitive, so several tags can match. */
-  readonly values: ReadonlyMap<string, readonly string[]>;
-}
-
-function indexed(tags: Tags = []): Indexed {
-  const values = new Map<string, string[]>();
-  for (const [name, value] of tags) values.getOrInsert(name.toLowerCase(), []).push(value);
-  return { names: tags.length === 0 ? undefined : tags.map(([name]) => name), values };
-}
-
-const tagsIn = ({ Tags: tags }: Input): Tags | undefined =>
-  (tags as readonly { TagKey: string; TagValue: string }[] | undefined)?.map(
-    ({ TagKey, TagValue }) => [TagKey, TagValue] as const,
-  );
-
-const tagKeysIn = ({ TagKeys: keys }: Input): ConditionValues => keys as ConditionValues;
-
-const constraintsIn = ({ Constraints }: Input): GrantConstraints => (Constraints ?? {}) as GrantConstraints;
 
 /** Returns the values of `kms:GrantConstraintType`. An empty subset is omitted, because it matches every context. */
-function constraintTypes(input: Input): ConditionValues {
-  const { EncryptionContextEquals, EncryptionContextSubset = {} } = constraintsIn(input);
+function constraintTypes(constraints: GrantConstraints): ConditionValues {
+  const { EncryptionContextEquals, EncryptionContextSubset } = constraints;
   const types = [
     ...(EncryptionContextEquals === undefined ? [] : ['EncryptionContextEquals']),
-    ...(Object.keys(EncryptionContextSubset).length === 0 ? [] : ['EncryptionContextSubset']),
+    ...(tagKeys(EncryptionContextSubset) === undefined ? [] : ['EncryptionContextSubset']),
   ];
   return types.length === 0 ? undefined : types;
 }

@@ -1,13 +1,11 @@
 /** Default key policies, and the checks of a new policy: size, syntax, and that the caller is not locked out. */
-import type { Caller } from '../../core/call.ts';
+import type { Target } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, rootArn } from '../../core/ids.ts';
-import { StepBudget } from '../../core/step-budget.ts';
-import { type CompiledStatement, compilePolicy, matchStatement } from '../../identity/policy/compile.ts';
 import { type PolicyDocument, PolicyError, parsePolicy } from '../../identity/policy/document.ts';
-import { principalOf } from '../../identity/principal-of.ts';
 import { limitExceeded, malformedPolicy, noPolicyDocument, validationError } from '../errors.ts';
 import type { Kms, KmsCall } from '../kms.ts';
+import { conditionValues, type Subject } from './condition-values.ts';
 import type { ManagedService } from './managed-services.ts';
 
 /** Bytes: the service quota "Key policy document size". */
@@ -75,21 +73,31 @@ export function requirePolicyName(name: string | undefined): void {
   if (name !== undefined && name !== 'default') throw validationError('Invalid policy name');
 }
 
+interface PolicyRequest {
+  readonly Policy?: string | undefined;
+  readonly BypassPolicyLockoutSafetyCheck?: boolean | undefined;
+}
+
+/** The key that gets a policy: `key` if it exists, otherwise `newKey`. */
+type PolicySubject = Pick<Subject, 'key' | 'newKey'> & { readonly arn: string };
+
 /**
- * Checks a policy's size and syntax and, unless bypassed, that the caller could still change it. `key` is the ARN of
- * the key that gets the policy. Throws MalformedPolicyDocumentException or LimitExceededException.
+ * Validates the policy in a request and returns its stored form, or the default policy if there is none. Stored
+ * policies are never validated again. Throws MalformedPolicyDocumentException or LimitExceededException.
  */
-export function requireAcceptablePolicy(
-  text: string,
-  key: string,
-  caller: Caller,
-  bypassLockoutCheck: boolean,
-): void {
+export async function newKeyPolicy(
+  { Policy: text, BypassPolicyLockoutSafetyCheck: bypass = false }: PolicyRequest,
+  subject: PolicySubject,
+  call: KmsCall,
+  kms: Kms,
+): Promise<string> {
+  if (text === undefined) return defaultKeyPolicy(call.account);
   if (Buffer.byteLength(text) > MAX_POLICY_BYTES)
     throw limitExceeded(`A key policy must not be larger than ${MAX_POLICY_BYTES} bytes.`);
-  const policy = parse(text);
-  if (!bypassLockoutCheck && !letsChangePolicy(policy, key, caller))
-    throw malformedPolicy('The new key policy will not allow you to update the key policy in the future.');
+  refuseOverlyPermissive(parse(text));
+  const policy = await withPrincipalIds(text, kms);
+  if (!bypass) await refuseLockout(policy, subject, call, kms);
+  return policy;
 }
 
 function parse(text: string): PolicyDocument {
@@ -110,54 +118,55 @@ function isJson(text: string): boolean {
   }
 }
 
+/** The prefixes of single-valued condition keys, with the noun for each in AWS's message. */
+const SINGLE_VALUED = [
+  ['kms:encryptioncontext:', 'encryption context'],
+  ['aws:requesttag/', 'tag'],
+] as const;
+
+/** `ForAllValues` is true if the key is absent (KMS developer guide, "Using set operators with condition keys"). */
+function refuseOverlyPermissive({ statements }: PolicyDocument): void {
+  for (const { operator, key } of statements.flatMap(({ conditions }) => conditions)) {
+    const [, noun] = SINGLE_VALUED.find(([prefix]) => key.toLowerCase().startsWith(prefix)) ?? [];
+    if (noun !== undefined && operator.startsWith('ForAllValues:'))
+      throw malformedPolicy(
+        'OverlyPermissiveCondition: Using the ForAllValues set operator with a single-valued condition key matches ' +
+          `requests without the specified ${noun} or with an unspecified ${noun}. To fix, remove ForAllValues.`,
+      );
+  }
+}
+
 /**
- * The lockout safety check: the caller must be able to replace the new policy (KMS developer guide, "Default key
- * policy"). Conditions may evaluate differently next time, so a conditional Allow is ignored and a conditional Deny
- * counts.
+ * The lockout safety check: under the new policy, the caller must be authorised for a PutKeyPolicy that is sent in the
+ * same way as this call (KMS API reference, "PutKeyPolicy").
  */
-function letsChangePolicy(
-  { statements, variables }: PolicyDocument,
-  resource: string,
-  caller: Caller,
-): boolean {
-  const counted = statements
-    .filter(({ effect, conditions }) => effect === 'Deny' || conditions.length === 0)
-    .map((statement) => ({ ...statement, conditions: [] }));
-  const { allow, deny } = compilePolicy({ statements: counted, variables }, 'new');
-  const request = {
-    principal: principalOf(caller),
-    action: 'kms:putkeypolicy',
-    resource,
-    context: new Map(),
-    budget: new StepBudget(),
+async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCall, kms: Kms): Promise<void> {
+  const { region } = subject.key ?? subject.newKey ?? call;
+  // The copy of the record keeps this decision out of the call's event.
+  const next = { ...call, region, operation: 'PutKeyPolicy', record: { ...call.record, allowedBy: [] } };
+  const members = { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' };
+  const target: Target = {
+    action: 'kms:PutKeyPolicy',
+    resource: subject.arn,
+    account: (subject.key ?? call).account,
+    policy,
+    policyIsRequired: true,
+    bindsRoot: true,
+    conditions: conditionValues(members, {}, subject, next, kms),
   };
-  const covers = (statement: CompiledStatement): boolean =>
-    matchStatement(statement, request, false) !== undefined;
-  return allow.some(covers) && !deny.some(covers);
-}
-
-interface PolicyRequest {
-  readonly Policy?: string | undefined;
-  readonly BypassPolicyLockoutSafetyCheck?: boolean | undefined;
-}
-
-/** Validates a new key's policy and returns its stored form, or the default policy. `key` is the key's ARN. */
-export async function newKeyPolicy(
-  { Policy: policy, BypassPolicyLockoutSafetyCheck: bypass = false }: PolicyRequest,
-  key: string,
-  { account, caller }: KmsCall,
-  kms: Kms,
-): Promise<string> {
-  if (policy === undefined) return defaultKeyPolicy(account);
-  requireAcceptablePolicy(policy, key, caller, bypass);
-  return withPrincipalIds(policy, kms);
+  try {
+    await kms.authorizer.authorize(next, target);
+  } catch (error) {
+    if (!(error instanceof ServiceError) || error.code !== 'AccessDeniedException') throw error;
+    throw malformedPolicy('The new key policy will not allow you to update the key policy in the future.');
+  }
 }
 
 /**
  * Replaces the ARNs of users and roles with unique ids, for storage. Throws MalformedPolicyDocumentException for a user
  * or role that does not exist.
  */
-export async function withPrincipalIds(policy: string, { principals }: Kms): Promise<string> {
+async function withPrincipalIds(policy: string, { principals }: Kms): Promise<string> {
   try {
     return await principals.toIds(policy);
   } catch (error) {

@@ -2,6 +2,7 @@
 import type { Region } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
+import type { Authorizer } from '../../identity/authorizer.ts';
 import { Directory } from '../../identity/iam/directory.ts';
 import {
   principalArn,
@@ -37,6 +38,7 @@ export interface KmsParts {
   /** Makes deleted data unrecoverable from the store. Concurrent calls share one run. */
   readonly erase: () => Promise<void>;
   readonly engine: Engine;
+  readonly authorizer: Authorizer;
   readonly events: ServiceEvents;
   readonly lastUsage: LastUsageReader;
   readonly keyStores: BoundKeyStores;
@@ -87,6 +89,7 @@ export function bindKms(parts: KmsParts): Kms {
   };
   return {
     rows,
+    authorizer: parts.authorizer,
     principals: {
       toIds: (policy) => toPrincipalIds(directory, policy),
       toArns: (policy) => toPrincipalArns(directory, policy),

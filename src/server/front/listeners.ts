@@ -5,10 +5,8 @@ import { cloudHsmService } from '../../cloudhsm/service.ts';
 import { metadata as iam } from '../../core/shapes/iam.ts';
 import { metadata as sts } from '../../core/shapes/sts.ts';
 import { DevAuthenticator } from '../../identity/dev/authenticator.ts';
-import { openEnforcement } from '../../identity/enforcement.ts';
 import { Directory } from '../../identity/iam/directory.ts';
 import { iamService } from '../../identity/iam/service.ts';
-import { PolicyAuthorizer } from '../../identity/policy-authorizer.ts';
 import { SigV4Verifier } from '../../identity/sigv4/verifier.ts';
 import { stsService, stsSignatures } from '../../identity/sts/service.ts';
 import { unsignedOperations } from '../../identity/sts/unsigned-operations.ts';
@@ -89,11 +87,7 @@ export async function startListening(
     services.reconciler.isDegraded
       ? 'an HSM cluster is locked or does not run, so KMS keys in it cannot be used: lockholm status'
       : undefined;
-  const enforcement = await openEnforcement(rows);
-  const authorizer = new PolicyAuthorizer({
-    rows,
-    bindsRoot: () => enforcement.isOn,
-  });
+  const { authorizer } = services;
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.journalBudget,
     freeBytes: () => freeSpace(journalPath(data)).bytes,

@@ -2,6 +2,8 @@
 import { readFile } from 'node:fs/promises';
 import { lockholmVersion } from '../../cli/version.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
+import { openEnforcement } from '../../identity/enforcement.ts';
+import { PolicyAuthorizer } from '../../identity/policy-authorizer.ts';
 import { Backups } from '../../operator/backup/backups.ts';
 import { ClusterBackups } from '../../operator/backup/cluster-backups.ts';
 import { finishRestore } from '../../operator/backup/finish-restore.ts';
@@ -33,7 +35,9 @@ export async function startServices(
   const keyStores = bindKeyStores({ rows, engine, events: own, clusters, clock, warn, erase });
   closing.defer(() => keyStores.stores.connections.stop());
   let wake = (): void => undefined;
+  const authorizer = new PolicyAuthorizer({ rows, bindsRoot: (): boolean => enforcement.isOn });
   const kms = bindKms({
+    authorizer,
     rows,
     erase,
     engine,
@@ -57,6 +61,8 @@ export async function startServices(
     });
     log.warn('the data folder was restored from a backup', facts);
   }
+  // A restore can turn enforcement on, so it is read afterwards.
+  const enforcement = await openEnforcement(rows);
   const clusterBackups = new ClusterBackups({ cloudHsm, keyStores: keyStores.keyStores, log: warn });
   const source = {
     store,
@@ -98,7 +104,7 @@ export async function startServices(
   closing.defer(startRotationSchedule(rotation));
   void reconciler.reconcileAll();
   void keyStores.stores.connections.warm();
-  return { kms, cloudHsm, clusters, reconciler, clusterBackups, backups, guard, runner };
+  return { authorizer, kms, cloudHsm, clusters, reconciler, clusterBackups, backups, guard, runner };
 }
 
 const readOptional = async (path: string | null): Promise<string | undefined> =>

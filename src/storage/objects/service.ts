@@ -26,7 +26,7 @@ export interface S3Input {
   readonly key: string;
   /** The value of x-amz-expected-bucket-owner. */
   readonly owner: string | undefined;
-  readonly request: Pick<S3Request, 'head' | 'query' | 'form'>;
+  readonly request: Pick<S3Request, 'head' | 'query'>;
   readonly customerKeys: CustomerKeys;
   /** The result of the operation's own `decode`. */
   readonly input: unknown;
@@ -76,7 +76,6 @@ function build(row: S3Operation, s3: S3): Operation<S3Input, unknown, Resolved> 
       const account = found?.value.account ?? call.account;
       const requestConditions = conditionsOf(
         input.request,
-        call.time,
         async (header) => {
           const upload = await findUpload(
             { name: bucket, key },

@@ -17,6 +17,7 @@ import { onAccount, onNamed, onNew } from '../handler.ts';
 import { pageOf } from '../paging.ts';
 import { toPrincipalIds } from '../principal-ids.ts';
 import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
+import { requireLimitedTrust } from '../shared-issuers.ts';
 
 /** Seconds. */
 const DEFAULT_SESSION = 3600;
@@ -29,6 +30,7 @@ function trustFrom(directory: Directory, document: string): Promise<string> {
   const { statements } = requireTrustPolicy(document);
   if (!statements.every(({ action }) => action.values.every((each) => TRUST_ACTION.test(each))))
     throw malformedPolicy('AssumeRole policy may only specify STS AssumeRole actions.');
+  for (const statement of statements) requireLimitedTrust(statement);
   return toPrincipalIds(directory, document);
 }
 

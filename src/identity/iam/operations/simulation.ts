@@ -19,7 +19,8 @@ import { lowerCase, variablesIn } from '../../policy/pattern.ts';
 import type { Directory } from '../directory.ts';
 import { entityArn, type Group, type Role, type User } from '../entity.ts';
 import { checkingPolicy, invalidInput, noSuchEntity } from '../errors.ts';
-import { onAccount } from '../handler.ts';
+import { type OperationRow, onAccount } from '../handler.ts';
+import type { Iam, IamCall } from '../iam.ts';
 import { type PageRequest, pageOf } from '../paging.ts';
 import { loadPolicy } from '../policy-reference.ts';
 
@@ -174,8 +175,16 @@ export const simulateCustomPolicy = onAccount<SimulateCustomPolicyRequest, unkno
   },
 );
 
-export const simulatePrincipalPolicy = onAccount<SimulatePrincipalPolicyRequest, unknown>(
-  true,
+/** Defines an operation that reads the policies of a user, group or role, and is authorised against that entity. */
+const onPolicySource = <Input extends { readonly PolicySourceArn: string }>(
+  run: (input: Input, call: IamCall, iam: Iam) => Promise<unknown>,
+): OperationRow => ({
+  readOnly: true,
+  resource: ({ PolicySourceArn }: Input) => PolicySourceArn,
+  run,
+});
+
+export const simulatePrincipalPolicy = onPolicySource<SimulatePrincipalPolicyRequest>(
   async (input, { account, budget }, { directory }) => {
     if ((input.PolicyExclusionList ?? []).length > 0)
       throw invalidInput('PolicyExclusionList is not supported.');
@@ -250,8 +259,7 @@ export const getContextKeysForCustomPolicy = onAccount<GetContextKeysForCustomPo
   }),
 );
 
-export const getContextKeysForPrincipalPolicy = onAccount<GetContextKeysForPrincipalPolicyRequest, unknown>(
-  true,
+export const getContextKeysForPrincipalPolicy = onPolicySource<GetContextKeysForPrincipalPolicyRequest>(
   async ({ PolicySourceArn, PolicyInputList = [] }, { account, budget }, { directory }) => {
     const own = await policiesOf(directory, await requireSource(directory, account, PolicySourceArn));
     return {

@@ -33,7 +33,7 @@ export const assumeRoleWithWebIdentity: StsRow<
       ['sts:roleauthorizedbyidp', ['false']],
       ['sts:durationseconds', [String(input.DurationSeconds ?? DEFAULT_DURATION)]],
     ]);
-    const target = trustTarget(ACTION, input.RoleArn, role, (key) => values.get(key));
+    const target = trustTarget(ACTION, input.RoleArn, role, undefined, (key) => values.get(key));
     return { resolved: role, targets: [target] };
   },
   async run(input, { caller, time }, role, sts) {
@@ -51,7 +51,8 @@ export const assumeRoleWithWebIdentity: StsRow<
       throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
     const limits = await sessionLimits(input, account, sts);
     const { issuer, provider, audience, subject } = webIdentity;
-    const identity = { provider, audience, subject };
+    const amr = webIdentity.claims.get('amr');
+    const identity = { provider, audience, subject, ...(amr && { amr }) };
     const claims = {
       type: 'AssumedRole',
       account,

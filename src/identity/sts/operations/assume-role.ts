@@ -1,9 +1,10 @@
 import type { ConditionValues, Target } from '../../../core/call.ts';
 import { parseAccountId } from '../../../core/ids.ts';
 import type { AssumeRoleRequest, AssumeRoleResponse, Tag } from '../../../core/shapes/sts.ts';
-import { requestTags, resourceTag } from '../../iam/conditions.ts';
+import { globalTagKey } from '../../iam/conditions.ts';
 import type { Directory } from '../../iam/directory.ts';
 import { entityArn, type StoredEntity } from '../../iam/entity.ts';
+import { tagCondition } from '../../tag-conditions.ts';
 import { cannotCall, invalid, invalidParameter, refuseMfa } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
 import type { StsRow } from '../operation-table.ts';
@@ -17,7 +18,7 @@ const MAX_CHAINED = 3600;
 export const assumeRole: StsRow<AssumeRoleRequest, AssumeRoleResponse, StoredEntity<'role'> | undefined> = {
   async resolve(input, call, { directory }) {
     const role = await findRole(directory, input.RoleArn);
-    const target = trustTarget('sts:AssumeRole', input.RoleArn, role, conditionsOf(input, call));
+    const target = trustTarget('sts:AssumeRole', input.RoleArn, role, input.Tags, conditionsOf(input, call));
     const targets = [target];
     const { transitive = [], sourceIdentity } = call.caller.session ?? {};
     // Inherited tags require sts:TagSession, just as new ones do (IAM user guide, "Pass session tags").
@@ -120,13 +121,13 @@ const TRUSTS_NOBODY =
 
 /**
  * Returns the target to authorise for assuming a role. A nonexistent role is refused like one that does not trust the
- * caller, which hides whether it exists. `ofRequest` supplies the request's condition values; the role's tags are
- * added.
+ * caller, which hides whether it exists. `ofRequest` supplies the request's condition values, except for tags.
  */
 export function trustTarget(
   action: string,
   arn: string,
   role: StoredEntity<'role'> | undefined,
+  sessionTags: readonly Tag[] | undefined,
   ofRequest: (key: string) => ConditionValues,
 ): Target {
   const account = parseAccountId(arn.split(':')[4] ?? '');
@@ -137,7 +138,9 @@ export function trustTarget(
     account,
     policy: role?.value.trust ?? TRUSTS_NOBODY,
     policyIsRequired: true,
-    conditions: (key) => ofRequest(key) ?? resourceTag(role?.value.tags, key),
+    conditions: (key) =>
+      ofRequest(key) ??
+      tagCondition(globalTagKey(key), { resource: role?.value.tags, added: sessionTags, removed: undefined }),
   };
 }
 
@@ -147,10 +150,10 @@ function conditionsOf(input: AssumeRoleRequest, { caller }: StsCall): (key: stri
     ['sts:externalid', one(input.ExternalId)],
     ['sts:rolesessionname', one(input.RoleSessionName)],
     ['sts:sourceidentity', one(input.SourceIdentity ?? caller.session?.sourceIdentity)],
-    ['sts:durationseconds', one(input.DurationSeconds)],
+    ['sts:durationseconds', one(input.DurationSeconds ?? DEFAULT_DURATION)],
     ['sts:transitivetagkeys', input.TransitiveTagKeys],
   ]);
-  return (key) => values.get(key) ?? requestTags(input.Tags, key);
+  return (key) => values.get(key);
 }
 
 const one = (value: string | number | undefined): ConditionValues =>

@@ -1,5 +1,5 @@
 import type { GetFederationTokenRequest, GetFederationTokenResponse } from '../../../core/shapes/sts.ts';
-import { requestTags } from '../../iam/conditions.ts';
+import { tagCondition } from '../../tag-conditions.ts';
 import { cannotCall } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
 import type { StsRow } from '../operation-table.ts';
@@ -15,7 +15,8 @@ const MAX_OF_ROOT = 3600;
 export const getFederationToken: StsRow<GetFederationTokenRequest, GetFederationTokenResponse, null> = {
   resolve({ Name, Tags = [] }, { account }) {
     const resource = `arn:aws:sts::${account}:federated-user/${Name}`;
-    const target = { resource, account, conditions: (key: string) => requestTags(Tags, key) };
+    const tags = { resource: undefined, added: Tags, removed: undefined };
+    const target = { resource, account, conditions: (key: string) => tagCondition(key, tags) };
     const targets = [{ ...target, action: 'sts:GetFederationToken' }];
     // Policies can grant access by tag, so tags need a permission (IAM user guide, "Pass session tags in AWS STS").
     if (Tags.length > 0) targets.push({ ...target, action: 'sts:TagSession' });

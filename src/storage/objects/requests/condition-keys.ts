@@ -1,6 +1,7 @@
 /** The policy condition keys of S3 requests (service authorization reference, "Condition keys for Amazon S3"). */
 import type { ConditionValues } from '../../../core/call.ts';
 import { DAY_MS } from '../../../core/clock.ts';
+import { tagCondition, tagKeys, tagValues } from '../../../identity/tag-conditions.ts';
 import type { ObjectLock } from '../lock.ts';
 import type { Tags } from '../tags.ts';
 import { COPY_SOURCE, copySource } from './copy-source.ts';
@@ -13,7 +14,6 @@ const ENCRYPTION = 'x-amz-server-side-encryption';
 const CUSTOMER = `${ENCRYPTION}-customer-`;
 /** Headers with secrets are hidden, because the author of a policy could guess them one character at a time. */
 const SECRET_HEADER = /-encryption-customer-key|^x-amz-security-token$/;
-const HASH = 's3:x-amz-content-sha256';
 const parameters: ReadonlyMap<string, string> = new Map([
   ['s3:prefix', 'prefix'],
   ['s3:delimiter', 'delimiter'],
@@ -21,12 +21,10 @@ const parameters: ReadonlyMap<string, string> = new Map([
 ]);
 const CREATES = 's3:objectcreationoperation';
 const REQUEST_TAG = 's3:requestobjecttag/';
-const REQUEST_BUCKET_TAG = 'aws:requesttag/';
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** The actions that support `s3:ExistingObjectTag`. */
 const SEES_TAGS =
   /^s3:(?:Get|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption)/;
-const DATE = /^(\d{4})(\d{2})(\d{2})T(\d{2})(\d{2})(\d{2})Z$/;
 
 interface Requested {
   readonly tags: Tags | undefined;
@@ -37,14 +35,13 @@ interface Requested {
 }
 
 /**
- * Returns a lookup function for the request's condition keys, in lower case. `time` is the arrival time in milliseconds
- * since the epoch. `uploadHeader` returns an encryption header of the request's multipart upload, since parts do not
- * repeat them. `requested` returns values from the decoded input.
+ * Returns a lookup function for the request's condition keys, in lower case. `uploadHeader` returns an encryption header
+ * of the request's multipart upload, since parts do not repeat them. `requested` returns values from the decoded input.
+ * The keys that describe the signature are in identity/request-context.ts.
  */
 export const conditionsOf =
   (
-    { head, query, form }: Pick<S3Request, 'head' | 'query' | 'form'>,
-    time: number,
+    { head, query }: Pick<S3Request, 'head' | 'query'>,
     uploadHeader: (header: string) => Promise<string | undefined>,
     requested: () => Requested,
   ): ConditionsOf =>
@@ -60,46 +57,23 @@ export const conditionsOf =
     }
     if (header?.startsWith(ENCRYPTION) && !header.startsWith(CUSTOMER) && query.has('uploadId'))
       return uploadHeader(header).then(listOf);
-    if (header?.startsWith(ENCRYPTION) && head.get(header) === undefined)
-      return listOf(requested().encryption?.[header]);
-    if (header !== undefined && (key !== HASH || head.get(header) !== undefined))
-      return listOf(head.get(header));
-    if (key.startsWith(REQUEST_TAG)) return tagIn(requested().tags, key.slice(REQUEST_TAG.length));
-    if (key.startsWith(REQUEST_BUCKET_TAG))
-      return tagIn(requested().bucketTags, key.slice(REQUEST_BUCKET_TAG.length));
-    const signed = query.get('X-Amz-Date');
-    const isSigned = signed !== undefined || head.get('authorization') !== undefined || form?.has('policy');
+    if (header?.startsWith(ENCRYPTION)) return listOf(requested().encryption?.[header] ?? head.get(header));
+    if (header !== undefined) return listOf(head.get(header));
+    if (key.startsWith(REQUEST_TAG)) return tagValues(requested().tags, key.slice(REQUEST_TAG.length));
     switch (key) {
       case CREATES:
         return [String(!query.has('uploads') && !query.has('partNumber'))];
       case 's3:requestobjecttagkeys':
-        return Object.keys(requested().tags ?? {});
-      case 'aws:tagkeys':
-        return [...Object.keys(requested().bucketTags ?? {}), ...(requested().removedBucketTags ?? [])];
+        return tagKeys(requested().tags);
       case 's3:locationconstraint':
         return listOf(requested().location);
-      case 'aws:referer':
-        return listOf(head.get('referer'));
-      case 's3:authtype':
-        if (form?.has('policy')) return ['POST'];
-        return isSigned ? [signed === undefined ? 'REST-HEADER' : 'REST-QUERY-STRING'] : undefined;
-      case 's3:signatureversion':
-        return isSigned ? ['AWS4-HMAC-SHA256'] : undefined;
-      case 's3:signatureage':
-        return listOf(ageOf(signed ?? form?.get('x-amz-date') ?? head.get('x-amz-date'), time));
-      case HASH:
-        // A signature in the query or in a form does not cover the body.
-        return isSigned && head.get('authorization') === undefined ? ['UNSIGNED-PAYLOAD'] : undefined;
-      default:
-        return undefined;
+      default: {
+        const { bucketTags: added, removedBucketTags: removed } = requested();
+        // Policies see the tags of a bucket only after PutBucketAbac, which is not supported.
+        return tagCondition(key, { resource: undefined, added, removed });
+      }
     }
   };
-
-/** Condition keys are case-insensitive, so one key can match several tags. */
-function tagIn(tags: Tags = {}, key: string): ConditionValues {
-  const found = Object.entries(tags).filter(([name]) => name.toLowerCase() === key);
-  return found.length === 0 ? undefined : found.map(([, value]) => value);
-}
 
 /** Adds the condition keys of the requested lock. `time` is the request time in milliseconds since the epoch. */
 export const withLock =
@@ -131,14 +105,8 @@ export const withObject =
     if (key === 's3:versionid') return listOf(version);
     if (key === CREATES && action !== 's3:PutObject') return undefined;
     return key.startsWith(EXISTING_TAG) && SEES_TAGS.test(action)
-      ? existing().then((tags) => tagIn(tags, key.slice(EXISTING_TAG.length)))
+      ? existing().then((tags) => tagValues(tags, key.slice(EXISTING_TAG.length)))
       : conditions(key);
   };
-
-/** Milliseconds since the request was signed. */
-function ageOf(date: string | undefined, time: number): string | undefined {
-  const signed = Date.parse(date?.replace(DATE, '$1-$2-$3T$4:$5:$6Z') ?? '');
-  return Number.isNaN(signed) ? undefined : String(Math.max(0, time - signed));
-}
 
 const listOf = (value: string | undefined): ConditionValues => (value === undefined ? undefined : [value]);

@@ -1,0 +1,51 @@
+/** Calls the operations of the JSON and query services by their action names, and returns the undecoded replies. */
+import assert from 'node:assert/strict';
+import type { Reachable } from '../clients/environment.ts';
+import { type S3Options, type S3Reply, s3Caller } from '../storage/s3-raw.ts';
+
+const targets: Readonly<Record<string, string>> = { kms: 'TrentService', cloudhsm: 'BaldrApiService' };
+const versions: Readonly<Record<string, string>> = { iam: '2010-05-08', sts: '2011-06-15' };
+
+/** `action` is the service and the operation, such as `iam:GetUser`. */
+export type AnyCall = (action: string, input?: object, options?: S3Options) => Promise<S3Reply>;
+
+export function anyCaller(server: Reachable): AnyCall {
+  const send = s3Caller(server);
+  return (action, input = {}, options = {}) => {
+    const [service = '', Action] = action.split(':');
+    const Version = versions[service];
+    const body = Version
+      ? new URLSearchParams(fields({ Action, Version, ...input })).toString()
+      : JSON.stringify(input);
+    const headers = Version
+      ? { 'Content-Type': 'application/x-www-form-urlencoded' }
+      : { 'Content-Type': 'application/x-amz-json-1.1', 'X-Amz-Target': `${targets[service]}.${Action}` };
+    return send('POST', '/', { ...options, service, body, headers: { ...headers, ...options.headers } });
+  };
+}
+
+const fields = (input: object, prefix = ''): [string, string][] =>
+  Object.entries(input).flatMap(([key, value]): [string, string][] => {
+    const name = prefix + (Array.isArray(input) ? `member.${Number(key) + 1}` : key);
+    if (value === undefined) return [];
+    return typeof value === 'object' ? fields(value, `${name}.`) : [[name, String(value)]];
+  });
+
+/** Returns the text of a reply that must be a success. */
+export function succeeded({ status, text }: S3Reply): string {
+  assert.ok(status < 300, text);
+  return text;
+}
+
+export const element = (text: string, name: string): string =>
+  new RegExp(`<${name}>(.*?)</${name}>`).exec(text)?.[1] ?? '';
+
+/** Returns the credentials in a response of IAM or STS. */
+export const credentialsIn = (text: string) => ({
+  accessKeyId: element(text, 'AccessKeyId'),
+  secretAccessKey: element(text, 'SecretAccessKey'),
+  sessionToken: element(text, 'SessionToken'),
+});
+
+export const policyOf = (...Statement: readonly object[]): string =>
+  JSON.stringify({ Version: '2012-10-17', Statement });

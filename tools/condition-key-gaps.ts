@@ -1,0 +1,85 @@
+/**
+ * The condition keys of AWS's service authorization reference that never have a value here. They are printed in
+ * docs/compatibility.md, and test/identity/condition-keys.test.ts compares them with what a running server supplies.
+ */
+export interface Gap {
+  /** `*` matches any text. */
+  readonly keys: readonly string[];
+  readonly actions: readonly string[];
+  readonly reason: string;
+}
+
+export const conditionKeyGaps: readonly Gap[] = [
+  {
+    keys: ['aws:*OrgID', 'aws:*OrgPaths', 'aws:AssumedRoot'],
+    actions: ['*'],
+    reason: 'There are no organizations.',
+  },
+  {
+    keys: ['aws:SourceVpc*', 'aws:VpceAccount', 'aws:VpcSourceIp'],
+    actions: ['*'],
+    reason: 'There are no VPC endpoints.',
+  },
+  { keys: ['aws:MultiFactorAuthAge', 'saml:*'], actions: ['*'], reason: 'MFA and SAML are refused.' },
+  {
+    keys: [
+      'aws:ChatbotSourceArn',
+      'aws:Ec2Instance*',
+      'aws:*MCP*',
+      'aws:SourceOwner',
+      'ec2:*',
+      'glue:*',
+      'identitystore:*',
+      'lambda:*',
+      'ssm:*',
+    ],
+    actions: ['*'],
+    reason: 'They describe calls from AWS services that do not exist here.',
+  },
+  {
+    keys: ['aws:ResourceTag/*', 'iam:ResourceTag/*'],
+    actions: [
+      'iam:CreateInstanceProfile',
+      'iam:CreateOpenIDConnectProvider',
+      'iam:CreatePolicy',
+      'iam:CreateRole',
+      'iam:CreateUser',
+    ],
+    reason: 'The resource does not exist yet. Use `aws:RequestTag`.',
+  },
+  { keys: ['iam:RoleTemplateARN'], actions: ['iam:*'], reason: 'There are no role templates.' },
+  {
+    keys: ['iam:AssociatedResourceArn'],
+    actions: ['iam:PassRole'],
+    reason: 'Roles are passed only to instance profiles, and there are no instances.',
+  },
+  {
+    keys: ['aws:RequestTag/*', 'aws:TagKeys', 'sts:TransitiveTagKeys', 'sts:SourceIdentity'],
+    actions: ['sts:AssumeRoleWithWebIdentity'],
+    reason: 'Tokens with session tags or a source identity are refused.',
+  },
+  {
+    keys: ['graph.facebook.com:*', 'www.amazon.com:*'],
+    actions: ['sts:*'],
+    reason: 'OAuth 2.0 access tokens are refused.',
+  },
+  {
+    keys: ['aws:ResourceTag/*', 's3:BucketTag/*'],
+    actions: ['s3:*'],
+    reason: 'AWS supplies the tags of a bucket only after `PutBucketAbac`, which is refused.',
+  },
+  {
+    keys: ['s3:*AccessPoint*', 's3:AccessGrant*'],
+    actions: ['s3:*'],
+    reason: 'There are no access points and no S3 Access Grants.',
+  },
+  {
+    keys: [
+      's3:isReplicationPauseRequest',
+      's3:object-lock-event-hold*',
+      's3:x-amz-website-redirect-location',
+    ],
+    actions: ['s3:*'],
+    reason: 'Requests for replication, event holds and website redirects are refused.',
+  },
+];
