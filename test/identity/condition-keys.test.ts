@@ -115,23 +115,31 @@ async function exchange(claims: Record<string, unknown> = {}) {
   return send({ hostname, port, method: 'POST', headers }, form.toString());
 }
 
-/** Returns whether a Deny with this condition stops the request. No policy allows it, so it changes nothing. */
+/** Returns whether a Deny with this condition stops the request. The request changes nothing either way. */
 async function isDenied({ action, send }: Sample, Condition: object): Promise<boolean> {
   if (action === EXCHANGE) {
     succeeded(await setTrust(trust(), trust({ Effect: 'Deny', Condition })));
     return (await send({})).code === 'AccessDenied';
   }
-  await setPolicy({ Effect: 'Allow', NotAction: action, Resource: '*' }, deny(Condition, action));
+  if (/^kms:(?:Decrypt|ReEncryptFrom|RetireGrant)$/.test(action)) {
+    // These refusals give no reason, so the request is allowed unless the Deny applies. It is a dry run.
+    await setPolicy(ALLOW_ALL, deny(Condition, action));
+    return (await send(probe)).text.includes('AccessDenied');
+  }
+  // An alias may be authorised before its key, and must not end the call early.
+  const aliases = { ...ALLOW_ALL, Resource: 'arn:aws:kms:*:*:alias/*' };
+  await setPolicy({ Effect: 'Allow', NotAction: action, Resource: '*' }, aliases, deny(Condition, action));
   const { text } = await send(probe);
-  // The grant allows this dry run, and the refusal gives no reason.
-  if (action === 'kms:RetireGrant') return text.includes('AccessDenied');
   assert.ok(text.includes(`not authorized to perform: ${action} `), `${action}: ${text}`);
   return text.includes('explicit deny');
 }
 
-/** Replaces the variable in a key of the reference with the samples' tag, and any issuer with the samples' issuer. */
+/** Adapts a key of the reference to the one tag, issuer and attestation register that the samples have. */
 const concrete = (key: string): string =>
-  key.replace(/^[^:]*\.[^:]*:/, `${provider}:`).replace(/(?:\$\{\w+\}|<key>|tag-key)$/, 'env');
+  key
+    .replace(/^[^:]*\.[^:]*:/, `${provider}:`)
+    .replace(/(?:\$\{\w+\}|<key>|tag-key)$/, 'env')
+    .replace(/PCR\d+$/, 'PCR0');
 const areNull = (keys: readonly string[], isNull: boolean) => ({
   Null: Object.fromEntries(keys.map((key) => [key, isNull])),
 });
@@ -195,11 +203,7 @@ for (const service of ['cloudhsm', 'iam', 'kms', 's3', 'sts'])
   test(`every action of ${service} has the condition keys that AWS lists, except for the documented gaps`, async () => {
     const found: string[] = [];
     for (const [action, requests] of Map.groupBy(samplesFor(service), ({ action }) => action))
-      found.push(
-        ...(await referenceKeys(action)
-          .then((keys) => differences(action, requests, keys))
-          .catch((error) => [`${action}: ${error}`])),
-      );
+      found.push(...(await differences(action, requests, await referenceKeys(action))));
     const globals = getAllGlobalConditionKeys().filter((key) => !/ResourceTag|RequestTag|TagKeys/.test(key));
     const [first] = samplesFor(service);
     assert.ok(first);

@@ -174,7 +174,7 @@ export async function kmsSamples(
   };
   const { GrantId } = await kms('CreateGrant', grant);
   const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
-  const registers = Object.fromEntries(Array.from({ length: 32 }, (_, i) => [i, Buffer.alloc(48, 1)]));
+  const registers = { 0: Buffer.alloc(48, 1) };
   const attested = (['pcrs', 'nitrotpm_pcrs'] as const).map((platform) => ({
     KeyId: alias.AliasName,
     Recipient: {
