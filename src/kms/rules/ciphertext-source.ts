@@ -40,7 +40,9 @@ export interface CiphertextSource {
   readonly account: AccountId;
   readonly key: StoredKey | undefined;
   /** The key that the request names, when it names one. */
-  readonly named: { readonly key: StoredKey | undefined; readonly arn: string } | undefined;
+  readonly named:
+    | { readonly key: StoredKey | undefined; readonly arn: string; readonly alias?: string }
+    | undefined;
 }
 
 /**
@@ -97,7 +99,7 @@ async function findNamed(keyId: string, call: KmsCall, kms: Kms) {
   // Do not reveal whether another account has the key: authorisation refuses the call.
   if (key === undefined && account !== call.account) return { key, arn: name.arn, account };
   if (key === undefined) throw keyNotFound(name);
-  return { key, arn: arnOf(key.value), account };
+  return { key, arn: arnOf(key.value), account, ...(name.kind === 'alias' && { alias: name.alias }) };
 }
 
 /** IGNORE_CIPHERTEXT checks only the permission, and needs DryRun. */
@@ -117,14 +119,15 @@ function ciphertextToUse(request: SourceRequest): Uint8Array | undefined {
 const UNNAMED_SOURCE = 'the resource associated with this ciphertext';
 
 /** Returns the target for the ciphertext's key. A refusal does not reveal the key's ARN or whether it exists. */
-export const sourceTarget = ({ arn, account, key }: CiphertextSource, action: string): KeyTarget => ({
+export const sourceTarget = ({ arn, account, key, named }: CiphertextSource, action: string): KeyTarget => ({
   action,
   resource: arn,
   account,
   ...(key !== undefined && { policy: key.value.policy }),
   policyIsRequired: true,
   unnamed: UNNAMED_SOURCE,
-  subject: { key: key?.value },
+  // An alias of another key must not satisfy a condition for this one.
+  subject: { key: key?.value, alias: named?.arn === arn ? named.alias : undefined },
 });
 
 /** Returns the ciphertext's key. Throws if it is missing, differs from the requested key, or cannot decrypt now. */
