@@ -148,6 +148,13 @@ describe('the daily cache of signing keys', () => {
     assert.equal(world.engine.derived, 2);
   });
 
+  test('does not use the cached key for a new access key with the same id', async () => {
+    await authenticate();
+    await deleteRow(world.rows, 'access-key', accessKeyId);
+    await world.putAccessKey(accessKeyId, 'Inactive');
+    await assert.rejects(authenticate(), { code: 'UnrecognizedClientException' });
+  });
+
   test('refuses a deleted access key immediately', async () => {
     await authenticate();
     await deleteRow(world.rows, 'access-key', accessKeyId);

@@ -2,8 +2,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { PGlite } from '@electric-sql/pglite';
+import { conditionsSuite } from './conditions-suite.ts';
 import { emptyPglite, PgliteStore } from './pglite-store.ts';
-import { storeSuite } from './suite.ts';
+import { type OpenStore, storeSuite } from './suite.ts';
 import { temporaryFolder } from './temporary.ts';
 
 /** Starting PGlite takes a second: the tests share one, emptied for each. */
@@ -13,7 +14,10 @@ before(async () => {
 });
 after(() => pg.close());
 
-storeSuite('store on PGlite', async () => {
+storeSuite('store on PGlite', open);
+conditionsSuite('store on PGlite', open);
+
+async function open(): Promise<OpenStore> {
   const folder = await temporaryFolder();
   await emptyPglite(pg);
   return {
@@ -26,4 +30,4 @@ storeSuite('store on PGlite', async () => {
     },
     destroy: () => folder.remove(),
   };
-});
+}

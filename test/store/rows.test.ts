@@ -5,6 +5,7 @@ import { macText } from '../../src/store/row-content.ts';
 import { openRows } from '../../src/store/rows.ts';
 import { type FrontRows, RowError } from '../../src/store/rows-contract.ts';
 import { defineTable, untypedTable } from '../../src/store/table.ts';
+import { deleteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { isCode } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
@@ -258,6 +259,25 @@ describe('authenticated rows', () => {
     assert.equal(rows.peek(values, 'a'), undefined);
     assert.equal(await name('a'), 'two');
     assert.equal(await rows.refresh(), await opened.store.position());
+  });
+
+  it('distinguishes a row from its successor with the same id and version', async () => {
+    const other = await another();
+    const recreate = async (text: string) => {
+      await deleteRow(other, 'key', 'a');
+      await other.commit(values.insert('a', { name: text }));
+    };
+    await rows.commit(values.insert('a', { name: 'first' }));
+    const first = (await rows.get(values, 'a')) ?? assert.fail();
+    await recreate('second');
+    assert.equal((await rows.scan(values, '', { limit: 1 }))[0]?.value.name, 'second');
+    for (const change of [values.update(first, { name: 'lost' }), values.delete(first), values.expect(first)])
+      await assert.rejects(rows.commit(change), isCode('conflict'));
+    await rows.refresh();
+    assert.equal(await name('a'), 'second');
+    await recreate('third');
+    await rows.refresh();
+    assert.equal(await name('a'), 'third');
   });
 
   it('polls the change feed automatically until stopped', async () => {

@@ -1,4 +1,6 @@
+import { conditionsSuite } from './conditions-suite.ts';
 import { storeSuite } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
 
 storeSuite('store on SQLite', () => temporaryStore());
+conditionsSuite('store on SQLite', () => temporaryStore());

@@ -52,7 +52,10 @@ export class Directory {
     name: string,
   ): Promise<StoredEntity<Kind> | undefined> {
     const found = await this.#name(account, kind, name);
-    return found === undefined || found.value.id === null ? undefined : this.byId(kind, found.value.id);
+    if (found === undefined || found.value.id === null) return undefined;
+    const entity = await this.byId(kind, found.value.id);
+    // The entity may have been renamed between the two reads.
+    return entity?.value.name.toLowerCase() === name.toLowerCase() ? entity : undefined;
   }
 
   /** Like `find`, but throws NoSuchEntity if the entity does not exist. */

@@ -1,4 +1,5 @@
 /** The dependencies of the S3 operations. They are assembled in `server/`. */
+
 import type { Call } from '../../core/call.ts';
 import type { LruCache } from '../../core/lru-cache.ts';
 import type { Authorizer } from '../../identity/authorizer.ts';
@@ -11,6 +12,7 @@ import type { ObjectFiles } from './content/files.ts';
 import type { Packs } from './content/packs.ts';
 import type { StorageReclaimer } from './content/storage-reclaimer.ts';
 import type { StorageLimits } from './content/usage.ts';
+import type { ObjectReads } from './object-reads.ts';
 import type { CustomerKeys } from './requests/customer-key.ts';
 
 export type S3Call = Call<RowsChange> & CustomerKeys;
@@ -33,6 +35,8 @@ export interface S3 {
   readonly bodyThreads: BodyThreads;
   readonly reclaimer: StorageReclaimer;
   readonly limits: StorageLimits;
+  /** Present in the copy that one call receives. */
+  readonly objectReads?: ObjectReads;
   readonly disk: DiskReserve;
   /**
    * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be

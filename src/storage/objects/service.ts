@@ -1,4 +1,5 @@
 /** Adapts the S3 operations to the request pipeline, and determines which permissions each request needs. */
+
 import type { Caller, Operation, Service, Target } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { StructureShape } from '../../core/shape.ts';
@@ -9,6 +10,7 @@ import { isBlocked, policyReach } from './buckets/public-access.ts';
 import { encryptionReply } from './encryption.ts';
 import { accessDenied, methodNotAllowed, noSuchBucket, wrongRegion } from './errors.ts';
 import { findUpload } from './multipart/uploads.ts';
+import { ObjectReads } from './object-reads.ts';
 import type { S3Answer, S3Operation, S3Target } from './operation.ts';
 import { operationTable } from './operation-table.ts';
 import { changeBucketTags } from './operations/change-bucket-tags.ts';
@@ -50,6 +52,7 @@ export const s3TagChanges = (s3: S3): Service => ({
 });
 
 interface Resolved {
+  readonly s3: S3;
   readonly bucket: StoredBucket | undefined;
   readonly from: StoredBucket | undefined;
   readonly refused?: ReadonlyMap<ObjectName, ServiceError>;
@@ -59,13 +62,14 @@ interface Resolved {
   readonly missing?: ServiceError | undefined;
 }
 
-function build(row: S3Operation, s3: S3): Operation<S3Input, unknown, Resolved> {
+function build(row: S3Operation, shared: S3): Operation<S3Input, unknown, Resolved> {
   return {
     name: row.name,
     input: anything,
     output: anything,
     readOnly: row.readOnly,
     async resolve(input, call) {
+      const s3: S3 = { objectReads: new ObjectReads(), ...shared };
       const { bucket, key } = input;
       const resource = bucket === '' ? '*' : key === '' ? bucketArn(bucket) : objectArn(bucket, key);
       if (resource !== '*') call.record.resources.push(resource);
@@ -120,13 +124,13 @@ function build(row: S3Operation, s3: S3): Operation<S3Input, unknown, Resolved> 
       if (objects !== undefined) {
         const refused = await refusedObjects(row, objects, target, call as S3Call, s3);
         const allowed: Target = { ...target, needsNoPermission: true };
-        return { resolved: { bucket: found, from: undefined, refused, may }, targets: [allowed] };
+        return { resolved: { s3, bucket: found, from: undefined, refused, may }, targets: [allowed] };
       }
       const source = row.source?.(input.input);
       if (source === undefined) {
         const missing = found && (await knownMissing(row, asked, found, call as S3Call, s3));
         const read: Target = missing ? { ...target, needsNoPermission: true } : target;
-        return { resolved: { bucket: found, from: undefined, may, missing }, targets: [read, ...needed] };
+        return { resolved: { s3, bucket: found, from: undefined, may, missing }, targets: [read, ...needed] };
       }
       const from = await requireBucket({ anyRegion: true }, source, call as S3Call, s3);
       const read = objectArn(source.bucket, source.key);
@@ -141,6 +145,7 @@ function build(row: S3Operation, s3: S3): Operation<S3Input, unknown, Resolved> 
       };
       return {
         resolved: {
+          s3,
           bucket: found,
           from,
           may,
@@ -150,6 +155,7 @@ function build(row: S3Operation, s3: S3): Operation<S3Input, unknown, Resolved> 
       };
     },
     async run({ bucket: name, key, request, input, customerKeys }, call, resolved) {
+      const { s3 } = resolved;
       // The read was not authorised, so it must fail even if the object has been created since.
       if (resolved.missing !== undefined) throw resolved.missing;
       const { account = call.caller.account } = resolved.bucket?.value ?? {};

@@ -1,7 +1,9 @@
 /** Looks up stored objects, and opens their heads, keys and content. */
+
 import { existsSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { assertDefined } from '../../core/ids.ts';
+import { StoreError } from '../../store/contract.ts';
 import type { ObjectHead } from '../envelope/bucket-key.ts';
 import type { Content, Range } from '../envelope/content.ts';
 import { AlteredObject, MissingObject, missing } from '../envelope/object-errors.ts';
@@ -17,7 +19,7 @@ import { bucketArn, CONTEXT_KEY, objectArn } from './requests/names.ts';
 import { bindingOf, getObject, type ObjectRow, type StoredBucket, type StoredObject } from './rows.ts';
 import type { S3 } from './s3.ts';
 import { findVersion, markerOf } from './versions/find-version.ts';
-import { isObject, versionIdOf } from './versions/version-rows.ts';
+import { isObject, type StoredVersion, versionIdOf } from './versions/version-rows.ts';
 
 export interface ObjectWithHead {
   readonly row: StoredObject;
@@ -57,17 +59,27 @@ export interface ObjectName {
 export async function requireObject(
   bucket: StoredBucket,
   { key, version }: ObjectName,
-  { rows }: Pick<S3, 'rows'>,
+  s3: Pick<S3, 'rows' | 'objectReads'>,
 ): Promise<StoredObject> {
-  if (version === undefined) {
-    const row = await getObject(rows, bucket.id, key);
-    if (row !== undefined) return row;
-    const marker = await markerOf(bucket, key, rows);
-    throw marker === undefined ? noSuchKey(key) : deletedKey(key, versionIdOf(marker.value));
-  }
-  const row = await findVersion(bucket, key, version, rows);
-  if (row === undefined) throw noSuchVersion(key, version);
-  if (!isObject(row)) throw deleteMarkerNotAllowed(version, row.value.modified);
+  const row = await findObject(bucket, { key, version }, s3);
+  if (row !== undefined && isObject(row)) return row;
+  if (version !== undefined)
+    throw row === undefined
+      ? noSuchVersion(key, version)
+      : deleteMarkerNotAllowed(version, row.value.modified);
+  const marker = await markerOf(bucket, key, s3.rows);
+  throw marker === undefined ? noSuchKey(key) : deletedKey(key, versionIdOf(marker.value));
+}
+
+async function findObject(
+  bucket: StoredBucket,
+  { key, version }: ObjectName,
+  { rows, objectReads }: Pick<S3, 'rows' | 'objectReads'>,
+): Promise<StoredVersion | undefined> {
+  const row = await (version === undefined
+    ? getObject(rows, bucket.id, key)
+    : findVersion(bucket, key, version, rows));
+  objectReads?.record(`${bucket.id}/${version ?? ''}/${key}`, row);
   return row;
 }
 
@@ -77,10 +89,8 @@ export async function tagsOf(
   { key, version }: ObjectName,
   s3: S3,
 ): Promise<ObjectHead['tags']> {
-  const row =
-    version === undefined
-      ? await getObject(s3.rows, bucket.id, key)
-      : await findVersion(bucket, key, version, s3.rows);
+  s3.objectReads?.pin();
+  const row = await findObject(bucket, { key, version }, s3);
   return row !== undefined && isObject(row) ? (await openHead(bucket, key, row, s3)).head.tags : undefined;
 }
 
@@ -281,7 +291,7 @@ export async function useObject<T>(
       if (!mayBeGone(error)) throw error;
       if (await isStored(bucket, key, described, s3))
         throw isNoFile(error) ? missing(Buffer.from(described.row.value.generation, 'hex'), error) : error;
-      if (tries === TRIES) throw noSuchKey(key);
+      if (tries === TRIES) throw new StoreError('conflict', 'the object keeps being overwritten');
     }
   }
 }

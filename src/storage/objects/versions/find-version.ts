@@ -3,6 +3,7 @@
 import type { Rows } from '../../../store/rows-contract.ts';
 import { getObject, type StoredBucket } from '../rows.ts';
 import {
+  isMarker,
   isVersionId,
   NULL_VERSION,
   nullVersion,
@@ -81,5 +82,8 @@ export async function markerOf(
   key: string,
   rows: Rows,
 ): Promise<StoredVersion | undefined> {
-  return value.versioning === undefined ? undefined : (await newestVersion(id, key, rows)).newest;
+  if (value.versioning === undefined) return undefined;
+  const { newest } = await newestVersion(id, key, rows);
+  // Concurrent writes may have added objects since the caller found none.
+  return newest !== undefined && isMarker(newest.value) ? newest : undefined;
 }
