@@ -37,6 +37,7 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['started', `${status.Started} (${duration(status.UptimeSeconds)} ago)`],
   ['data', status.DataFolder],
   ['disk', ...(status.DiskProblem === undefined ? [] : [`FREE SOME SPACE: ${status.DiskProblem}`])],
+  ['erasure', ...erasureText(status)],
   ['seal', sealText(status)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
@@ -47,6 +48,11 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['jobs', ...jobsText(status)],
   ['declared', ...status.Facts.map(declaredText)],
 ];
+
+const erasureText = ({ ErasureProblem }: Status): readonly string[] =>
+  ErasureProblem === undefined
+    ? []
+    : ['FAILED: deleted secrets may still be in the files of the database', ErasureProblem];
 
 function sealText({ Seal, Sealed }: Status): string {
   const beside = Seal.BesideData ? ', beside the data: anyone with both can read everything' : '';
@@ -74,7 +80,10 @@ function journalText({
 }
 
 function jobsText({ Jobs }: Status): readonly string[] {
-  const running = `${Jobs.Running} running`;
+  const failing = Jobs.Failing
+    ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the log)`
+    : '';
+  const running = `${Jobs.Running} running${failing}`;
   if (Jobs.Clock === 'trusted') return [running];
   const waiting = Jobs.Held.length > 0 ? [`WAITING: ${Jobs.Held.join(', ')}`] : [];
   return [

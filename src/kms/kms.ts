@@ -1,6 +1,8 @@
 /** The dependencies of KMS operations. `server/` composes them. */
+
 import type { Call } from '../core/call.ts';
 import type { Region } from '../core/ids.ts';
+import type { Log } from '../engine/protocol/log.ts';
 import type { Authorizer } from '../identity/authorizer.ts';
 import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
@@ -71,4 +73,6 @@ export interface Kms {
   envelope(plaintext: Uint8Array, recipient: Uint8Array): Promise<Uint8Array>;
   /** Makes deleted rows unrecoverable from the store. */
   erase(): Promise<void>;
+  /** Logs a failure that does not fail the call. */
+  readonly warn: Log;
 }

@@ -42,4 +42,6 @@ export interface ServerFacts {
   readonly diskProblem: () => string | undefined;
   /** Describes the calls that are being throttled to save journal space. */
   readonly throttling: () => string | undefined;
+  /** Describes why deleted rows could not be erased from the database's files. */
+  readonly erasureProblem: () => string | undefined;
 }

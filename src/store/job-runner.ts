@@ -52,6 +52,8 @@ export interface JobStatus {
   readonly clock: 'trusted' | 'doubted' | 'held';
   /** Kinds of jobs that wait. */
   readonly held: readonly string[];
+  /** Kinds of jobs whose last run in this process failed, if there are any. */
+  readonly failing?: readonly string[];
   /** An explanation for the operator, if the clock is not trusted. */
   readonly message?: string;
 }
@@ -67,6 +69,8 @@ export class JobRunner {
   readonly #pollMs: number;
   readonly #concurrency: number;
   readonly #running = new Map<string, { readonly lease: JobLease; readonly ended: Promise<void> }>();
+  /** The kind of each job whose last run failed, by kind, due time and id. A retry keeps these three. */
+  readonly #failing = new Map<string, string>();
   #doubt: ClockDoubt | undefined;
   #held: readonly string[] = [];
   #timer: NodeJS.Timeout | undefined;
@@ -111,7 +115,8 @@ export class JobRunner {
 
   status(): JobStatus {
     const clock = this.#held.length > 0 ? 'held' : this.#doubt ? 'doubted' : 'trusted';
-    const status = { running: this.#running.size, clock, held: this.#held } as const;
+    const failing = this.#failing.size > 0 && { failing: [...new Set(this.#failing.values())] };
+    const status = { running: this.#running.size, clock, held: this.#held, ...failing } as const;
     return this.#doubt ? { ...status, message: explainDoubt(this.#doubt) } : status;
   }
 
@@ -170,7 +175,8 @@ export class JobRunner {
 
   /** Returns whether the job is done. Never rejects. */
   async #run(lease: JobLease, handler: JobHandler, now: number): Promise<boolean> {
-    const { kind, id, failures } = lease.record;
+    const { kind, id, due, failures } = lease.record;
+    const name = `${kind}/${due}/${id}`;
     const logFailure = (event: string) => (error: unknown) =>
       this.#options.log(event, { kind, id, failures, ...errorOrigin(error) });
     try {
@@ -194,11 +200,13 @@ export class JobRunner {
       });
       clearInterval(renewal);
       await lease.done();
+      this.#failing.delete(name);
       return true;
     } catch (error) {
       clearInterval(renewal);
       // A job that was interrupted by a stop resumes at the next start, so that is not a failure.
       if (!(this.#stopped && lease.signal.aborted)) logFailure('job-failed')(error);
+      if (!lease.signal.aborted) this.#failing.set(name, kind);
       await this.#releaseOrRetry(lease).catch(logFailure('job-not-given-back'));
       return false;
     }

@@ -81,7 +81,8 @@ test('a reset leaves only the resources of the init file', async () => {
   await assert.rejects(chosen(KEY), { name: 'AlreadyExistsException' });
   await assert.rejects(chosen('mine'), { name: 'UnsupportedOperationException' });
   const reset = (headers = {}) => fetch(`${server.endpoint}/_lockholm/reset`, { method: 'POST', headers });
-  assert.equal((await reset({ origin: 'https://example.com' })).status, 400);
+  for (const origin of ['https://example.com', 'http://203.0.113.5'])
+    assert.equal((await reset({ origin })).status, 400);
   const puts = async () => {
     for (const path of ['/fresh', '/fresh/a']) assert.equal((await send('PUT', path, hashed))[0], 200);
   };
@@ -106,6 +107,11 @@ test("a website open in a developer's browser cannot use the server", async () =
     { origin: 'https://example.com' },
     { origin: 'http://bucket.s3-website-us-east-1.amazonaws.com' },
     { origin: 'null' },
+    { origin: 'file://' },
+    { origin: 'http://203.0.113.5' },
+    { origin: 'http://[2001:db8::1]' },
+    { origin: 'http://192.168.1.9' },
+    { origin: 'http://127.0.0.1.example.com' },
   ])
     assert.equal((await send('GET', '/', { ...hashed, ...refused }))[0], 403, JSON.stringify(refused));
   for (const served of [
@@ -114,6 +120,9 @@ test("a website open in a developer's browser cannot use the server", async () =
     { host: 's3.amazonaws.com' },
     { host: '[::1]:4566' },
     { origin: 'http://localhost:3000' },
+    { origin: 'http://127.0.0.2:3000' },
+    { origin: 'http://[::1]:3000' },
+    { host: '192.168.1.9:4566', origin: 'http://192.168.1.9:3000' },
   ])
     assert.equal((await send('GET', '/', { ...hashed, ...served }))[0], 200, JSON.stringify(served));
 });

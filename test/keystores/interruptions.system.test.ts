@@ -138,3 +138,12 @@ test('jobs left by earlier calls do nothing', async () => {
   await decrypts();
   await store.disconnect(id);
 });
+
+test('a job that runs again after its last commit still erases the old password', async (t) => {
+  const { account, region, attempt } = await record();
+  for (const job of [connectStore, disconnectStore]) {
+    const erase = t.mock.fn(async () => undefined);
+    await job({ account, region, storeId: id, attempt }, { ...store.kms.stores, erase });
+    assert.equal(erase.mock.callCount(), 1, job.name);
+  }
+});

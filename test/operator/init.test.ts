@@ -1,25 +1,31 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import {
+  DeleteAliasCommand,
+  DeleteImportedKeyMaterialCommand,
   DescribeKeyCommand,
   GenerateMacCommand,
   KMSClient,
   ListResourceTagsCommand,
 } from '@aws-sdk/client-kms';
 import {
+  CreateBucketCommand,
   GetBucketTaggingCommand,
   GetBucketVersioningCommand,
   GetObjectCommand,
   HeadObjectCommand,
+  PutBucketPolicyCommand,
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3';
 import { InitError } from '../../src/operator/init/error.ts';
 import { readInit } from '../../src/operator/init/file.ts';
+import { kmsClient, readCredentials } from '../clients/environment.ts';
+import { query } from '../clients/query.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';
 
@@ -128,8 +134,16 @@ test('each start applies the init file', async () => {
     assert.equal(Status, 'Enabled');
     await s3().send(new PutObjectCommand({ ...place, Body: 'changed' }));
 
+    await kms.send(new DeleteImportedKeyMaterialCommand({ KeyId: ID }));
+    // This account takes a name that the next file gives to another, and invites that one to write.
+    await s3().send(new CreateBucketCommand({ Bucket: 'taken' }));
+    const Resource = ['arn:aws:s3:::taken', 'arn:aws:s3:::taken/*'];
+    const Statement = { Effect: 'Allow', Principal: { AWS: '111122223333' }, Action: 's3:*', Resource };
+    await s3().send(new PutBucketPolicyCommand({ Bucket: 'taken', Policy: JSON.stringify({ Statement }) }));
+
     await server.kill();
-    write('init.yaml', orders('tags: {team: two}, description: new'));
+    const taken = 'buckets: [{name: taken, region: eu-central-1, objects: [{key: secret, text: x}]}]';
+    write('init.yaml', orders('tags: {team: two}, description: new') + taken);
     server = await startServer({ args, data });
     const again = new KMSClient(client());
     const { KeyMetadata } = await again.send(new DescribeKeyCommand({ KeyId: 'alias/orders' }));
@@ -138,6 +152,11 @@ test('each start applies the init file', async () => {
     assert.deepEqual(Tags, [{ TagKey: 'team', TagValue: 'two' }]);
     const { ContentLength } = await s3().send(new HeadObjectCommand(place));
     assert.equal(ContentLength, 'changed'.length, 'an object that exists stays as it is');
+    await assert.rejects(again.send(new GenerateMacCommand(mac)), { name: 'KMSInvalidStateException' });
+    await assert.rejects(s3().send(new HeadObjectCommand({ Bucket: 'taken', Key: 'secret' })), {
+      name: 'NotFound',
+    });
+    assert.match(server.logged(), /init\.yaml:\d+: buckets\.0: BucketAlreadyExists/);
   } finally {
     await server.stop();
   }
@@ -157,4 +176,32 @@ test('without --dev no ids can be chosen, and nothing is served after an error',
   ]);
   assert.equal(code, 1);
   assert.match(stderr, /ids\.yaml:2: the id of a key can be chosen only with --dev\n$/);
+});
+
+test("a tenant's deletions neither bring back key material nor stop the next start", async () => {
+  const data = join(folder, 'real');
+  const init = write('real.yaml', `keys: [{aliases: [alias/own], material: ${MATERIAL.toString('base64')}}]`);
+  const start = () => startServer({ args: ['--init', init], data });
+  let server = await start();
+  const iam = (action: string) =>
+    query(server, readCredentials(server.credentialsFile), 'iam', action, { UserName: 'guest' });
+  try {
+    await kmsClient(server).send(new DeleteAliasCommand({ AliasName: 'alias/own' }));
+    const { Arn } = await iam('CreateUser');
+    const allow = `{Effect: Allow, Action: "sts:AssumeRole", Principal: {AWS: "${Arn}"}}`;
+    appendFileSync(init, `\nroles: [{name: worker, trust: {Version: "2012-10-17", Statement: ${allow}}}]`);
+    await server.kill();
+    server = await start();
+    await assert.rejects(kmsClient(server).send(new DescribeKeyCommand({ KeyId: 'alias/own' })), {
+      name: 'NotFoundException',
+    });
+    assert.match(server.logged(), /real\.yaml:1: keys\.0: .* not imported again/);
+
+    await iam('DeleteUser');
+    await server.kill();
+    server = await start();
+    assert.match(server.logged(), /real\.yaml:2: roles\.0: MalformedPolicyDocument/);
+  } finally {
+    await server.stop();
+  }
 });

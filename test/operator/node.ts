@@ -134,6 +134,7 @@ export async function startNode(
     engine,
     events,
     erase,
+    warn: parts.log,
     lastUsage,
     keyStores,
     keyQuota: () => 100_000,
@@ -176,7 +177,7 @@ export async function startNode(
     parts,
     logged,
     jobs(settleMs = 100) {
-      const handlers = { [ROTATION_JOB]: rotationJob({ domain, rows, engine, store, settleMs }) };
+      const handlers = { [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase, settleMs }) };
       const guard = new ClockGuard({ rows, lastTime: () => journal.lastTime });
       const runner = new JobRunner({ rows, clock, handlers, guard, log: parts.log, owner: NODE, pollMs: 20 });
       runners.push(runner);

@@ -7,6 +7,7 @@ import { schedule } from '../../src/store/job-runner.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 
 let operator: TestOperator;
+let attempts = 0;
 const destroyed: string[] = [];
 const facts = [
   { fact: 'law', about: { party: 'operator', law: 'EU' }, declaredBy: 'Counsel', declaredAt: '2026-01-01' },
@@ -14,7 +15,10 @@ const facts = [
 before(async () => {
   operator = await startOperator({
     facts,
-    jobs: { 'destroy-it': { destructive: true, run: async ({ id }) => void destroyed.push(id) } },
+    jobs: {
+      'fail-once': { destructive: false, run: async () => assert.ok(attempts++ > 0) },
+      'destroy-it': { destructive: true, run: async ({ id }) => void destroyed.push(id) },
+    },
   });
 });
 after(() => operator.stop());
@@ -113,4 +117,18 @@ test('destructive jobs wait while the clock is in doubt, until an operator ackno
       (event) => event.includes('AcknowledgeClock') && event.includes('destroy-it'),
     ),
   );
+});
+
+test('a failing job is shown until a retry succeeds', async () => {
+  const run = async () => {
+    await operator.runner.poll();
+    await operator.runner.idle();
+    return (await status()).Jobs.Failing;
+  };
+  await operator.parts.rows.commit(
+    schedule({ id: 'a', kind: 'fail-once', due: operator.clock.time, payload: {} }),
+  );
+  assert.deepEqual(await run(), ['fail-once']);
+  operator.clock.time += 2000;
+  assert.equal(await run(), undefined);
 });

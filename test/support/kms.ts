@@ -111,6 +111,7 @@ export async function startKms({
     engine,
     events,
     erase,
+    warn: () => undefined,
     lastUsage: { trackingStart: clock.time, get: () => undefined },
     keyStores,
     keyQuota: () => keyQuota,

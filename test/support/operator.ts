@@ -92,6 +92,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       data,
       seal: join(data, 'seal'),
       facts: () => options.facts ?? [],
+      erasureProblem: () => undefined,
       diskProblem: () => undefined,
       throttling: () => undefined,
     },

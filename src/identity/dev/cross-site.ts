@@ -17,22 +17,28 @@ const AWS = /\.amazonaws\.com$/;
 
 const PORT = /:[0-9]+$/;
 
-/** Whether `host` is an IP address, a local name, or `domain` or one of its subdomains. */
-function isLocal(host: string, domain: string | null): boolean {
-  const name = host.replace(PORT, '').toLowerCase();
-  if (name.startsWith('[') || isIP(name) !== 0 || !name.includes('.')) return true;
-  return LOCAL.test(name) || (domain !== null && `.${name}`.endsWith(`.${domain}`));
+const isAddress = (name: string): boolean => name.startsWith('[') || isIP(name) !== 0;
+
+/** Whether a name, which MUST NOT be an address, is local, or is `domain` or one of its subdomains. */
+const isLocalName = (name: string, domain: string | null): boolean =>
+  !name.includes('.') || LOCAL.test(name) || (domain !== null && `.${name}`.endsWith(`.${domain}`));
+
+/** Any site can serve pages from its IP address, so only loopback addresses and the server's own (`host`) are local. */
+function isLocalOrigin(origin: string, host: string, domain: string | null): boolean {
+  const name = URL.parse(origin)?.hostname ?? '';
+  if (isAddress(name)) return name.startsWith('127.') || name === '[::1]' || name === host;
+  return name !== '' && isLocalName(name, domain);
 }
 
 /** Throws AccessDeniedException if the Host or Origin header could belong to a public site. */
 export function refuseCrossSiteRequest(head: HttpHead, domain: string | null): void {
-  const host = head.get('host') ?? '';
-  if (!isLocal(host, domain) && !AWS.test(host.replace(PORT, '')))
+  const host = (head.get('host') ?? '').replace(PORT, '').toLowerCase();
+  if (!isAddress(host) && !isLocalName(host, domain) && !AWS.test(host))
     throw accessDenied(
       `With --dev, Lockholm answers under local names only, and ${host} could belong to any site. ` +
         'To allow it, start the server with --s3-domain and this name.',
     );
   const origin = head.get('origin');
-  if (origin !== undefined && !isLocal(URL.parse(origin)?.host ?? 'unknown.site', domain))
+  if (origin !== undefined && !isLocalOrigin(origin, host, domain))
     throw accessDenied('With --dev, Lockholm refuses requests of pages from other sites.');
 }

@@ -15,14 +15,16 @@ import type { Credentials } from './credentials.ts';
 import { eraseKey } from './erase-key.ts';
 import { keyUseError } from './failures.ts';
 import type { Login } from './login.ts';
+import type { StoreParts } from './stores.ts';
 
 export interface BackendParts {
   readonly connections: Connections;
   readonly credentials: Credentials;
+  readonly warn: StoreParts['warn'];
 }
 
 /** Creates the backend for keys in CloudHSM key stores. A use fails over to another HSM of the cluster. */
-export function hsmBackend({ connections, credentials }: BackendParts): StoreBackend {
+export function hsmBackend({ connections, credentials, warn }: BackendParts): StoreBackend {
   /** Runs a use, which the pool may repeat on another HSM: it changes nothing except counters. */
   async function using<T>(material: HsmMaterial, work: (login: Login) => Promise<T>): Promise<T> {
     try {
@@ -55,7 +57,7 @@ export function hsmBackend({ connections, credentials }: BackendParts): StoreBac
         };
       });
     },
-    destroy: (material) => eraseKey(material, connections),
+    destroy: (material) => eraseKey(material, connections, warn),
     create: (store, keyId) => createHsmKey(store, keyId, connections),
     async random(store, length) {
       try {

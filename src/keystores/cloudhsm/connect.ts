@@ -35,7 +35,8 @@ const RETRY_MS = 3_000;
  */
 export async function connectStore(timer: AttemptTimer, parts: StoreParts): Promise<void> {
   const stored = await findConnectingStore(timer, parts);
-  if (stored === undefined) return;
+  // An earlier run may have committed its change and then failed to erase the old password.
+  if (stored === undefined) return parts.erase();
   const store = stored.value;
   if (!holdsCredential(store)) return fail(stored, noCredential, parts);
   // Refuse if another client is logged in as kmsuser: a new password would end its session.

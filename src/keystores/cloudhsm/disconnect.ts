@@ -32,7 +32,8 @@ const RETRY_MS = 3_000;
 export async function disconnectStore(timer: AttemptTimer, parts: StoreParts): Promise<void> {
   const { account, region, storeId, attempt } = timer;
   const stored = await parts.keyStores.get({ account, region }, storeId);
-  if (stored?.value.state !== 'DISCONNECTING' || stored.value.attempt !== attempt) return;
+  // An earlier run may have committed its change and then failed to erase the old password.
+  if (stored?.value.state !== 'DISCONNECTING' || stored.value.attempt !== attempt) return parts.erase();
   const store = stored.value;
   parts.connections.close(store);
   if (store.credential.state === 'unheard') return askRemaining(stored, store.credential, parts);

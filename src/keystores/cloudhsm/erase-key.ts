@@ -16,6 +16,7 @@ import type { StoreParts } from './stores.ts';
 export async function eraseKey(
   { store, handle }: HsmMaterial,
   connections: Connections,
+  warn: StoreParts['warn'],
 ): Promise<ErasureReceipt | undefined> {
   try {
     const pool = await connections.pool(store);
@@ -25,8 +26,9 @@ export async function eraseKey(
       statement.type === 'deletion' && statement.handle === handle && statement.notReached.length === 0;
     return { receipt: Buffer.from(receipt).toString('base64'), everywhere };
   } catch (error) {
-    if (error instanceof HsmError) return undefined;
-    throw error;
+    if (!(error instanceof HsmError)) throw error;
+    warn('hsm-key-not-erased', { store: store.id, handle, error: error.code });
+    return undefined;
   }
 }
 

@@ -3,6 +3,7 @@ import type {
   DeleteImportedKeyMaterialRequest,
   DeleteImportedKeyMaterialResponse,
 } from '../../core/shapes/kms.ts';
+import { errorOrigin } from '../../engine/protocol/log.ts';
 import { jobTable } from '../../store/job-record.ts';
 import { joinChanges } from '../../store/table.ts';
 import { notFound } from '../errors.ts';
@@ -38,9 +39,11 @@ export const deleteImportedKeyMaterial = onKey<
     const later = kms.timers.eraseAt(call.time + ERASE_LATER_MS);
     call.record.additionalEventData = { keyMaterialId: id };
     await call.commit(joinChanges(change, later));
+    const warn = (event: string) => (error: unknown) =>
+      kms.warn(event, { key: KeyId, ...errorOrigin(error) });
     // Evict the token again: a concurrent use may have put it back into the engine's cache.
-    if (handle !== undefined) await kms.backend.destroy(handle).catch(() => undefined);
-    await eraseNow(kms, later);
+    if (handle !== undefined) await kms.backend.destroy(handle).catch(warn('key-material-not-evicted'));
+    await eraseNow(kms, later).catch(warn('key-material-erasure-postponed'));
     return response;
   },
 });
@@ -59,11 +62,7 @@ const isStored = ({ value }: StoredKey, id: MaterialId): boolean =>
 
 /** If the material cannot be erased now, the timer does it. */
 async function eraseNow(kms: Kms, { put = [] }: ReturnType<Kms['timers']['eraseAt']>): Promise<void> {
-  try {
-    await kms.erase();
-    const timers = await Promise.all(put.map(({ id }) => kms.rows.get(jobTable, id)));
-    await kms.rows.commit(joinChanges(timers.filter((timer) => timer !== undefined).map(jobTable.delete)));
-  } catch {
-    // The timer is still stored, and will retry.
-  }
+  await kms.erase();
+  const timers = await Promise.all(put.map(({ id }) => kms.rows.get(jobTable, id)));
+  await kms.rows.commit(joinChanges(timers.filter((timer) => timer !== undefined).map(jobTable.delete)));
 }

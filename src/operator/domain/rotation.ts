@@ -7,7 +7,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Json } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { Store } from '../../store/contract.ts';
 import { jobTable } from '../../store/job-record.ts';
 import { type JobContext, type JobHandler, type JobRequest, schedule } from '../../store/job-runner.ts';
 import type { Rows, RowsChange, Stored } from '../../store/rows-contract.ts';
@@ -18,7 +17,8 @@ export interface RotationParts {
   readonly domain: Domain;
   readonly rows: Rows;
   readonly engine: Engine;
-  readonly store: Store;
+  /** Makes deleted rows unrecoverable from the store. */
+  readonly erase: () => Promise<void>;
   /**
    * How long a call may keep using a token after reading it, in milliseconds. It must not be shorter than the deadline
    * of the engine's client. Default: 15,000.
@@ -84,7 +84,7 @@ class Rotation {
       progress = await this.#startRewrap(firstCursor);
     if (progress.phase === 're-encrypt') progress = await this.#rewrapAll(progress);
     if (progress.phase === 'settle') progress = await this.#retire(progress);
-    await this.#parts.store.erase();
+    await this.#parts.erase();
   }
 
   async #begin({ payload }: JobRequest): Promise<Progress> {

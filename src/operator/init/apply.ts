@@ -2,6 +2,7 @@
  * Brings a server to the state that init files describe: creates what is missing, updates what differs, deletes
  * nothing. Identities come first, because key and bucket policies may refer to identities in other documents.
  */
+import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, type Region } from '../../core/ids.ts';
 import { FIRST_ACCOUNT } from '../../identity/accounts.ts';
@@ -9,6 +10,7 @@ import { applyBucket, applyObject } from './buckets.ts';
 import { InitCalls, type InitCallsParts } from './calls.ts';
 import { InitError } from './error.ts';
 import type { InitPart, InitPath } from './file.ts';
+import type { InitHistory } from './history.ts';
 import { applyPolicy, applyRole, applyUser } from './identities.ts';
 import { applyKey } from './keys.ts';
 
@@ -19,11 +21,38 @@ export interface InitParts extends InitCallsParts {
   readonly region: Region;
   /** Creates the account if there is none. */
   readonly ensureAccount: (id: AccountId, name?: string) => Promise<void>;
+  readonly history: InitHistory;
+  /** Reports an item that was skipped, with its line and the reason. */
+  readonly warn: (problem: string) => void;
 }
 
-/** Applies the documents. At the first item that fails, it rejects with an InitError that names the line. */
+interface Applying extends InitPart, Pick<InitParts, 'warn'> {
+  /** Whether a server has started with this document before. A refusal is then not a mistake in the document. */
+  readonly wasApplied: boolean;
+}
+
+/** Errors that result from what tenants did with their resources. */
+const TENANT_ERRORS: ReadonlySet<string> = new Set([
+  'AccessDenied',
+  'AccessDeniedException',
+  'BucketAlreadyExists',
+  'BucketAlreadyOwnedByYou',
+  'DisabledException',
+  'KMSInvalidStateException',
+  'KMS.DisabledException',
+  'KMS.KMSInvalidStateException',
+]);
+
+/**
+ * Applies the documents. A tenant must not be able to stop the start, so an item that its changes block is skipped with
+ * a warning. At any other failure, this rejects with an InitError that names the line.
+ */
 export async function applyInit(documents: readonly InitPart[], parts: InitParts): Promise<void> {
-  const all = documents.map((part) => ({ part, calls: callsOf(part, parts) }));
+  const { history, warn } = parts;
+  const all = await Array.fromAsync(documents, async (part) => ({
+    part: { ...part, warn, wasApplied: await history.has(appliedStep(part)) },
+    calls: callsOf(part, parts),
+  }));
   if (!parts.dev) for (const part of documents) refuseChosenIds(part);
   for (const { part, calls } of all) {
     const { document } = part;
@@ -34,7 +63,9 @@ export async function applyInit(documents: readonly InitPart[], parts: InitParts
   for (const { part, calls } of all)
     await applyEach(part, 'roles', part.document.roles, (role) => applyRole(role, calls));
   for (const { part, calls } of all)
-    await applyEach(part, 'keys', part.document.keys, (key) => applyKey(key, inRegion(calls, key.region)));
+    await applyEach(part, 'keys', part.document.keys, (key) =>
+      applyKey(key, inRegion(calls, key.region), history),
+    );
   for (const { part, calls } of all)
     await applyEach(part, 'buckets', part.document.buckets, async (bucket, path) => {
       const there = inRegion(calls, bucket.region);
@@ -43,6 +74,13 @@ export async function applyInit(documents: readonly InitPart[], parts: InitParts
         applyObject(bucket.name, object, part.folder, there),
       );
     });
+  for (const part of documents) await history.add(appliedStep(part));
+}
+
+/** Key material is left out of the hash, so that the database cannot be used to test guesses of it. */
+function appliedStep({ document }: InitPart): string {
+  const keys = document.keys?.map(({ material: _, ...key }) => key);
+  return `applied/${hash('sha256', JSON.stringify({ ...document, keys }), 'hex')}`;
 }
 
 function callsOf({ document }: InitPart, parts: InitParts): InitCalls {
@@ -56,7 +94,7 @@ const inRegion = (calls: InitCalls, region: string | undefined): InitCalls =>
 
 /** Applies items one after the other, and adds the line to the error of a call. */
 async function applyEach<Item>(
-  { place }: InitPart,
+  { place, wasApplied, warn }: Applying,
   list: string | InitPath,
   items: readonly Item[] = [],
   apply: (item: Item, path: InitPath) => Promise<void>,
@@ -67,7 +105,10 @@ async function applyEach<Item>(
       await apply(item, path);
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
-      throw new InitError([`${place(path)}: ${path.join('.')}: ${error.code}: ${error.message}`], error);
+      const problem = `${place(path)}: ${path.join('.')}: ${error.code}: ${error.message}`;
+      const isBlocked = TENANT_ERRORS.has(error.code) || (wasApplied && error.fault === 'client');
+      if (!isBlocked) throw new InitError([problem], error);
+      warn(problem);
     }
   }
 }

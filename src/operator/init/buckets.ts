@@ -10,7 +10,8 @@ import type { InitBucket, InitObject } from './schema.ts';
 /** Creates the bucket if it is missing, then applies its encryption, versioning, tags and policy. */
 export async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> {
   const place = `/${encodeURIComponent(wanted.name)}`;
-  if ((await ignoreErrors(['NoSuchBucket'], calls.s3('HEAD', place))) === undefined) {
+  // If another account has the name, the attempt to create the bucket gives the clearer error.
+  if ((await ignoreErrors(['NoSuchBucket', 'AccessDenied'], calls.s3('HEAD', place))) === undefined) {
     const isFirst = calls.region === 'us-east-1';
     const where = writeXml('CreateBucketConfiguration', { LocationConstraint: calls.region });
     await calls.s3('PUT', place, isFirst ? undefined : Buffer.from(where));

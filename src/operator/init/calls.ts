@@ -43,14 +43,15 @@ export class InitCalls {
     return (await this.#parts.pipeline.invoke({ bound, caller, region, input, ...from })) as Output;
   }
 
-  /** Calls the S3 operation that the method and target select. */
+  /** Calls the S3 operation that the method and target select. Buckets of other accounts refuse it, whatever their policy. */
   async s3(
     method: 'GET' | 'HEAD' | 'PUT',
     target: string,
     body?: Buffer,
     headers?: Readonly<Record<string, string>>,
   ): Promise<S3Document> {
-    const { name, input } = await internalRequest(method, target, body, headers);
+    const owner = { 'x-amz-expected-bucket-owner': this.account };
+    const { name, input } = await internalRequest(method, target, body, { ...headers, ...owner });
     return this.call<S3Document>(`s3.${name}`, { ...input });
   }
 }

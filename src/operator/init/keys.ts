@@ -1,7 +1,9 @@
 /** KMS keys of an init file, with their aliases and imported key material. */
+import { ServiceError } from '../../core/errors.ts';
 import type { Fields } from '../../wire/services.ts';
 import { type InitCalls, ignoreErrors } from './calls.ts';
 import { isDifferentPolicy, newTags } from './compare.ts';
+import type { InitHistory } from './history.ts';
 import { wrapMaterial } from './key-material.ts';
 import type { InitKey } from './schema.ts';
 
@@ -13,19 +15,47 @@ interface KeyMetadata {
 }
 
 /** Creates or updates a key, with its imported material, aliases, rotation and state. */
-export async function applyKey(wanted: InitKey, calls: InitCalls): Promise<void> {
+export async function applyKey(wanted: InitKey, calls: InitCalls, history: InitHistory): Promise<void> {
   const found = await findKey(wanted, calls);
+  if (wanted.material !== undefined) await refuseSecondImport(wanted, found, calls, history);
   const key = found ?? (await createKey(wanted, calls));
   const { KeyId } = key;
   if (wanted.material !== undefined && key.KeyState === 'PendingImport')
     await importMaterial(KeyId, wanted.material, calls);
   if (found !== undefined) await changeKey(found, wanted, calls);
   await applyAliases(KeyId, wanted.aliases ?? [], calls);
+  if (wanted.material !== undefined) for (const step of importSteps(wanted, calls)) await history.add(step);
   if (wanted.rotate === true && !(found && (await isRotated(KeyId, calls))))
     await calls.call('kms.EnableKeyRotation', { KeyId });
   const isEnabled = found === undefined || found.KeyState !== 'Disabled';
   if (wanted.enabled !== undefined && wanted.enabled !== isEnabled)
     await calls.call(wanted.enabled ? 'kms.EnableKey' : 'kms.DisableKey', { KeyId });
+}
+
+const importSteps = ({ aliases = [] }: InitKey, { account, region }: InitCalls): readonly string[] =>
+  aliases.map((alias) => `imported/${account}/${region}/${alias}`);
+
+/** Rejects if an import would bring back material that the tenant has deleted, alone or with its key. */
+async function refuseSecondImport(
+  wanted: InitKey,
+  found: KeyMetadata | undefined,
+  calls: InitCalls,
+  history: InitHistory,
+): Promise<void> {
+  if (found !== undefined && found.KeyState !== 'PendingImport') return;
+  const recorded = await Promise.all(importSteps(wanted, calls).map((step) => history.has(step)));
+  if (recorded.includes(true) || (found !== undefined && (await hasHadMaterial(found, calls))))
+    throw new ServiceError(
+      'KMSInvalidStateException',
+      'The key, its alias or its material was deleted, so the material is not imported again. ' +
+        'Remove the key from the file, or import the material yourself.',
+    );
+}
+
+async function hasHadMaterial({ KeyId }: KeyMetadata, calls: InitCalls): Promise<boolean> {
+  const input = { KeyId, IncludeKeyMaterial: 'ALL_KEY_MATERIAL' };
+  const { Rotations } = await calls.call<{ Rotations: readonly object[] }>('kms.ListKeyRotations', input);
+  return Rotations.length > 0;
 }
 
 /** Finds the key by its id, or else by the first of its aliases that exists. */

@@ -35,6 +35,8 @@ const output = structure(
     DataFolder: text,
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
+    /** Present if the last attempt to erase deleted rows failed. */
+    ErasureProblem: text,
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
     Sealed: flag,
     Engines: listOf(structure({ Lane: text, Session: text, Restarts: count })),
@@ -59,14 +61,16 @@ const output = structure(
         Clock: text,
         /** Kinds of jobs that wait. */
         Held: listOf(text),
+        /** Kinds of jobs whose last run failed. */
+        Failing: listOf(text),
         Message: text,
       },
-      ['Message'],
+      ['Failing', 'Message'],
     ),
     Facts: listOf(fact),
     ...hsmStatusMembers,
   },
-  ['DiskProblem', 'Domain'],
+  ['DiskProblem', 'ErasureProblem', 'Domain'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -86,6 +90,7 @@ export const getStatus = (parts: OperatorParts): Operation =>
       ]);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
+      const erasureProblem = server.erasureProblem();
       return {
         Version: server.version,
         NodeVersion: process.version,
@@ -96,6 +101,7 @@ export const getStatus = (parts: OperatorParts): Operation =>
         ClientRegion: server.region,
         DataFolder: server.data,
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
+        ...(erasureProblem === undefined ? {} : { ErasureProblem: erasureProblem }),
         Seal: { Kind: 'file', Path: server.seal, BesideData: dirname(server.seal) === server.data },
         ...state,
         Engines: parts.engines().map(({ lane, session, restarts }) => ({
@@ -129,10 +135,11 @@ async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | '
   }
 }
 
-const jobs = ({ running, clock, held, message }: JobStatus): Status['Jobs'] => ({
+const jobs = ({ running, clock, held, failing, message }: JobStatus): Status['Jobs'] => ({
   Running: running,
   Clock: clock,
   Held: held,
+  ...(failing === undefined ? {} : { Failing: failing }),
   ...(message === undefined ? {} : { Message: message }),
 });
 

@@ -3,6 +3,8 @@ import type { Service } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import { applyInit } from '../../operator/init/apply.ts';
 import { readInit } from '../../operator/init/file.ts';
+import { noHistory, storedHistory } from '../../operator/init/history.ts';
+import type { Rows } from '../../store/rows-contract.ts';
 import type { Pipeline } from '../../wire/pipeline.ts';
 import { bindOperations } from '../../wire/services.ts';
 import type { EnsureAccount } from '../ensure-account.ts';
@@ -10,6 +12,7 @@ import type { StartContext } from './store-and-journal.ts';
 
 export interface InitTargets {
   readonly ensureAccount: EnsureAccount;
+  readonly rows: Rows;
   readonly pipeline: Pipeline;
   readonly services: readonly Service[];
   readonly region: Region;
@@ -19,13 +22,15 @@ export interface InitTargets {
 export async function applyInitFile(
   file: string,
   { settings: { dev }, log, clock }: StartContext,
-  { services, ...targets }: InitTargets,
+  { services, rows, ...targets }: InitTargets,
 ): Promise<void> {
   const began = clock.now();
   const bound = services.flatMap(bindOperations);
   const operations = new Map(
     bound.map((each) => [`${each.service.name}.${each.operation.name}`, each] as const),
   );
-  await applyInit(readInit(file), { ...targets, operations, dev });
+  const history = dev ? noHistory : storedHistory(rows);
+  const warn = (problem: string) => log.warn('skipped an item of the init file', { problem });
+  await applyInit(readInit(file), { ...targets, operations, dev, history, warn });
   log.info('applied the init file', { file, milliseconds: clock.now() - began });
 }

@@ -7,7 +7,6 @@ import type { Kms } from '../../kms/kms.ts';
 import type { Domain } from '../../operator/domain/domain.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain/rotation.ts';
 import { ClockGuard } from '../../store/clock-guard.ts';
-import type { Store } from '../../store/contract.ts';
 import { JobRunner } from '../../store/job-runner.ts';
 import type { Rows } from '../../store/rows-contract.ts';
 import type { Log } from '../../wire/log.ts';
@@ -17,7 +16,6 @@ import { kmsJobs } from './kms.ts';
 
 export interface JobParts {
   readonly rows: Rows;
-  readonly store: Store;
   readonly engine: Engine;
   readonly domain: Domain;
   readonly kms: Kms;
@@ -41,7 +39,7 @@ export function startJobs({
   log,
   ...parts
 }: JobParts) {
-  const { rows, store, engine, clock } = parts;
+  const { rows, engine, clock } = parts;
   const guard = new ClockGuard({ rows, lastTime: () => lastTimeFound });
   const runner = new JobRunner({
     rows,
@@ -52,7 +50,7 @@ export function startJobs({
       ...kmsJobs(kms),
       ...keyStoreJobs(keyStores, kms),
       ...cloudHsmJobs(cloudHsm),
-      [ROTATION_JOB]: rotationJob({ domain, rows, engine, store }),
+      [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase: kms.erase }),
     },
     log: (event, facts) => log.warn(event, facts),
   });

@@ -66,7 +66,7 @@ export function bindKeyStores({ rows, engine, clusters, warn, ...parts }: KeySto
     warn,
   };
   connections.refused = (store, refusal) => markPasswordRefused(store, refusal, stores);
-  return { keyStores, stores, backend: hsmBackend({ connections, credentials }) };
+  return { keyStores, stores, backend: hsmBackend({ connections, credentials, warn }) };
 }
 export type BoundKeyStores = ReturnType<typeof bindKeyStores>;
 

@@ -37,6 +37,7 @@ export interface KmsParts {
   readonly rows: Rows;
   /** Makes deleted data unrecoverable from the store. Concurrent calls share one run. */
   readonly erase: () => Promise<void>;
+  readonly warn: Kms['warn'];
   readonly engine: Engine;
   readonly authorizer: Authorizer;
   readonly events: ServiceEvents;
@@ -120,6 +121,7 @@ export function bindKms(parts: KmsParts): Kms {
       (await engine.call('random', { length, ...(recipient && { recipient }) })).value,
     envelope,
     erase,
+    warn: parts.warn,
   };
 }
 

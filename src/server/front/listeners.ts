@@ -140,6 +140,7 @@ export async function startListening(
       facts: () => live.current.facts,
       diskProblem: () => disks.problem ?? s3.disk.problem,
       throttling: () => budget.problem,
+      erasureProblem: services.erasureProblem,
     },
     live,
     s3.check,
@@ -190,7 +191,13 @@ export async function startListening(
     if (settings.init === null) return;
     const { applyInitFile } = await import('./init.ts');
     const apis = [kms, identities, s3.service];
-    await applyInitFile(settings.init, opening, { pipeline, services: apis, region, ensureAccount: ensure });
+    await applyInitFile(settings.init, opening, {
+      rows,
+      pipeline,
+      services: apis,
+      region,
+      ensureAccount: ensure,
+    });
   };
   const dev = settings.dev && [
     devProtocol({

@@ -9,7 +9,7 @@ import { ClusterBackups } from '../../operator/backup/cluster-backups.ts';
 import { finishRestore } from '../../operator/backup/finish-restore.ts';
 import { journalPath } from '../../operator/data-files.ts';
 import { startRotationSchedule } from '../../operator/domain/rotation-schedule.ts';
-import { coalesceRuns } from '../../store/coalesce-runs.ts';
+import { createEraser } from '../../store/eraser.ts';
 import { bindCloudHsm } from './cloudhsm.ts';
 import { startJobs } from './jobs.ts';
 import { bindKeyStores } from './key-stores.ts';
@@ -31,7 +31,7 @@ export async function startServices(
   const { cloudHsm, clusters, reconciler } = bindCloudHsm({ ...events, rows, host: hsmHost, settings, warn });
   closing.defer(() => hsmHost.close());
   const own = serviceEvents({ ...events, rows });
-  const erase = coalesceRuns(() => domain.guardedStore.erase());
+  const { erase, problem: erasureProblem } = createEraser(store, warn);
   const keyStores = bindKeyStores({ rows, engine, events: own, clusters, clock, warn, erase });
   closing.defer(() => keyStores.stores.connections.stop());
   let wake = (): void => undefined;
@@ -40,6 +40,7 @@ export async function startServices(
     authorizer,
     rows,
     erase,
+    warn,
     engine,
     events: own,
     lastUsage,
@@ -79,7 +80,6 @@ export async function startServices(
   closing.defer(() => reconciler.stop());
   const { guard, runner } = startJobs({
     rows,
-    store,
     engine,
     domain,
     kms,
@@ -104,7 +104,18 @@ export async function startServices(
   closing.defer(startRotationSchedule(rotation));
   void reconciler.reconcileAll();
   void keyStores.stores.connections.warm();
-  return { authorizer, kms, cloudHsm, clusters, reconciler, clusterBackups, backups, guard, runner };
+  return {
+    authorizer,
+    kms,
+    cloudHsm,
+    clusters,
+    reconciler,
+    clusterBackups,
+    backups,
+    guard,
+    runner,
+    erasureProblem,
+  };
 }
 
 const readOptional = async (path: string | null): Promise<string | undefined> =>

@@ -33,8 +33,9 @@ export async function internalRequest(
     row.body === 'object' ? { payload: openPayload(head, chunks, body.length, () => undefined) } : { body };
   const request = createRequest(head, named, content);
   const { bucket, key } = request;
+  const owner = head.get('x-amz-expected-bucket-owner');
   return {
     name: row.name,
-    input: { bucket, key, owner: undefined, request, customerKeys: {}, input: await row.decode(request) },
+    input: { bucket, key, owner, request, customerKeys: {}, input: await row.decode(request) },
   };
 }
