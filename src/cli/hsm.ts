@@ -60,7 +60,7 @@ export function registerHsm(program: Command): void {
   registerSave(audit);
   registerAuditVerify(audit);
   registerZeroize(hsm);
-  registerClusterZeroize(hsm.command('cluster').description('all HSMs of a cluster at one time'));
+  registerClusterZeroize(hsm.command('cluster').description('all HSMs of a cluster at once'));
 }
 
 function registerUsers(user: Command): void {

@@ -120,13 +120,10 @@ const cluster: HsmCluster = {
   store,
 };
 const disconnected = { ...store, isConnected: false, passwordDiscarded: true };
-const case5s = [
-  both(onlyThrough('tenant')),
-  both(needs('tenant')),
-  both(needs('tenant')),
-  both(needs('tenant')),
-  both(needs('tenant')),
-];
+const withTenant = both(needs('tenant'));
+const useOnly = { material: needs('tenant'), use: alone };
+const openedBySeal = [both(alone), both(alone), both(alone), both(needs('seal keeper', 'tenant'))];
+const case5s = [both(onlyThrough('tenant')), withTenant, withTenant, withTenant, withTenant];
 
 /** Beside `as`, a case has what makes it real: the account's access keys are in backups, whose thief needs K for them. */
 for (const [name, given, backed, ...expected] of [
@@ -135,32 +132,23 @@ for (const [name, given, backed, ...expected] of [
     cluster,
     true,
     { material: onlyThrough('operator', 'tenant'), use: alone },
-    { material: needs('tenant'), use: alone },
-    both(alone),
-    { material: needs('tenant'), use: alone },
+    ...[useOnly, both(alone), useOnly],
     { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
   ],
   [
     '4t',
     { ...cluster, members: [{ ...member, host: 'tenants', onDataDisk: false }] },
     true,
-    ...[
-      { material: onlyThrough('tenant'), use: alone },
-      { material: needs('tenant'), use: alone },
-      { material: needs('tenant'), use: alone },
-      { material: needs('tenant'), use: alone },
-      { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
-    ],
+    { material: onlyThrough('tenant'), use: alone },
+    ...[useOnly, useOnly, useOnly],
+    { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
   ],
   [
     '5',
     { ...cluster, store: disconnected },
     true,
     both(onlyThrough('operator', 'tenant')),
-    both(needs('tenant')),
-    both(alone),
-    both(needs('tenant')),
-    both(needs('tenant')),
+    ...[withTenant, both(alone), withTenant, withTenant],
   ],
   ['5s', { ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected }, true, ...case5s],
   [
@@ -168,22 +156,14 @@ for (const [name, given, backed, ...expected] of [
     { ...cluster, store: { ...disconnected, passwordDiscarded: false } },
     false,
     both(onlyThrough('operator', 'tenant')),
-    { material: needs('tenant'), use: alone },
-    both(alone),
-    both(needs('tenant')),
-    both(needs('tenant')),
+    ...[useOnly, both(alone), withTenant, withTenant],
   ],
   [
     '7',
     { ...cluster, mode: 'unattended', backups: [{ ...cluster.backups[0], sealOpens: true }] },
     true,
-    ...[
-      { material: onlyThrough('operator'), use: alone },
-      both(alone),
-      both(alone),
-      both(alone),
-      both(needs('seal keeper', 'tenant')),
-    ],
+    { material: onlyThrough('operator'), use: alone },
+    ...openedBySeal,
   ],
   [
     '5s, with a backup of unattended days',
@@ -194,13 +174,8 @@ for (const [name, given, backed, ...expected] of [
       backups: [{ ...cluster.backups[0], sealOpens: true }],
     },
     true,
-    ...[
-      { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
-      both(alone),
-      both(alone),
-      both(alone),
-      both(needs('seal keeper', 'tenant')),
-    ],
+    { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
+    ...openedBySeal,
   ],
 ] as const) {
   test(`case ${name}, from the state that its HSMs report`, async () => {

@@ -53,7 +53,7 @@ test('the tour gives the documented results, and leaves only two HTML pages', {
   assert.match(stdout, /the HSM, as kmsuser +opens 4$/m);
   assert.equal(stdout.match(/^ {4}not tried +reading the memory/gm)?.length, 3);
   assert.match(stdout, /^ {2}5s .* only with /m);
-  for (const act of stdout.split(/^(?=ACT |Who can read the file|What )/m))
+  for (const act of stdout.split(/^(?=ACT |Who can read the file|Common claims|What )/m))
     assert.ok(act.split('\n').length <= 40, act);
   assert.match(stdout, /\$28032\.00 {2}two HSMs for a year/);
   assert.match(stdout, /\$3\.20 {2}one HSM for the hours of an export/);

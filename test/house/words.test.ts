@@ -39,19 +39,6 @@ const printedText = (path: string): readonly string[] =>
 const exemptMessages = [
   // This is AWS's own wording.
   'not whitelisted by the resource',
-  // These are older than the rule. Remove an entry when its message is reworded, and add none.
-  'somebody whose name was erased',
-  'Whoever has its key gets every key',
-  'until somebody gives it the unlock code',
-  'HSMs start and join by themselves',
-  'it opens them for whoever has it',
-  'whose policy nobody can change',
-  'Nobody can do ',
-  'whoever takes this folder',
-  'all HSMs of a cluster at one time',
-  'KiB at one time',
-  'is judged by itself',
-  'although the journal tells of it',
 ];
 
 /** Returns `path: text` for each text that contains a banned word. */

@@ -163,7 +163,12 @@ export class HsmUser {
   /** Adds an HSM like an administrator: approves the identity that the joining HSM shows. */
   async join(clusterId: string, member: string, zone: string = ZONES[1]): Promise<string> {
     const joining = await this.createHsm(clusterId, zone);
-    const { EniIp: host = '' } = await this.hsmReaches(clusterId, joining, 'CREATE_IN_PROGRESS', /approves/);
+    const { EniIp: host = '' } = await this.hsmReaches(
+      clusterId,
+      joining,
+      'CREATE_IN_PROGRESS',
+      /member approve/,
+    );
     const identity = await identityAt(host);
     const admin = await this.login(clusterId, member);
     await admin.call('approveMember', { hsmId: joining, identity });

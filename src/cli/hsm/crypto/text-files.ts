@@ -34,7 +34,7 @@ export async function readText(options: TextOptions, overhead = 0): Promise<{ te
   const text = await readInput(options.in);
   if (text.length > MAX_PLAINTEXT + overhead)
     throw new Failure(
-      `An HSM takes at most ${MAX_PLAINTEXT / 1024} KiB at one time. For more, use a data key and encrypt only that key here.`,
+      `An HSM takes at most ${MAX_PLAINTEXT / 1024} KiB per call. For more, use a data key and encrypt only that key here.`,
       EXIT_USAGE,
     );
   const { aad, aadFile } = options;
