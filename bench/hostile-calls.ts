@@ -58,7 +58,7 @@ async function encryptUnless(target: Target, condition: object, EncryptionContex
   await call(target, 'PutKeyPolicy', { KeyId, Policy });
   return kmsMessage('Encrypt', { KeyId, Plaintext, EncryptionContext });
 }
-const contextOf = (pairs: number) => Object.fromEntries(times(pairs, (i) => [i, '']));
+const contextOf = (pairs: number) => Object.fromEntries(times(pairs, (i) => [i, 'v']));
 
 const form = (service: 'iam' | 'sts', action: string, ...parameters: readonly string[]): Message => ({
   service,
@@ -160,13 +160,19 @@ export const hostileCalls: readonly HostileCall[] = [
       ),
   },
   {
+    name: 'large-context',
+    answer: /^400 .*at most 4096 pairs/,
+    prepare: async (target) =>
+      kmsMessage('Encrypt', { KeyId: await makeKey(target), Plaintext, EncryptionContext: contextOf(4097) }),
+  },
+  {
     name: 'json-values',
-    answer: /^400 .*more than 20000 names and values/,
-    prepare: () => kmsMessage('Decrypt', { EncryptionContext: contextOf(90_000) }),
+    answer: /^400 .*more than \d+ names and values/,
+    prepare: () => kmsMessage('Decrypt', { EncryptionContext: contextOf(80_000) }),
   },
   {
     name: 'cbor-values',
-    answer: /^400 .*more than 20000 names and values/s,
+    answer: /^400 .*more than \d+ names and values/s,
     prepare: () => ({
       service: 'cloudhsm',
       method: 'POST',

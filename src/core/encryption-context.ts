@@ -9,9 +9,9 @@ const EMPTY = Buffer.alloc(4);
 
 /** Returns the canonical encoding. The buffer for an empty context is shared and MUST NOT be modified. */
 export function canonicalContext(context: EncryptionContext | undefined): Buffer {
-  const pairs = context === undefined ? [] : Object.entries(context);
+  let pairs = context === undefined ? [] : Object.entries(context);
   if (pairs.length === 0) return EMPTY;
-  if (pairs.length > 1) pairs.sort(([a], [b]) => compareUtf8(a, b));
+  if (pairs.length > 1) pairs = sortedByUtf8(pairs);
   let size = 4;
   for (const [key, value] of pairs) size += 8 + Buffer.byteLength(key) + Buffer.byteLength(value);
   const out = Buffer.allocUnsafe(size);
@@ -26,4 +26,9 @@ function writeText(out: Buffer, text: string, at: number): number {
   return at + 4 + length;
 }
 
-const compareUtf8 = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
+/** Encodes each key once, instead of once for each comparison. */
+const sortedByUtf8 = (pairs: readonly [string, string][]): [string, string][] =>
+  pairs
+    .map((pair) => ({ pair, key: Buffer.from(pair[0]) }))
+    .sort((a, b) => Buffer.compare(a.key, b.key))
+    .map(({ pair }) => pair);

@@ -203,6 +203,12 @@ export const settingRows: readonly SettingRow[] = [
     parse: integer(0, 100_000),
     reloads: true,
   }),
+  row('jsonValues', {
+    takes: '<number>',
+    description: 'names and values allowed in one JSON request',
+    default: '20000',
+    parse: integer(20_000, 1_000_000),
+  }),
   row('drainTimeout', {
     takes: '<seconds>',
     description: 'how long a stop waits for pending requests',

@@ -39,6 +39,7 @@ export interface Settings {
   readonly abandonedUploadDays: number;
   /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */
   readonly anonymousRequests: number;
+  readonly jsonValues: number;
   /** 0: the content of deleted S3 objects is removed at once. */
   readonly removedObjectDays: number;
   /** Seconds. */

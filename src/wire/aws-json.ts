@@ -24,12 +24,12 @@ export class AwsJson implements Protocol {
   readonly authenticator: Authenticator;
   readonly #routes = new Map<string, Route>();
 
-  /** `services` is keyed by target prefix, such as `TrentService`. */
-  constructor(authenticator: Authenticator, services: ReadonlyMap<string, Service>) {
+  /** `services` is keyed by target prefix, such as `TrentService`. `maxValues` overrides `MAX_VALUES`. */
+  constructor(authenticator: Authenticator, services: ReadonlyMap<string, Service>, maxValues?: number) {
     this.authenticator = authenticator;
     for (const [prefix, service] of services) {
       for (const bound of bindOperations(service)) {
-        this.#routes.set(`${prefix}.${bound.operation.name}`, jsonRoute(bound, CONTENT_TYPE));
+        this.#routes.set(`${prefix}.${bound.operation.name}`, jsonRoute(bound, CONTENT_TYPE, maxValues));
       }
     }
   }

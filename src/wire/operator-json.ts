@@ -35,7 +35,7 @@ export class OperatorJson implements Protocol {
     const authenticated: Authenticated = { caller, region };
     this.authenticator = { authenticate: () => authenticated };
     for (const bound of bindOperations(service)) {
-      this.#routes.set(`/${bound.operation.name}`, jsonRoute(bound, CONTENT_TYPE));
+      this.#routes.set(`/${bound.operation.name}`, jsonRoute(bound, CONTENT_TYPE, Number.POSITIVE_INFINITY));
     }
   }
 

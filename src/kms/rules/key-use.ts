@@ -18,13 +18,18 @@ export async function useCurrentMaterial<N extends UseName>(
   return used;
 }
 
+/** Two such contexts fit the limit on values in a request, so every new ciphertext can be decrypted and re-encrypted. */
+const MAX_CONTEXT_PAIRS = 4096;
+
 /**
  * Encodes the context of a new ciphertext, and refuses empty values as AWS does. Decryption still accepts them, because
  * existing ciphertexts may have them.
  */
 export function encodeNewContext(context: EncryptionContext | undefined): Buffer {
-  if (context !== undefined && Object.values(context).includes(''))
-    throw validationError('Invalid EncryptionContext');
+  const values = context === undefined ? [] : Object.values(context);
+  if (values.length > MAX_CONTEXT_PAIRS)
+    throw validationError(`An EncryptionContext can have at most ${MAX_CONTEXT_PAIRS} pairs.`);
+  if (values.includes('')) throw validationError('Invalid EncryptionContext');
   return canonicalContext(context);
 }
 

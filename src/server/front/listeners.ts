@@ -156,7 +156,11 @@ export async function startListening(
     ['BaldrApiService', cloudHsmService(services.cloudHsm)],
     ['ResourceGroupsTaggingAPI_20170126', tagging],
   ]);
-  const json = new AwsJson(signatures, new Map([['TrentService', kms], ...jsonAndCborServices]));
+  const json = new AwsJson(
+    signatures,
+    new Map([['TrentService', kms], ...jsonAndCborServices]),
+    settings.jsonValues,
+  );
   const cbor = new RpcV2Cbor(signatures, jsonAndCborServices);
   const directory = new Directory(rows);
   const webIdentities = unsignedOperations({

@@ -143,8 +143,8 @@ function tokenName(json: unknown): string {
 
 /** The maximum number of names and values in a body. Parsing costs far more per value than per byte. */
 export const MAX_VALUES = 20_000;
-export const tooManyValues = (): ServiceError =>
-  serialization(`The request has more than ${MAX_VALUES} names and values.`);
+export const tooManyValues = (max: number): ServiceError =>
+  serialization(`The request has more than ${max} names and values.`);
 
 const [QUOTE, BACKSLASH, COMMA, COLON, BRACKET, BRACE] = Buffer.from('"\\,:[{');
 
@@ -161,9 +161,9 @@ function countValues(json: Buffer): number {
 }
 
 /** Parses a UTF-8 JSON body. As on AWS, malformed JSON causes a SerializationException without a message. */
-export function parseBody(body: Buffer): unknown {
+export function parseBody(body: Buffer, maxValues = MAX_VALUES): unknown {
   if (!isUtf8(body)) throw serialization();
-  if (body.length > MAX_VALUES && countValues(body) > MAX_VALUES) throw tooManyValues();
+  if (body.length > maxValues && countValues(body) > maxValues) throw tooManyValues(maxValues);
   try {
     return JSON.parse(body.toString());
   } catch {

@@ -7,7 +7,7 @@ import { compileEncoder } from './encode.ts';
 const EMPTY: Reply = { status: 200, body: '' };
 
 /** The route to an operation whose input is the JSON body and whose output is JSON. */
-export function jsonRoute(bound: BoundOperation, contentType: string): BufferedRoute {
+export function jsonRoute(bound: BoundOperation, contentType: string, maxValues?: number): BufferedRoute {
   const { input, output } = bound.operation;
   const read = compileDecoder(input);
   const write = output === null ? undefined : compileEncoder(output);
@@ -15,7 +15,7 @@ export function jsonRoute(bound: BoundOperation, contentType: string): BufferedR
     bound,
     streamed: false,
     bodyLimit: jsonBodyLimit(input),
-    decode: (_, body) => read(parseBody(body)),
+    decode: (_, body) => read(parseBody(body, maxValues)),
     encode: (value) => (write === undefined ? EMPTY : { status: 200, contentType, body: write(value) }),
   };
 }

@@ -49,7 +49,8 @@ function parse(body: Buffer): unknown {
 
 function checkValueCount(body: Buffer): void {
   const tokens = new Tokenizer(body, { allowBigInt: true });
-  for (let count = 0; !tokens.done(); tokens.next()) if (++count > MAX_VALUES) throw tooManyValues();
+  for (let count = 0; !tokens.done(); tokens.next())
+    if (++count > MAX_VALUES) throw tooManyValues(MAX_VALUES);
 }
 
 const epochTime = (content: () => unknown): EpochTime => new EpochTime(content());
