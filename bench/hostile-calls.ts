@@ -1,4 +1,4 @@
-/** Requests that were made to be expensive. The benchmark times them, and test/server/hostile-calls.test.ts checks the answers. */
+/** Requests that were made to be expensive. The benchmark times them, and a test checks their answers. */
 import { hash } from 'node:crypto';
 import { encode } from 'cborg';
 import { call, kmsMessage, type Message, s3Message, sign, type Target } from './requests.ts';
