@@ -1,10 +1,13 @@
 /** Every regular expression that the server runs takes linear time, according to the ReDoS checker recheck. */
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import { check } from 'recheck';
 import { parseSync, Visitor } from 'rolldown/utils';
 import { modelPattern } from '../../src/wire/json/constraints.ts';
-import { read, sourceFiles } from './source.ts';
+import { read, root, sourceFiles } from './source.ts';
 
 /** Each distinct expression, by its text, with a file that has it. */
 const expressions = new Map<string, { readonly path: string; readonly expression: RegExp }>();
@@ -70,9 +73,19 @@ test('the checker finds quadratic and exponential expressions', async () => {
 
 test('every regular expression in the source and the service models is linear', async () => {
   assert.ok(expressions.size > 300);
+  // A verdict is cached until the checker or this file changes.
+  const checker = hash(
+    'sha256',
+    read('node_modules/recheck/package.json') + readFileSync(import.meta.filename),
+  );
+  const cache = join(root, 'test', '.cache', 'linear-expressions', checker);
+  mkdirSync(cache, { recursive: true });
   const slow: string[] = [];
-  for (const { path, expression } of expressions.values()) {
-    if (!(await isLinear(expression))) slow.push(`${path}: ${expression}`);
+  for (const [text, { path, expression }] of expressions) {
+    const verdict = join(cache, hash('sha256', text));
+    if (existsSync(verdict)) continue;
+    if (await isLinear(expression)) writeFileSync(verdict, '');
+    else slow.push(`${path}: ${text}`);
   }
   assert.deepEqual(slow, []);
 });
