@@ -12,7 +12,7 @@ import {
   type Settings,
   SettingsError,
   settingRows,
-} from './settings/settings.ts';
+} from './server/settings/settings.ts';
 
 const { argv, env } = process;
 // Node would open its debugger at this signal, on a port that is open to every user of the machine.

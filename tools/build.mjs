@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
-const migrations = join('store', 'sqlite', 'migrations');
+const migrations = join('platform', 'database', 'sqlite', 'migrations');
 
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.

@@ -4,7 +4,6 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { operationTable as hsmTable } from '../src/cloudhsm/operation-table.ts';
 import { type KeySpecRow, keySpecs } from '../src/core/key-specs.ts';
 import * as cloudHsm from '../src/core/shapes/cloudhsmv2.ts';
 import { metadata as iam, operations as iamOperations } from '../src/core/shapes/iam.ts';
@@ -12,13 +11,14 @@ import { metadata, operations } from '../src/core/shapes/kms.ts';
 import type { OperationModel } from '../src/core/shapes/operation-model.ts';
 import { metadata as tagging } from '../src/core/shapes/resourcegroupstaggingapi.ts';
 import { metadata as sts, operations as stsOperations } from '../src/core/shapes/sts.ts';
-import { operationTable as iamTable } from '../src/identity/iam/operation-table.ts';
-import { operationTable as stsTable } from '../src/identity/sts/operation-table.ts';
-import { operationTable } from '../src/kms/operation-table.ts';
-import { wrappingAlgorithms, wrappingKeySpecs } from '../src/kms/rules/import.ts';
-import { refusedSettings } from '../src/storage/objects/buckets/refused-settings.ts';
-import type { S3Operation } from '../src/storage/objects/operation.ts';
-import { operationTable as s3Operations } from '../src/storage/objects/operation-table.ts';
+import { operationTable as hsmTable } from '../src/services/cloudhsm/operation-table.ts';
+import { operationTable as iamTable } from '../src/services/iam/operation-table.ts';
+import { operationTable } from '../src/services/kms/operation-table.ts';
+import { wrappingAlgorithms, wrappingKeySpecs } from '../src/services/kms/rules/import.ts';
+import { refusedSettings } from '../src/services/s3/buckets/refused-settings.ts';
+import type { S3Operation } from '../src/services/s3/operation.ts';
+import { operationTable as s3Operations } from '../src/services/s3/operation-table.ts';
+import { operationTable as stsTable } from '../src/services/sts/operation-table.ts';
 import { conditionKeyGaps } from './condition-key-gaps.ts';
 
 const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');

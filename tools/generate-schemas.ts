@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { factsSchema } from '../src/custody/facts-file.ts';
 import { reportSchema } from '../src/custody/report/schema.ts';
-import { decisionCaseSchema } from '../src/identity/policy/decision-case.ts';
 import { initSchema } from '../src/operator/init/schema.ts';
+import { decisionCaseSchema } from '../src/platform/auth/policy/decision-case.ts';
 
 const folder = join(import.meta.dirname, '..', 'schemas');
 mkdirSync(folder, { recursive: true });

@@ -2,10 +2,10 @@
 
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
 import { StepBudget } from '../../src/core/step-budget.ts';
-import { callerByArn } from '../../src/identity/policy/caller.ts';
-import { type CompiledPolicy, compilePolicy } from '../../src/identity/policy/compile.ts';
-import { decide, type Policies } from '../../src/identity/policy/decide.ts';
-import { readPolicy } from '../../src/identity/policy/document.ts';
+import { callerByArn } from '../../src/platform/auth/policy/caller.ts';
+import { type CompiledPolicy, compilePolicy } from '../../src/platform/auth/policy/compile.ts';
+import { decide, type Policies } from '../../src/platform/auth/policy/decide.ts';
+import { readPolicy } from '../../src/platform/auth/policy/document.ts';
 import type { Measurement } from '../measure.ts';
 import type { Group, Subject } from './group.ts';
 

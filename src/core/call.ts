@@ -1,6 +1,6 @@
 /**
- * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline (`wire/`)
- * and the services (`kms/`, ...).
+ * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline (`platform/api/`)
+ * and the services (`services/kms/`, ...).
  */
 import type { AccountId, Region } from './ids.ts';
 import type { JsonObject } from './json.ts';
@@ -135,7 +135,7 @@ export interface CallRecord {
   additionalEventData: JsonObject | null;
 }
 
-/** Commits row writes together with the call's event. See store/contract.ts. */
+/** Commits row writes together with the call's event. See platform/database/contract.ts. */
 export type Commit<Change> = (change: Change) => Promise<void>;
 
 export interface Call<Change = unknown> {
@@ -192,7 +192,7 @@ export interface Target {
   readonly region?: Region;
   /** Every authenticated caller is allowed, regardless of policies. */
   readonly needsNoPermission?: true;
-  /** Policies apply to a root user even if the operator has yet to enforce them (identity/enforcement.ts). */
+  /** Policies apply to a root user even if the operator has yet to enforce them (platform/auth/enforcement.ts). */
   readonly bindsRoot?: true;
   /** The resource's own policy, where it has one. */
   readonly policy?: string;

@@ -13,9 +13,9 @@ export const programs = [
   'hsm/main',
   'hsm-host/main',
   'server/front',
-  'storage/objects/content/body-worker',
-  'store/sqlite/scrub',
-  'store/sqlite/worker',
+  'services/s3/content/body-worker',
+  'platform/database/sqlite/scrub',
+  'platform/database/sqlite/worker',
 ] as const;
 
 /** Returns the absolute path of an entry point: a `.ts` file in a clone, a JavaScript file in an installation. */

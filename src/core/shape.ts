@@ -1,6 +1,6 @@
 /**
  * The types that describe AWS service models as data. The generated files in `core/shapes/` contain such shapes, and
- * `wire/` uses them to decode, validate and encode messages.
+ * `platform/api/` uses them to decode, validate and encode messages.
  */
 export type Shape =
   | StringShape

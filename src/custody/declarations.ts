@@ -5,10 +5,10 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { DeclarationsEntry } from '../audit/declaration-entries.ts';
-import type { Rows, RowsChange } from '../store/rows-contract.ts';
-import { scanAll } from '../store/scan-all.ts';
-import { defineTable } from '../store/table.ts';
+import type { DeclarationsEntry } from '../platform/audit/declaration-entries.ts';
+import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { defineTable } from '../platform/database/table.ts';
 
 /** A fact about the outside world, as the settings declare it. */
 export interface Declared {

@@ -1,6 +1,6 @@
 /**
  * An engine: `main.ts <fast|slow> [descriptor of the seal]`, started by the supervisor in the sandbox of
- * processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system access.
+ * platform/processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system access.
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';

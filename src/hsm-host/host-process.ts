@@ -9,10 +9,10 @@ import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import type { Log } from '../engine/protocol/log.ts';
 import { hostSecretOf } from '../engine/seal/host-secret.ts';
-import type { BackoffOptions } from '../processes/backoff.ts';
-import { Child } from '../processes/child.ts';
-import { killHung, type Liveness } from '../processes/liveness.ts';
-import { makePair } from '../processes/socket-pair.ts';
+import type { BackoffOptions } from '../platform/processes/backoff.ts';
+import { Child } from '../platform/processes/child.ts';
+import { killHung, type Liveness } from '../platform/processes/liveness.ts';
+import { makePair } from '../platform/processes/socket-pair.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 export interface HostProcessOptions {

@@ -11,11 +11,11 @@ import { HostLink, type HostReply, type Mark } from '../hsm/client/host-link.ts'
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
 import type { FromHsm, ToHsm } from '../hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
-import { Backoff, defaultBackoff } from '../processes/backoff.ts';
-import { Child } from '../processes/child.ts';
-import { hsmFlags, startSandboxed } from '../processes/sandbox.ts';
-import { makePair } from '../processes/socket-pair.ts';
-import { DiskSpaceMonitor } from '../store/disk-space.ts';
+import { DiskSpaceMonitor } from '../platform/database/disk-space.ts';
+import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
+import { Child } from '../platform/processes/child.ts';
+import { hsmFlags, startSandboxed } from '../platform/processes/sandbox.ts';
+import { makePair } from '../platform/processes/socket-pair.ts';
 import { ClientPort } from './client-port.ts';
 import { closeAll, type HsmFiles, hasHsmStore, openHsmFiles } from './files.ts';
 import type { HsmStatus, RunRequest } from './messages.ts';

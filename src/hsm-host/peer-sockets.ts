@@ -1,6 +1,6 @@
 /** Connects the HSMs of a cluster by pairs of sockets. Each HSM authenticates the other one over them. */
 import type { HsmState } from '../hsm/protocol/values.ts';
-import { makePair } from '../processes/socket-pair.ts';
+import { makePair } from '../platform/processes/socket-pair.ts';
 import type { HostedHsm } from './hosted-hsm.ts';
 
 /** The states in which an HSM accepts connections of its members. */

@@ -8,7 +8,7 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { TLSSocket, TlsOptions } from 'node:tls';
-import { replaceFileDurably } from '../store/durable-file.ts';
+import { replaceFileDurably } from '../platform/database/durable-file.ts';
 
 /** Derives a server's PSK identity from its host name and data folder. An HSM host accepts only one identity. */
 export const serverIdentity = (data: string): string =>

@@ -2,7 +2,7 @@
 import { connect, type PSKCallbackNegotation, type TLSSocket } from 'node:tls';
 import { addressText } from '../hsm/client/address.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { Backoff, defaultBackoff } from '../processes/backoff.ts';
+import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
 import type { HostClient } from './client.ts';
 import { closeWhenIdle, readPresharedKey, tlsOptions } from './preshared-key.ts';
 

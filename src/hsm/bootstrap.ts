@@ -10,12 +10,12 @@ import {
   signingRequest,
   spkiOfKey,
 } from './certificates.ts';
+import type { ValueOf } from './files/objects.ts';
+import type { Facts } from './files/store.ts';
+import type { Change, Vault } from './files/vault.ts';
 import { newUnlockCode } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
-import type { ValueOf } from './store/objects.ts';
-import type { Facts } from './store/store.ts';
-import type { Change, Vault } from './store/vault.ts';
 import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';

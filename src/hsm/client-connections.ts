@@ -9,6 +9,7 @@ import { ConnectionLimit, sourceOf } from '../core/connection-limit.ts';
 import { MAX_FRAME } from '../engine/protocol/frames.ts';
 import { errorOrigin, type Log } from '../engine/protocol/log.ts';
 import { spkiOfKey } from './certificates.ts';
+import { lockedParts } from './files/open-store.ts';
 import { AES_KEY_SIZE } from './keys/keys.ts';
 import { clusterOperations } from './operations/cluster.ts';
 import { keyOperations } from './operations/keys.ts';
@@ -27,7 +28,6 @@ import {
 } from './protocol/messages.ts';
 import { HANDLE, hsmStates, MAX_SESSIONS, userRoles } from './protocol/values.ts';
 import type { HsmStateMachine } from './state-machine.ts';
-import { lockedParts } from './store/open-store.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { CodeProof } from './unlock/code-proof.ts';
 import type { Session } from './users/sessions.ts';

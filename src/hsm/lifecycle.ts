@@ -3,15 +3,15 @@
  * leaving it drops them.
  */
 import type { HostRequest, Mark } from './client/host-link.ts';
+import type { AuditLog } from './files/audit-log.ts';
+import type { Store } from './files/store.ts';
+import type { Superblock } from './files/superblock.ts';
+import { TamperWatch } from './files/tamper-watch.ts';
+import type { Vault } from './files/vault.ts';
 import type { PeerLinks } from './members/peer-links.ts';
 import type { Hsm } from './operations/operation.ts';
 import { HsmError } from './protocol/errors.ts';
 import type { HsmState } from './protocol/values.ts';
-import type { AuditLog } from './store/audit-log.ts';
-import type { Store } from './store/store.ts';
-import type { Superblock } from './store/superblock.ts';
-import { TamperWatch } from './store/tamper-watch.ts';
-import type { Vault } from './store/vault.ts';
 import { closeHsm, type HsmIds, openHsm } from './unlocked-hsm.ts';
 import { Sessions } from './users/sessions.ts';
 

@@ -1,5 +1,5 @@
 /**
- * A virtual HSM. Its host starts it in the sandbox of processes/sandbox.ts with the descriptors of protocol/ipc.ts.
+ * A virtual HSM. Its host starts it in the sandbox of platform/processes/sandbox.ts with the descriptors of protocol/ipc.ts.
  * Once all code is loaded, the HSM gives up reading files too.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';

@@ -2,10 +2,10 @@
 import type { KeyObject } from 'node:crypto';
 import { spkiOfKey } from './certificates.ts';
 import type { HostReply } from './client/host-link.ts';
+import type { Superblock } from './files/superblock.ts';
 import type { ExportReceipts } from './keys/export-receipts.ts';
 import type { PeerLinks } from './members/peer-links.ts';
 import { type HsmState, hsmStates, keyOrigins } from './protocol/values.ts';
-import type { Superblock } from './store/superblock.ts';
 import type { UnlockedHsm } from './unlocked-hsm.ts';
 
 const NO_TAG = Buffer.alloc(16);

@@ -1,8 +1,8 @@
 /** The key and certificates that authenticate an HSM to its clients, depending on the keys that it has in memory. */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from './certificates.ts';
+import type { Superblock } from './files/superblock.ts';
 import type { CertificateUse } from './protocol/chain.ts';
-import type { Superblock } from './store/superblock.ts';
 import { openFromHost } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 

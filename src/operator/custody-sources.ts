@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { isLoopback } from '../core/loopback.ts';
 import { processUser } from '../core/process-user.ts';
 import type { KnownBackup, Machine } from '../custody/collect/sources.ts';
-import type { Rows } from '../store/rows-contract.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
 import { type BackupRecord, listBackups } from './backup/record.ts';
 import type { ServerFacts } from './parts.ts';
 

@@ -3,8 +3,8 @@ import type { Call, Operation } from '../core/call.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../core/ids.ts';
 import type { Json, JsonObject } from '../core/json.ts';
 import type { StructureShape } from '../core/shape.ts';
-import { OPERATOR_SERVICE } from '../identity/authorizer.ts';
-import type { RowsChange } from '../store/rows-contract.ts';
+import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
+import type { RowsChange } from '../platform/database/rows-contract.ts';
 import type { ValueOf } from './shapes.ts';
 
 /** The account under which the journal lists what operators do. No tenant can have it. */

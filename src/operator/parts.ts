@@ -1,11 +1,12 @@
 /** The parts of the server that the operator's operations use. */
-import type { Journal } from '../audit/contract.ts';
+
 import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
-import type { ClockGuard } from '../store/clock-guard.ts';
-import type { JobRunner } from '../store/job-runner.ts';
-import type { Rows } from '../store/rows-contract.ts';
+import type { Journal } from '../platform/audit/contract.ts';
+import type { ClockGuard } from '../platform/database/clock-guard.ts';
+import type { JobRunner } from '../platform/database/job-runner.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { HsmStatus } from './operations/hsm-status.ts';
 

@@ -1,9 +1,9 @@
 /** Records the declarations of the settings when a server starts with them. */
 import { hostname } from 'node:os';
-import { DECLARATIONS_CHANGED } from '../audit/declaration-entries.ts';
 import { processUser } from '../core/process-user.ts';
 import { changedDeclaration, type Declared } from '../custody/declarations.ts';
-import type { Rows } from '../store/rows-contract.ts';
+import { DECLARATIONS_CHANGED } from '../platform/audit/declaration-entries.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from './server-event.ts';
 
 /** Stores and journals the declared facts, the host and the user, unless they are the same as last time. */

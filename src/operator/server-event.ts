@@ -1,10 +1,10 @@
 /** Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that changed. */
 import { randomUUID } from 'node:crypto';
-import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Caller } from '../core/call.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Region } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../platform/audit/contract.ts';
 import { OPERATOR_ACCOUNT } from './operation.ts';
 import { OPERATOR_EVENTS } from './service.ts';
 

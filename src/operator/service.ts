@@ -4,7 +4,7 @@
  * docs/decisions/operator-service.md.
  */
 import type { Operation, Service } from '../core/call.ts';
-import { OPERATOR_SERVICE } from '../identity/authorizer.ts';
+import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
 import { acknowledgeClock } from './operations/acknowledge-clock.ts';
 import { createAccessKey } from './operations/create-access-key.ts';
 import { createAccount } from './operations/create-account.ts';

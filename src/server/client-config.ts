@@ -4,9 +4,9 @@
  */
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
+import type { Log } from '../core/log.ts';
 import { configSection } from '../operator/aws-files.ts';
-import { readFileIfExists, replaceFileDurably } from '../store/durable-file.ts';
-import type { Log } from '../wire/log.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 
 export interface ClientConfig {
   readonly data: string;

@@ -5,11 +5,11 @@ import type { Socket } from 'node:net';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from '../engine/protocol/ipc.ts';
 import type { Log } from '../engine/protocol/log.ts';
-import { type BackoffOptions, defaultBackoff } from '../processes/backoff.ts';
-import { Child, type ChildPlan } from '../processes/child.ts';
-import { killHung, type Liveness, type LivenessTimes } from '../processes/liveness.ts';
-import { engineFlags, startSandboxed } from '../processes/sandbox.ts';
-import { makePair } from '../processes/socket-pair.ts';
+import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
+import { Child, type ChildPlan } from '../platform/processes/child.ts';
+import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
+import { engineFlags, startSandboxed } from '../platform/processes/sandbox.ts';
+import { makePair } from '../platform/processes/socket-pair.ts';
 
 export interface EnginesOptions {
   /** Opens the seal. The descriptor is closed here once an engine has it. If it throws, the server ends. */

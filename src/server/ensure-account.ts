@@ -1,8 +1,8 @@
 import { type AccountId, rootArn } from '../core/ids.ts';
-import { type Account, accountTable, FIRST_ACCOUNT, getAccount } from '../identity/accounts.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
-import { ignoreConflict } from '../store/conflict.ts';
-import type { Rows } from '../store/rows-contract.ts';
+import { type Account, accountTable, FIRST_ACCOUNT, getAccount } from '../platform/auth/accounts.ts';
+import { ignoreConflict } from '../platform/database/conflict.ts';
+import type { Rows } from '../platform/database/rows-contract.ts';
 
 export type EnsureAccount = (id: AccountId, name?: string) => Promise<void>;
 

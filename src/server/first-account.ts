@@ -7,16 +7,16 @@
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Region, rootArn } from '../core/ids.ts';
+import type { Log } from '../core/log.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
-import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../identity/access-keys.ts';
-import { FIRST_ACCOUNT, newAccount } from '../identity/accounts.ts';
-import { enforcementFrom } from '../identity/enforcement.ts';
 import { credentialsSection } from '../operator/aws-files.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
-import { readFileIfExists, replaceFileDurably } from '../store/durable-file.ts';
-import type { Rows, RowsChange, Stored } from '../store/rows-contract.ts';
-import { defineTable, joinChanges } from '../store/table.ts';
-import type { Log } from '../wire/log.ts';
+import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../platform/auth/access-keys.ts';
+import { FIRST_ACCOUNT, newAccount } from '../platform/auth/accounts.ts';
+import { enforcementFrom } from '../platform/auth/enforcement.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
+import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
+import { defineTable, joinChanges } from '../platform/database/table.ts';
 import { keepClientConfig, writeClientConfig } from './client-config.ts';
 
 export interface FirstStartParts {

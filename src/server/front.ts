@@ -1,23 +1,23 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
-import { JournalError } from '../audit/contract.ts';
+import { JsonLog } from '../core/log.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
 import { HostClient } from '../hsm-host/client.ts';
 import { serverIdentity } from '../hsm-host/preshared-key.ts';
 import { RemoteHost } from '../hsm-host/remote-host.ts';
-import { DomainError } from '../operator/domain/errors.ts';
+import { DomainError } from '../operator/domain-keys/errors.ts';
 import { InitError } from '../operator/init/error.ts';
-import { freezeSettings, type Settings } from '../settings/settings.ts';
-import { StoreError } from '../store/contract.ts';
-import { DataFolderError } from '../store/data-folder.ts';
-import { diskFull, isDiskFull } from '../store/disk-space.ts';
-import { RowError } from '../store/rows-contract.ts';
-import { JsonLog } from '../wire/log.ts';
+import { JournalError } from '../platform/audit/contract.ts';
+import { StoreError } from '../platform/database/contract.ts';
+import { DataFolderError } from '../platform/database/data-folder.ts';
+import { diskFull, isDiskFull } from '../platform/database/disk-space.ts';
+import { RowError } from '../platform/database/rows-contract.ts';
 import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
 import { LiveSettings } from './front/live-settings.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
+import { freezeSettings, type Settings } from './settings/settings.ts';
 import { TlsError } from './tls/tls.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */

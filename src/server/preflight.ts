@@ -7,9 +7,9 @@ import { createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
 import { checkSealFolder, openSealFile } from '../engine/seal/file.ts';
 import { journalPath, nodePath, storePath } from '../operator/data-files.ts';
-import type { Settings } from '../settings/settings.ts';
-import { DataFolderError, hasMarkerFile } from '../store/data-folder.ts';
+import { DataFolderError, hasMarkerFile } from '../platform/database/data-folder.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
+import type { Settings } from './settings/settings.ts';
 
 /** On a first start, checks the seal and the listen address. Rejects with advice for the operator. */
 export async function checkFirstStart({ data, seal, listen }: Settings): Promise<void> {

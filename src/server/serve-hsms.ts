@@ -15,12 +15,12 @@ import { HostProcess } from '../hsm-host/host-process.ts';
 import { createPresharedKey, readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { ServerListener } from '../hsm-host/server-listener.ts';
 import { storePath } from '../operator/data-files.ts';
-import { defaultBackoff } from '../processes/backoff.ts';
-import type { Settings } from '../settings/settings.ts';
-import { DataFolderError, openDataFolder } from '../store/data-folder.ts';
-import { lockDataFolder } from '../store/data-lock.ts';
-import { readFileIfExists, replaceFileDurably } from '../store/durable-file.ts';
+import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
+import { lockDataFolder } from '../platform/database/data-lock.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
+import { defaultBackoff } from '../platform/processes/backoff.ts';
 import { explainListenError, hostAndPort } from './endpoint.ts';
+import type { Settings } from './settings/settings.ts';
 
 const log = createLog('hsm-machine');
 

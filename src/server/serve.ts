@@ -8,13 +8,13 @@ import { programFile } from '../core/program-file.ts';
 import { createSealFile, SealError } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
-import { reloadSettings } from '../settings/reload.ts';
-import type { Settings } from '../settings/settings.ts';
-import { DataFolderError, openDataFolder } from '../store/data-folder.ts';
-import { lockDataFolder } from '../store/data-lock.ts';
-import { withDiskSpace } from '../store/disk-space.ts';
+import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
+import { lockDataFolder } from '../platform/database/data-lock.ts';
+import { withDiskSpace } from '../platform/database/disk-space.ts';
 import type { Reloaded } from './ipc.ts';
 import { checkFirstStart, requireSealFolder, requireWholeFolder } from './preflight.ts';
+import { reloadSettings } from './settings/reload.ts';
+import type { Settings } from './settings/settings.ts';
 import { startSupervisor } from './supervisor.ts';
 import { authorityPath } from './tls/authority-files.ts';
 

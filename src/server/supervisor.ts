@@ -10,9 +10,9 @@ import { FATAL_EXIT, type Lane, lanes } from '../engine/protocol/ipc.ts';
 import { createLog, type Log } from '../engine/protocol/log.ts';
 import { openSealFile } from '../engine/seal/file.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
-import { type BackoffOptions, defaultBackoff } from '../processes/backoff.ts';
-import { Child } from '../processes/child.ts';
-import { killHung, type Liveness, type LivenessTimes } from '../processes/liveness.ts';
+import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
+import { Child } from '../platform/processes/child.ts';
+import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
 import { Engines } from './engines.ts';
 import { isFromFront, type Reloaded, type ToFront } from './ipc.ts';
 

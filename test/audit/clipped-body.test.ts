@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseBody } from '../../src/audit/entry.ts';
+import { parseBody } from '../../src/platform/audit/entry.ts';
 import { event } from './sample.ts';
 
 const errorCode = 'AccessDeniedException';

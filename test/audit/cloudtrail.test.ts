@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { toCloudTrail } from '../../src/audit/cloudtrail.ts';
-import type { EventFacts } from '../../src/audit/contract.ts';
+import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
+import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { caller, event, keyArn, material } from './sample.ts';
 
 const record = (changes: Partial<EventFacts>) => toCloudTrail({ ...event(changes), index: 0 });

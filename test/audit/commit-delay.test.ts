@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { CommitDelay } from '../../src/audit/journal/commit-delay.ts';
+import { CommitDelay } from '../../src/platform/audit/journal/commit-delay.ts';
 
 test('a write waits briefly for as many events as recent writes had', async () => {
   const commitDelay = new CommitDelay();

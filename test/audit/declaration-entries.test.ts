@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { DECLARATIONS_CHANGED, DeclarationEntries } from '../../src/audit/declaration-entries.ts';
-import { createEncoder } from '../../src/audit/event.ts';
-import type { RowsChange, Stored } from '../../src/store/rows-contract.ts';
+import { DECLARATIONS_CHANGED, DeclarationEntries } from '../../src/platform/audit/declaration-entries.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import type { RowsChange, Stored } from '../../src/platform/database/rows-contract.ts';
 import { facts, NODE } from './sample.ts';
 
 const encode = createEncoder(NODE);

@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { openJournal } from '../../src/audit/journal/journal.ts';
-import { lastEntries } from '../../src/audit/journal/read-files.ts';
-import { segmentPath } from '../../src/audit/journal/segment-file.ts';
-import { readSegmentIndex } from '../../src/audit/journal/segment-index.ts';
 import { checkJournal } from '../../src/operator/backup/journal-files.ts';
 import { copyJournal } from '../../src/operator/backup/write.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { lastEntries } from '../../src/platform/audit/journal/read-files.ts';
+import { segmentPath } from '../../src/platform/audit/journal/segment-file.ts';
+import { readSegmentIndex } from '../../src/platform/audit/journal/segment-index.ts';
 import { event, NODE, temporaryFolder } from './sample.ts';
 
 const ENTRIES = 12;

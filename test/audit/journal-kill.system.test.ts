@@ -5,7 +5,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { describe, it } from 'node:test';
-import { openJournal } from '../../src/audit/journal/journal.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { skipWithout } from '../support/programs.ts';
 import { rounds } from '../support/random.ts';
 import { collect, NODE, temporaryFolder } from './sample.ts';

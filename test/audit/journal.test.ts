@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { cp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import type { EncodedEvent, JournalEntry } from '../../src/audit/contract.ts';
-import { type JournalOptions, openJournal } from '../../src/audit/journal/journal.ts';
-import { readJournalFiles } from '../../src/audit/journal/read-files.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
+import type { EncodedEvent, JournalEntry } from '../../src/platform/audit/contract.ts';
+import { type JournalOptions, openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
 
 const open = (folder: string, options: Partial<JournalOptions> = {}) =>

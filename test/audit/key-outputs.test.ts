@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import type { EventFacts } from '../../src/audit/contract.ts';
-import { createEncoder } from '../../src/audit/event.ts';
-import { openAudit } from '../../src/audit/open-audit.ts';
-import { type KeyOutputs, KeyOutputsView } from '../../src/audit/views/key-outputs.ts';
-import { writeViewRows } from '../../src/audit/views/view-rows.ts';
-import { openSqliteStore } from '../../src/store/sqlite/store.ts';
+import type { EventFacts } from '../../src/platform/audit/contract.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { openAudit } from '../../src/platform/audit/open-audit.ts';
+import { type KeyOutputs, KeyOutputsView } from '../../src/platform/audit/views/key-outputs.ts';
+import { writeViewRows } from '../../src/platform/audit/views/view-rows.ts';
+import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { facts, keyArn, material, NODE, temporaryFolder } from './sample.ts';
 
 const home = { account: '000000000000', region: 'us-east-1' };

@@ -4,12 +4,12 @@ import { readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { describe, it } from 'node:test';
-import type { EncodedEvent, JournalEntry } from '../../src/audit/contract.ts';
-import { type FileJournal, openJournal } from '../../src/audit/journal/journal.ts';
-import { lastEntries, readJournalFiles } from '../../src/audit/journal/read-files.ts';
 import { auditShow } from '../../src/cli/audit/show.ts';
 import { auditTail, type TailOptions } from '../../src/cli/audit/tail.ts';
 import { usersOf } from '../../src/cli/audit/who.ts';
+import type { EncodedEvent, JournalEntry } from '../../src/platform/audit/contract.ts';
+import { type FileJournal, openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { lastEntries, readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { collect, event, keyArn, NODE, temporaryFolder } from './sample.ts';
 
 const open = (folder: string) => openJournal(folder, { node: NODE, segmentBytes: 3000 });

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { type EncodedEvent, JournalError } from '../../src/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../src/audit/entry.ts';
-import { createEncoder } from '../../src/audit/event.ts';
-import { retryWhileFull } from '../../src/audit/journal/retry-full-journal.ts';
+import { type EncodedEvent, JournalError } from '../../src/platform/audit/contract.ts';
+import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { retryWhileFull } from '../../src/platform/audit/journal/retry-full-journal.ts';
 import { NODE } from './sample.ts';
 
 it('a full journal is retried until it accepts an event, which records when the outage began', async (t) => {

@@ -4,10 +4,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import type { EncodedEvent, EventFacts } from '../../src/audit/contract.ts';
-import { createEncoder } from '../../src/audit/event.ts';
 import type { Caller } from '../../src/core/call.ts';
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
+import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
 
 export const NODE = 'node-1';
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account id');

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { toCloudTrail } from '../../src/audit/cloudtrail.ts';
-import type { EncodedEvent, EventFacts } from '../../src/audit/contract.ts';
-import { openJournal } from '../../src/audit/journal/journal.ts';
+import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
+import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
 

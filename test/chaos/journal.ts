@@ -2,11 +2,17 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { JournalEntry } from '../../src/audit/contract.ts';
-import { type Body, type Envelope, leafHash, parseBody, parseEnvelope } from '../../src/audit/entry.ts';
-import { openJournal } from '../../src/audit/journal/journal.ts';
-import { type CounterReport, checkCounters } from '../../src/audit/views/counter-check.ts';
 import type { JsonObject } from '../../src/core/json.ts';
+import type { JournalEntry } from '../../src/platform/audit/contract.ts';
+import {
+  type Body,
+  type Envelope,
+  leafHash,
+  parseBody,
+  parseEnvelope,
+} from '../../src/platform/audit/entry.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { type CounterReport, checkCounters } from '../../src/platform/audit/views/counter-check.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';
 

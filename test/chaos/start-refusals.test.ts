@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, describe, it } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { createEncoder } from '../../src/audit/event.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
 import { facts } from '../audit/sample.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';

@@ -1,10 +1,10 @@
 /** `lockholm hsm` against an impostor that has a certificate from the customer's CA but is not in the cluster. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { ClusterEntry } from '../../src/cloudhsm/directory.ts';
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
 import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
 import { listHsmClusters } from '../../src/operator/operations/list-hsm-clusters.ts';
+import type { ClusterEntry } from '../../src/services/cloudhsm/directory.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';

@@ -3,15 +3,15 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { flag } from '../../src/settings/parsers.ts';
-import { NotAllowed } from '../../src/settings/problems.ts';
+import { flag } from '../../src/server/settings/parsers.ts';
+import { NotAllowed } from '../../src/server/settings/problems.ts';
 import {
   freezeSettings,
   loadSettings,
   type Settings,
   SettingsError,
   settingRows,
-} from '../../src/settings/settings.ts';
+} from '../../src/server/settings/settings.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-settings-'));
 after(() => rmSync(folder, { recursive: true, force: true }));

@@ -9,11 +9,11 @@ import {
   EncryptCommand,
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
-import { parseBody, parseEnvelope } from '../../src/audit/entry.ts';
-import { readJournalFiles } from '../../src/audit/journal/read-files.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import type { EnforcedPolicies } from '../../src/operator/operations/enforce-policies.ts';
 import type { ListedKeyAccess } from '../../src/operator/operations/list-key-access.ts';
+import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
+import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';

@@ -22,9 +22,9 @@ import {
 } from '@aws-sdk/client-s3';
 import type { Call } from '../../src/core/call.ts';
 import { FairQueue } from '../../src/core/fair-queue.ts';
-import { distinctTagsCache } from '../../src/tagging/distinct-tags.ts';
-import { taggingService } from '../../src/tagging/service.ts';
-import type { ResourceSource } from '../../src/tagging/tagging.ts';
+import { distinctTagsCache } from '../../src/services/tagging/distinct-tags.ts';
+import { taggingService } from '../../src/services/tagging/service.ts';
+import type { ResourceSource } from '../../src/services/tagging/tagging.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { kmsClient, readCredentials } from './environment.ts';
 import { credentialsIn, query } from './query.ts';

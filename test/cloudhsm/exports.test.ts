@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { recordExports } from '../../src/cloudhsm/cluster/exports.ts';
 import { assertDefined } from '../../src/core/ids.ts';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
 import { keyUsages, userRoles, type WrapMechanism, wrapMechanisms } from '../../src/hsm/protocol/values.ts';
-import { exportedKeysOf, exportsOf } from '../../src/kms/export-receipts.ts';
+import { recordExports } from '../../src/services/cloudhsm/cluster/exports.ts';
+import { exportedKeysOf, exportsOf } from '../../src/services/kms/export-receipts.ts';
 import { ADMIN, HSM_PORT, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';

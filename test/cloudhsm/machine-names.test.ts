@@ -1,9 +1,9 @@
 /** The names that `hsm-host` had for the machine of a cluster are recorded, because declared facts use them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
-import { progressOf } from '../../src/cloudhsm/cluster/progress.ts';
-import type { ClusterRecord, StoredCluster } from '../../src/cloudhsm/cluster.ts';
+import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
+import { progressOf } from '../../src/services/cloudhsm/cluster/progress.ts';
+import type { ClusterRecord, StoredCluster } from '../../src/services/cloudhsm/cluster.ts';
 
 const accountRegion = { account: '000000000000', region: 'us-east-1', id: 'cluster-aaaaaaaaaaa', hsms: [] };
 const namesAfter = (cluster: Partial<ClusterRecord>, host: { machine?: string; machineId?: string }) => {

@@ -1,12 +1,12 @@
 /** The source of a backup, and the record of who can open it. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type BackupRecord, newBackup } from '../../src/cloudhsm/backup.ts';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
-import { makeBackup } from '../../src/cloudhsm/cluster/backup-jobs.ts';
-import type { ClusterRecord, HsmRecord } from '../../src/cloudhsm/cluster.ts';
 import { modes } from '../../src/hsm/protocol/values.ts';
 import { BackupFiles } from '../../src/hsm-host/backup-files.ts';
+import { type BackupRecord, newBackup } from '../../src/services/cloudhsm/backup.ts';
+import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
+import { makeBackup } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
+import type { ClusterRecord, HsmRecord } from '../../src/services/cloudhsm/cluster.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
 import { ADMIN, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';

@@ -2,16 +2,16 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type BackupContent, backupRowId, newBackup } from '../../src/cloudhsm/backup.ts';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
-import { recordLastExports } from '../../src/cloudhsm/cluster/exports.ts';
-import { type ClusterRecord, clusterRowId, clusterTable } from '../../src/cloudhsm/cluster.ts';
 import { type AccountRegion, assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { type ClusterParts, Clusters } from '../../src/custody/collect/clusters.ts';
 import { hsmCosts } from '../../src/custody/cost/cost.ts';
-import { type Credential, type KeyStoreRecord, keyStoreRowId } from '../../src/kms/key-store.ts';
-import type { TableName } from '../../src/store/contract.ts';
-import type { RowsChange } from '../../src/store/rows-contract.ts';
+import type { TableName } from '../../src/platform/database/contract.ts';
+import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
+import { type BackupContent, backupRowId, newBackup } from '../../src/services/cloudhsm/backup.ts';
+import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
+import { recordLastExports } from '../../src/services/cloudhsm/cluster/exports.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../../src/services/cloudhsm/cluster.ts';
+import { type Credential, type KeyStoreRecord, keyStoreRowId } from '../../src/services/kms/key-store.ts';
 import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { machine, reporterOf } from './collected.ts';

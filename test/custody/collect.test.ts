@@ -7,7 +7,7 @@ import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
 import { type HsmCluster, noHsms } from '../../src/custody/collect/hsm-facts.ts';
 import { reportPage } from '../../src/custody/html/page.ts';
 import type { ReportPage } from '../../src/custody/report/report.ts';
-import { recordExport, recordExportReceipt } from '../../src/kms/export-receipts.ts';
+import { recordExport, recordExportReceipt } from '../../src/services/kms/export-receipts.ts';
 import { importing } from '../kms/importing.ts';
 import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import {

@@ -5,9 +5,9 @@ import { type HsmCluster, type HsmFacts, noHsms } from '../../src/custody/collec
 import type { KnownBackup, Machine, Sources } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { Reporter } from '../../src/custody/report/reporter.ts';
-import { keyRowId } from '../../src/kms/key.ts';
-import { recordGeneratedInHsm } from '../../src/kms/lineage.ts';
-import { joinChanges, untypedTable } from '../../src/store/table.ts';
+import { joinChanges, untypedTable } from '../../src/platform/database/table.ts';
+import { keyRowId } from '../../src/services/kms/key.ts';
+import { recordGeneratedInHsm } from '../../src/services/kms/lineage.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { rootArn } from '../../src/core/ids.ts';
-import { enforcementFrom } from '../../src/identity/enforcement.ts';
+import { enforcementFrom } from '../../src/platform/auth/enforcement.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { reporterOf, withCredential } from './collected.ts';
 import { reportedCells } from './running.ts';

@@ -12,8 +12,8 @@ import { encodeBinding } from '../../src/engine/protocol/binding.ts';
 import { EngineClient, type EngineClientOptions } from '../../src/engine/protocol/client.ts';
 import type { Lane } from '../../src/engine/protocol/ipc.ts';
 import type { EndedSession } from '../../src/engine/protocol/session-counters.ts';
-import { makePair } from '../../src/processes/socket-pair.ts';
-import { faultNames, statusOf, toServiceError } from '../../src/wire/errors.ts';
+import { faultNames, statusOf, toServiceError } from '../../src/platform/api/errors.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { createKey, keyBinding } from '../support/bindings.ts';
 import { rounds, seeded } from '../support/random.ts';
 

@@ -8,7 +8,11 @@ import { after, before, test } from 'node:test';
 import { unwraps } from '../../src/engine/algorithms/import-key/unwrap.ts';
 import { type Binding, encodeBinding } from '../../src/engine/protocol/binding.ts';
 import { rowIsAuthentic } from '../../src/engine/rows.ts';
-import { encodeImportToken, type ImportTokenFacts, parseImportToken } from '../../src/kms/import-token.ts';
+import {
+  encodeImportToken,
+  type ImportTokenFacts,
+  parseImportToken,
+} from '../../src/services/kms/import-token.ts';
 import { keyBinding } from '../support/bindings.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
 import { requirePrograms } from '../support/programs.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createSecretKey } from 'node:crypto';
 import { test } from 'node:test';
 import { rowIsAuthentic, rowMac } from '../../src/engine/rows.ts';
-import { outboxFacts } from '../../src/store/outbox-row.ts';
+import { outboxFacts } from '../../src/platform/database/outbox-row.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
 interface Case {

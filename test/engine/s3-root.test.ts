@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { encodeBinding } from '../../src/engine/protocol/binding.ts';
-import { s3RootBinding } from '../../src/storage/envelope/s3-root.ts';
+import { s3RootBinding } from '../../src/services/s3/envelope/s3-root.ts';
 import { accessKeyBinding, createKey } from '../support/bindings.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
 

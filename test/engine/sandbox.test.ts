@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { lanes } from '../../src/engine/protocol/ipc.ts';
-import { engineFlags, startSandboxed } from '../../src/processes/sandbox.ts';
+import { engineFlags, startSandboxed } from '../../src/platform/processes/sandbox.ts';
 import { startEngines } from '../support/engines.ts';
 import { assertAllRefused, probeFlags } from '../support/sandbox-outcome.ts';
 

@@ -13,23 +13,23 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in storage/envelope/, those of TLS in server/tls/; key material of init files is encrypted for its import',
+    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in services/s3/envelope/, those of TLS in server/tls/; key material of init files is encrypted for its import',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
       'core/gcm.ts',
       'engine/',
       'hsm/',
-      'storage/envelope/',
+      'services/s3/envelope/',
       'server/tls/',
       'operator/init/key-material.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
   {
-    name: 'secret keys are wrapped in engine/ and hsm/, and for a day of signatures in identity/sigv4/',
+    name: 'secret keys are wrapped in engine/ and hsm/, and for a day of signatures in platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
-    allowed: ['engine/', 'hsm/', 'identity/sigv4/'],
+    allowed: ['engine/', 'hsm/', 'platform/auth/sigv4/'],
     catches: ['createSecretKey(bytes)'],
   },
   {
@@ -45,7 +45,7 @@ const rules: readonly Rule[] = [
       'engine/',
       'hsm/',
       'core/',
-      'audit/',
+      'platform/audit/',
       'hsm-host/preshared-key.ts',
       'operator/init/key-material.ts',
     ],
@@ -58,9 +58,9 @@ const rules: readonly Rule[] = [
     catches: ['Math.random()'],
   },
   {
-    name: 'only processes/, server/, hsm-host/ and cli/ start processes',
+    name: 'only platform/processes/, server/, hsm-host/ and cli/ start processes',
     pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
-    allowed: ['processes/', 'server/', 'hsm-host/', 'cli/'],
+    allowed: ['platform/processes/', 'server/', 'hsm-host/', 'cli/'],
     catches: ['spawn(process.execPath)', 'fork(path)'],
   },
   {
@@ -90,9 +90,9 @@ for (const rule of rules) {
 
 test('node:child_process, node:sqlite and node:worker_threads are imported where they belong', () => {
   const homes = new Map([
-    ['node:child_process', ['processes/', 'server/', 'hsm-host/', 'cli/']],
-    ['node:sqlite', ['store/sqlite/']],
-    ['node:worker_threads', ['store/sqlite/', 'audit/', 'storage/objects/content/body-']],
+    ['node:child_process', ['platform/processes/', 'server/', 'hsm-host/', 'cli/']],
+    ['node:sqlite', ['platform/database/sqlite/']],
+    ['node:worker_threads', ['platform/database/sqlite/', 'platform/audit/', 'services/s3/content/body-']],
   ]);
   const problems = [...homes].flatMap(([module, folders]) =>
     sourceFiles()

@@ -59,25 +59,25 @@ test('there are no import cycles', () => {
 test('the import order rule detects violations', () => {
   const refused = [
     ['core/ids.ts', '../store/contract.ts'],
-    ['kms/keys.ts', '../engine/tokens.ts'],
-    ['kms/keys.ts', '../engine/seal/file.ts'],
+    ['services/kms/keys.ts', '../../engine/tokens.ts'],
+    ['services/kms/keys.ts', '../../engine/seal/file.ts'],
     ['hsm/keys.ts', '../engine/tokens.ts'],
-    ['kms/keys.ts', '../hsm/users.ts'],
-    ['keystores/x.ts', '../hsm/users.ts'],
+    ['services/kms/keys.ts', '../../hsm/users.ts'],
+    ['services/x.ts', '../hsm/users.ts'],
     ['server/x.ts', '../hsm/main.ts'],
-    ['store/x.ts', '../kms/keys.ts'],
+    ['platform/database/x.ts', '../../services/kms/keys.ts'],
     ['cli/serve.ts', '../server/supervisor.ts'],
-    ['kms/keys.ts', '../../test/house/source.ts'],
+    ['services/kms/keys.ts', '../../../test/house/source.ts'],
     ['unknown/x.ts', '../core/ids.ts'],
   ] as const;
   for (const [from, specifier] of refused)
     assert.ok(forbiddenImport(from, specifier), `${from} ${specifier}`);
   const granted = [
-    ['kms/keys.ts', '../engine/protocol/messages.ts'],
-    ['kms/keys.ts', './rules/key-states.ts'],
+    ['services/kms/keys.ts', '../../engine/protocol/messages.ts'],
+    ['services/kms/keys.ts', './rules/key-states.ts'],
     ['engine/dispatch.ts', './tokens.ts'],
     ['hsm/keys.ts', '../engine/protocol/codec.ts'],
-    ['kms/backend.ts', '../hsm/client/session.ts'],
+    ['services/kms/backend.ts', '../../hsm/client/session.ts'],
     ['server/supervisor.ts', '../engine/seal/file.ts'],
     ['main.ts', './server/serve.ts'],
   ] as const;

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { Link, type Routes, routesOf } from '../../src/hsm/protocol/link.ts';
 import { HostClient } from '../../src/hsm-host/client.ts';
 import { toFront, toHost } from '../../src/hsm-host/messages.ts';
-import { makePair } from '../../src/processes/socket-pair.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 
 test('the status of unknown HSMs is ignored', async () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
+import type { Change } from '../../src/hsm/files/vault.ts';
 import { JoinInbox } from '../../src/hsm/members/replica.ts';
-import type { Change } from '../../src/hsm/store/vault.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
 import { UntrustedPeer } from '../support/untrusted-peer.ts';

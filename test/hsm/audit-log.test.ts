@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { newKey, signWith, spkiOfKey } from '../../src/hsm/certificates.ts';
+import { AuditLog } from '../../src/hsm/files/audit-log.ts';
 import { UseCounts } from '../../src/hsm/keys/use-counts.ts';
 import {
   auditLine,
@@ -21,7 +22,6 @@ import {
   lineHash,
   type Opcode,
 } from '../../src/hsm/protocol/audit.ts';
-import { AuditLog } from '../../src/hsm/store/audit-log.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-hsm-audit-'));
 after(() => rmSync(folder, { recursive: true, force: true }));

@@ -4,10 +4,10 @@ import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { publicKeyOfCode } from '../../src/hsm/client/unlock.ts';
+import { StoreFile } from '../../src/hsm/files/file.ts';
+import { encodeValue } from '../../src/hsm/files/objects.ts';
+import { Slot } from '../../src/hsm/files/superblock.ts';
 import { modes } from '../../src/hsm/protocol/values.ts';
-import { StoreFile } from '../../src/hsm/store/file.ts';
-import { encodeValue } from '../../src/hsm/store/objects.ts';
-import { Slot } from '../../src/hsm/store/superblock.ts';
 import type { Session } from '../../src/hsm/users/sessions.ts';
 import { cutFolder, LocalHsm, type LocalPlan } from '../support/hsm-interruptions.ts';
 

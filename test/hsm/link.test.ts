@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { toHsm } from '../../src/hsm/protocol/host-messages.ts';
 import { Link } from '../../src/hsm/protocol/link.ts';
-import { makePair } from '../../src/processes/socket-pair.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 
 test('each call has its own deadline, which does not delay later ones', async () => {
   const [near, far] = await makePair();

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { hsmFlags } from '../../src/processes/sandbox.ts';
+import { hsmFlags } from '../../src/platform/processes/sandbox.ts';
 import { HostedHsm } from '../support/hsm-host.ts';
 import { assertAllRefused, probeFlags } from '../support/sandbox-outcome.ts';
 

@@ -4,7 +4,7 @@ import { createSecretKey, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
-import { formatSuperblock, isAuthentic, type Superblock } from '../../src/hsm/store/superblock.ts';
+import { formatSuperblock, isAuthentic, type Superblock } from '../../src/hsm/files/superblock.ts';
 import { parseCode } from '../../src/hsm/unlock/code.ts';
 import { publicUnlockKey, unlockKeyOf, wrapToUnlockKey } from '../../src/hsm/unlock/wraps.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';

@@ -4,11 +4,11 @@ import { closeSync, futimesSync, mkdtempSync, openSync, readSync, rmSync, writeS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { encodeValue } from '../../src/hsm/files/objects.ts';
+import { type Facts, Store } from '../../src/hsm/files/store.ts';
+import { type Change, Vault } from '../../src/hsm/files/vault.ts';
 import { keyOf } from '../../src/hsm/keys/keys.ts';
 import { HsmError } from '../../src/hsm/protocol/errors.ts';
-import { encodeValue } from '../../src/hsm/store/objects.ts';
-import { type Facts, Store } from '../../src/hsm/store/store.ts';
-import { type Change, Vault } from '../../src/hsm/store/vault.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-vault-'));
 const fds: number[] = [];

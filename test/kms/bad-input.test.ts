@@ -8,8 +8,8 @@ import { after, before, test } from 'node:test';
 import { ServiceError } from '../../src/core/errors.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { operations } from '../../src/core/shapes/kms.ts';
-import { untypedTable } from '../../src/store/table.ts';
-import { compileDecoder } from '../../src/wire/json/decode.ts';
+import { compileDecoder } from '../../src/platform/api/json/decode.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { validInput, validValue } from '../support/valid-input.ts';
 

@@ -3,8 +3,8 @@ import { after, before, test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
 import { rootArn } from '../../src/core/ids.ts';
 import { StepBudget } from '../../src/core/step-budget.ts';
-import { PolicyAuthorizer } from '../../src/identity/policy-authorizer.ts';
-import { untypedTable } from '../../src/store/table.ts';
+import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 
 let kms: TestKms;

@@ -1,12 +1,12 @@
 /** Every text in the input of every operation, as a hostile client would send it: none may end in an internal error. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { operationTable as cloudHsmOperations } from '../../src/cloudhsm/operation-table.ts';
 import type { ServiceError } from '../../src/core/errors.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { operations as cloudHsmShapes } from '../../src/core/shapes/cloudhsmv2.ts';
 import { operations as kmsShapes } from '../../src/core/shapes/kms.ts';
-import { operationTable as kmsOperations } from '../../src/kms/operation-table.ts';
+import { operationTable as cloudHsmOperations } from '../../src/services/cloudhsm/operation-table.ts';
+import { operationTable as kmsOperations } from '../../src/services/kms/operation-table.ts';
 import { startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 

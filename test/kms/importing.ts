@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/kms/lineage.ts';
-import { tokenTable } from '../../src/operator/domain/token-rows.ts';
-import { dueTimeOf, jobTable } from '../../src/store/job-record.ts';
+import { tokenTable } from '../../src/operator/domain-keys/token-rows.ts';
+import { dueTimeOf, jobTable } from '../../src/platform/database/job-record.ts';
+import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/services/kms/lineage.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
 import { oaep } from '../support/wrapping.ts';
 

@@ -3,8 +3,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { lineageTable } from '../../src/kms/lineage.ts';
-import { materialTable } from '../../src/kms/materials.ts';
+import { lineageTable } from '../../src/services/kms/lineage.ts';
+import { materialTable } from '../../src/services/kms/materials.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 
 let kms: TestKms;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseRegion } from '../../src/core/ids.ts';
-import { putKey } from '../../src/kms/change.ts';
+import { putKey } from '../../src/services/kms/change.ts';
 import { policyOf } from '../support/any-service.ts';
 import { ACCOUNT, REGION, startKms, type TestKms } from '../support/kms.ts';
 

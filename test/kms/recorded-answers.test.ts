@@ -7,9 +7,9 @@ import type { ServiceError } from '../../src/core/errors.ts';
 import { supportedSpec } from '../../src/core/key-specs.ts';
 import { operations } from '../../src/core/shapes/kms.ts';
 import type { OperationModel } from '../../src/core/shapes/operation-model.ts';
-import { operationTable } from '../../src/kms/operation-table.ts';
-import { compileDecoder } from '../../src/wire/json/decode.ts';
-import { compileEncoder } from '../../src/wire/json/encode.ts';
+import { compileDecoder } from '../../src/platform/api/json/decode.ts';
+import { compileEncoder } from '../../src/platform/api/json/encode.ts';
+import { operationTable } from '../../src/services/kms/operation-table.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { neededFor, Situation } from './recorded.ts';
 

@@ -4,8 +4,8 @@ import { after, before, describe, test } from 'node:test';
 import { ServiceError } from '../../src/core/errors.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { operations } from '../../src/core/shapes/kms.ts';
-import { compileDecoder } from '../../src/wire/json/decode.ts';
-import { compileValidator } from '../../src/wire/json/validate.ts';
+import { compileDecoder } from '../../src/platform/api/json/decode.ts';
+import { compileValidator } from '../../src/platform/api/json/validate.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 
 /** In no name, path or constraint; long enough that its base64 holds whole groups of it. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rootArn } from '../../src/core/ids.ts';
-import { accessKeyTable } from '../../src/identity/access-keys.ts';
 import { restoreBackup } from '../../src/operator/backup/restore.ts';
+import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';
 import {
   ACCOUNT,
   backUp,

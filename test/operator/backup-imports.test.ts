@@ -4,12 +4,12 @@ import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { assertDefined, parseKeyId } from '../../src/core/ids.ts';
-import { importKeyTable } from '../../src/kms/import-keys.ts';
-import type { KeyRecord } from '../../src/kms/key.ts';
-import { expireWhenDue } from '../../src/kms/maintenance.ts';
-import { materialTable } from '../../src/kms/materials.ts';
 import { restoreBackup } from '../../src/operator/backup/restore.ts';
-import { jobTable } from '../../src/store/job-record.ts';
+import { jobTable } from '../../src/platform/database/job-record.ts';
+import { importKeyTable } from '../../src/services/kms/import-keys.ts';
+import type { KeyRecord } from '../../src/services/kms/key.ts';
+import { expireWhenDue } from '../../src/services/kms/maintenance.ts';
+import { materialTable } from '../../src/services/kms/materials.ts';
 import { oaep } from '../support/wrapping.ts';
 import {
   ACCOUNT,

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertDefined, type KeyId, parseRegion } from '../../src/core/ids.ts';
-import { replaceKey } from '../../src/kms/change.ts';
-import { destroyWhenDue } from '../../src/kms/maintenance.ts';
 import { restoreBackup } from '../../src/operator/backup/restore.ts';
+import { replaceKey } from '../../src/services/kms/change.ts';
+import { destroyWhenDue } from '../../src/services/kms/maintenance.ts';
 import {
   ACCOUNT,
   backUp,

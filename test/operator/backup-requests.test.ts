@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
 import { backupTable } from '../../src/operator/backup/record.ts';
 import { createBackup } from '../../src/operator/operations/create-backup.ts';
-import type { RowsChange } from '../../src/store/rows-contract.ts';
+import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
 import { backUp, eventually, type LoneNode, startLoneNode } from './node.ts';
 
 describe('requested backups', () => {

@@ -14,7 +14,7 @@ import {
   KMSClient,
   TagResourceCommand,
 } from '@aws-sdk/client-kms';
-import { s3Caller } from '../storage/s3-raw.ts';
+import { s3Caller } from '../s3/s3-raw.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { startServer, type TestServer } from '../support/server.ts';

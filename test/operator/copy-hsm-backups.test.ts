@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { BackupRecord } from '../../src/cloudhsm/backup.ts';
 import { copyHsmBackups } from '../../src/operator/backup/copy-hsm-backups.ts';
+import type { BackupRecord } from '../../src/services/cloudhsm/backup.ts';
 import { temporaryFolder } from './node.ts';
 
 const sha256 = createHash('sha256').update('whole').digest('hex');

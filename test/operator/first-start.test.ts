@@ -12,10 +12,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
-import { accessKeyTable } from '../../src/identity/access-keys.ts';
+import { JsonLog } from '../../src/core/log.ts';
+import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';
+import { joinChanges, untypedTable } from '../../src/platform/database/table.ts';
 import { prepareClients } from '../../src/server/first-account.ts';
-import { joinChanges, untypedTable } from '../../src/store/table.ts';
-import { JsonLog } from '../../src/wire/log.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { region, startOperator, type TestOperator } from '../support/operator.ts';
 

@@ -5,10 +5,10 @@ import { closeSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { type DomainState, openDomainState, sealDomainState } from '../../src/engine/domain-state.ts';
 import { openSealFile, readSeal } from '../../src/engine/seal/file.ts';
-import { encodeSession } from '../../src/identity/session.ts';
-import { SigV4Verifier } from '../../src/identity/sigv4/verifier.ts';
-import { encodeState } from '../../src/operator/domain/state-row.ts';
-import { headOf, signedHeaders } from '../identity/signing.ts';
+import { encodeState } from '../../src/operator/domain-keys/state-row.ts';
+import { encodeSession } from '../../src/platform/auth/session.ts';
+import { SigV4Verifier } from '../../src/platform/auth/sigv4/verifier.ts';
+import { headOf, signedHeaders } from '../auth/signing.ts';
 import { ACCOUNT, startLoneNode, startNode } from './node.ts';
 
 const lone = await startLoneNode();

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { JournalEntry } from '../../src/audit/contract.ts';
 import { readReplayState } from '../../src/operator/backup/replay-state.ts';
 import { findUnreplayed } from '../../src/operator/backup/unreplayed.ts';
+import type { JournalEntry } from '../../src/platform/audit/contract.ts';
 import { event, keyArn } from '../audit/sample.ts';
 
 test('events named after properties of Object.prototype are ignored', async () => {

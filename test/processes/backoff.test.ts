@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Backoff } from '../../src/processes/backoff.ts';
+import { Backoff } from '../../src/platform/processes/backoff.ts';
 
 const options = { firstMs: 50, capMs: 300, stableMs: 1_000 };
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { Liveness, processorTime } from '../../src/processes/liveness.ts';
+import { Liveness, processorTime } from '../../src/platform/processes/liveness.ts';
 
 function watched(t: TestContext, used: () => number | undefined) {
   t.mock.timers.enable({ apis: ['setInterval'] });

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { makePair } from '../../src/processes/socket-pair.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 
 test('concurrent pairs are connected correctly, keep early data, and leave no file', async () => {
   const temporary = process.env.TMPDIR;

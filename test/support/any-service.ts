@@ -1,7 +1,7 @@
 /** Calls the operations of the JSON and query services by their action names, and returns the undecoded replies. */
 import assert from 'node:assert/strict';
 import type { Reachable } from '../clients/environment.ts';
-import { type S3Options, type S3Reply, s3Caller } from '../storage/s3-raw.ts';
+import { type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
 
 const targets: Readonly<Record<string, string>> = { kms: 'TrentService', cloudhsm: 'BaldrApiService' };
 const versions: Readonly<Record<string, string>> = { iam: '2010-05-08', sts: '2011-06-15' };

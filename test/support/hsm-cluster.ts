@@ -7,7 +7,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import type { HsmState } from '../../src/hsm/protocol/values.ts';
-import { makePair } from '../../src/processes/socket-pair.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 import { HostedHsm, type HsmPlan } from './hsm-host.ts';
 

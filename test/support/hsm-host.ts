@@ -9,8 +9,8 @@ import { HostLink, type HostReply, type Mark } from '../../src/hsm/client/host-l
 import { type Bootstrap, bootstraps } from '../../src/hsm/protocol/host-messages.ts';
 import { type FromHsm, HOST_SECRET_SIZE, type ToHsm } from '../../src/hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates, type Mode, modes } from '../../src/hsm/protocol/values.ts';
-import { hsmFlags, startSandboxed } from '../../src/processes/sandbox.ts';
-import { makePair } from '../../src/processes/socket-pair.ts';
+import { hsmFlags, startSandboxed } from '../../src/platform/processes/sandbox.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 
 const MAIN = join(import.meta.dirname, '..', '..', 'src', 'hsm', 'main.ts');
 const NO_MARK: Mark = { records: 0, tag: Buffer.alloc(16), changes: 0 };

@@ -10,11 +10,11 @@ import { join } from 'node:path';
 import type { HsmConnection } from '../../src/hsm/client/connection.ts';
 import type { Mark } from '../../src/hsm/client/host-link.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
+import { lockedParts } from '../../src/hsm/files/open-store.ts';
 import { clusterOperations } from '../../src/hsm/operations/cluster.ts';
 import { type Bootstrap, bootstraps } from '../../src/hsm/protocol/host-messages.ts';
 import { type Mode, modes } from '../../src/hsm/protocol/values.ts';
 import { HsmStateMachine } from '../../src/hsm/state-machine.ts';
-import { lockedParts } from '../../src/hsm/store/open-store.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 
 const names = ['log', 'slot-a', 'slot-b', 'audit'] as const;

@@ -7,9 +7,9 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
+import { readSuperblock, type Superblock } from '../../src/hsm/files/superblock.ts';
 import { type Handlers, Link, routesOf } from '../../src/hsm/protocol/link.ts';
 import { ALPN, messages } from '../../src/hsm/protocol/messages.ts';
-import { readSuperblock, type Superblock } from '../../src/hsm/store/superblock.ts';
 import { tlsIdentity } from '../../src/hsm/tls-identity.ts';
 import type { HostedHsm } from './hsm-host.ts';
 

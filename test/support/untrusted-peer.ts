@@ -5,10 +5,10 @@
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
+import type { Change } from '../../src/hsm/files/vault.ts';
 import { Link, routesOf } from '../../src/hsm/protocol/link.ts';
 import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
-import type { Change } from '../../src/hsm/store/vault.ts';
-import { makePair } from '../../src/processes/socket-pair.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import type { HostedHsm } from './hsm-host.ts';
 
 export class UntrustedPeer {

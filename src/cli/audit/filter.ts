@@ -1,12 +1,12 @@
 /** Which events a command shows. */
 
 import { join } from 'node:path';
-import { isOwnerCopy, type JournalEntry } from '../../audit/contract.ts';
-import { type Body, type Envelope, parseBody, parseEnvelope } from '../../audit/entry.ts';
-import { readJournalFiles } from '../../audit/journal/read-files.ts';
 import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
 import { parseAccountId } from '../../core/ids.ts';
+import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type NamedKeys, namedKeys } from './named-keys.ts';
 

@@ -1,7 +1,8 @@
 /** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
-import type { JournalEntry } from '../../audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../audit/entry.ts';
+
 import { printable } from '../../core/printable.ts';
+import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 
 export function eventLine(entry: JournalEntry): string {
   const envelope = parseEnvelope(entry);

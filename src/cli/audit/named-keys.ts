@@ -4,11 +4,11 @@
  * because the alias may be older than the journal's retention.
  */
 import { join } from 'node:path';
-import type { JournalEntry } from '../../audit/contract.ts';
-import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../audit/entry.ts';
-import { readJournalFiles } from '../../audit/journal/read-files.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
 import type { FoundAliases } from '../../operator/operations/find-aliases.ts';
+import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { toCloudTrail } from '../../audit/cloudtrail.ts';
-import type { JournalEntry } from '../../audit/contract.ts';
-import { leafHash, parseEnvelope } from '../../audit/entry.ts';
-import { lastEntries } from '../../audit/journal/read-files.ts';
 import { printableJson } from '../../core/printable.ts';
+import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
+import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { leafHash, parseEnvelope } from '../../platform/audit/entry.ts';
+import { lastEntries } from '../../platform/audit/journal/read-files.ts';
 import { Failure } from '../failure.ts';
 import { print } from '../output.ts';
 import { addServerOptions } from '../program.ts';

@@ -1,10 +1,10 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { toCloudTrail } from '../../audit/cloudtrail.ts';
-import { type JournalEntry, JournalError } from '../../audit/contract.ts';
-import { lastEntries, readJournalFiles } from '../../audit/journal/read-files.ts';
 import { printableJson } from '../../core/printable.ts';
+import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
+import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
+import { lastEntries, readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { addServerOptions } from '../program.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';

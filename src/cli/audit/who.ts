@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { isOwnerCopy, type JournalEntry } from '../../audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../audit/entry.ts';
-import { readJournalFiles } from '../../audit/journal/read-files.ts';
 import type { ListedAccessKeys } from '../../operator/operations/list-access-keys.ts';
+import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
+import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { askServer } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';

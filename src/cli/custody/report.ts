@@ -6,7 +6,7 @@ import { reportPage } from '../../custody/html/page.ts';
 import { mergedAssumptions } from '../../custody/report/assumptions.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
-import { replaceFileDurably } from '../../store/durable-file.ts';
+import { replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';

@@ -6,7 +6,7 @@ import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { HsmConnection } from '../../hsm/client/connection.ts';
-import { readFileIfExists, replaceFileDurably } from '../../store/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 
 const HSM_ID = /^hsm-[0-9a-zA-Z]+$/;
 

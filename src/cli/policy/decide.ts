@@ -5,8 +5,8 @@ import type { Command } from 'commander';
 import { findDuplicateKey } from '../../core/duplicate-key.ts';
 import { printable } from '../../core/printable.ts';
 import { SchemaError } from '../../core/schema.ts';
-import { type DecisionResult, decideCase } from '../../identity/policy/decision-case.ts';
-import { PolicyError } from '../../identity/policy/document.ts';
+import { type DecisionResult, decideCase } from '../../platform/auth/policy/decision-case.ts';
+import { PolicyError } from '../../platform/auth/policy/document.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 

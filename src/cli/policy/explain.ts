@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { isOwnerCopy, type JournalEntry } from '../../audit/contract.ts';
-import { type DecisionExplanation, explainDecision } from '../../audit/decision-explanation.ts';
-import { parseEnvelope } from '../../audit/entry.ts';
-import { lastEntries } from '../../audit/journal/read-files.ts';
 import type { DecidingStatement } from '../../core/call.ts';
-import { policyKindNames } from '../../identity/policy/explain.ts';
+import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
+import { type DecisionExplanation, explainDecision } from '../../platform/audit/decision-explanation.ts';
+import { parseEnvelope } from '../../platform/audit/entry.ts';
+import { lastEntries } from '../../platform/audit/journal/read-files.ts';
+import { policyKindNames } from '../../platform/auth/policy/explain.ts';
 import { addJournalAdvice } from '../audit/tail.ts';
 import { Failure } from '../failure.ts';
 import { printJson, printLines } from '../output.ts';

@@ -1,12 +1,12 @@
 /** Finds other accounts that a bucket policy could allow to read SSE-S3 objects. */
-import type { Directory } from '../../identity/iam/directory.ts';
-import { otherAccounts } from '../../identity/other-accounts.ts';
-import { type PolicyDocument, parsePolicy } from '../../identity/policy/document.ts';
-import { variablesIn } from '../../identity/policy/pattern.ts';
-import { isBlocked, policyReach } from '../../storage/objects/buckets/public-access.ts';
-import { objectArn } from '../../storage/objects/requests/names.ts';
-import type { StoredBucket } from '../../storage/objects/rows.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+import type { Directory } from '../../platform/auth/directory/directory.ts';
+import { otherAccounts } from '../../platform/auth/other-accounts.ts';
+import { type PolicyDocument, parsePolicy } from '../../platform/auth/policy/document.ts';
+import { variablesIn } from '../../platform/auth/policy/pattern.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { isBlocked, policyReach } from '../../services/s3/buckets/public-access.ts';
+import { objectArn } from '../../services/s3/requests/names.ts';
+import type { StoredBucket } from '../../services/s3/rows.ts';
 import { ANYBODY } from './names.ts';
 
 const READS = ['s3:GetObject', 's3:GetObjectVersion'];

@@ -1,13 +1,18 @@
 /** Collects facts about this server's HSM clusters and custom key stores. */
 
-import { type BackupRecord, hsmBackupTable } from '../../cloudhsm/backup.ts';
-import { ageInHours, type ClusterRecord, clusterTable } from '../../cloudhsm/cluster.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
-import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../kms/key-store.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
-import type { Table } from '../../store/table.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import type { Table } from '../../platform/database/table.ts';
+import { type BackupRecord, hsmBackupTable } from '../../services/cloudhsm/backup.ts';
+import { ageInHours, type ClusterRecord, clusterTable } from '../../services/cloudhsm/cluster.ts';
+import {
+  isConnected,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+} from '../../services/kms/key-store.ts';
 import type { Names } from './declared.ts';
 import type { HsmCluster, HsmFacts, HsmMaterialName, HsmMember, UnreachableClusters } from './hsm-facts.ts';
 import {
@@ -39,7 +44,7 @@ export interface ClusterParts {
   readonly otherMachine: string | undefined;
   /** Whether the remote HSM host was reached at a local address. */
   readonly isOtherHere: () => boolean;
-  /** cloudhsm/cluster/exports.ts, `recordExports`. */
+  /** services/cloudhsm/cluster/exports.ts, `recordExports`. */
   readonly recordExports: (cluster: ClusterRecord) => Promise<boolean>;
 }
 

@@ -1,12 +1,12 @@
 /** Collects all facts about a subject from the running system. */
 
-import type { KeyOutputs } from '../../audit/views/key-outputs.ts';
 import type { AccountId } from '../../core/ids.ts';
-import { listAccounts } from '../../identity/accounts.ts';
-import { openEnforcement } from '../../identity/enforcement.ts';
-import { Directory } from '../../identity/iam/directory.ts';
-import { type AccountsWithAccess, accountsWithAccess } from '../../kms/accounts-with-access.ts';
-import { Grants } from '../../kms/grants.ts';
+import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { openEnforcement } from '../../platform/auth/enforcement.ts';
+import { type AccountsWithAccess, accountsWithAccess } from '../../services/kms/accounts-with-access.ts';
+import { Grants } from '../../services/kms/grants.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import type { DeclaredSince } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';

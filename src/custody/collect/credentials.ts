@@ -1,7 +1,7 @@
 /** Facts about an account's credentials: who has them, and where they are stored. */
-import { accessKeyTable } from '../../identity/access-keys.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
 import { credentialName, DATA_FOLDER, domainKeyName, FRONT } from './names.ts';

@@ -1,5 +1,5 @@
 /** Facts about data keys that were returned in plaintext, and so are beyond the server's control. */
-import type { KeyOutputs } from '../../audit/views/key-outputs.ts';
+import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { recorded, withBasis } from '../basis.ts';
 import type { Fact } from '../facts.ts';
 

@@ -1,12 +1,17 @@
 /** The keys that protect a subject, with their current and past key material. */
 
-import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
 import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../core/ids.ts';
-import { type ExportedKey, findExport } from '../../kms/export-receipts.ts';
-import { type KeyRecord, keyRowId, keyTable } from '../../kms/key.ts';
-import { type Holder, type HsmExportRecord, type LineageRecord, lineageOf } from '../../kms/lineage.ts';
-import { s3RootTable } from '../../storage/envelope/s3-root.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
+import { type ExportedKey, findExport } from '../../services/kms/export-receipts.ts';
+import { type KeyRecord, keyRowId, keyTable } from '../../services/kms/key.ts';
+import {
+  type Holder,
+  type HsmExportRecord,
+  type LineageRecord,
+  lineageOf,
+} from '../../services/kms/lineage.ts';
+import { s3RootTable } from '../../services/s3/envelope/s3-root.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
 import { clusterKeysName, customerKeysName, hsmKeyName, s3RootName, sseCName, sseS3Name } from './names.ts';
 

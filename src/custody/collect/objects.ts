@@ -1,17 +1,17 @@
 /** Counts stored objects by the key material that protects them. */
 
 import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
-import { lineageOf } from '../../kms/lineage.ts';
-import { bucketTable, getBucket, getObject, type ObjectRow } from '../../storage/objects/rows.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { lineageOf } from '../../services/kms/lineage.ts';
+import { bucketTable, getBucket, getObject, type ObjectRow } from '../../services/s3/rows.ts';
 import {
   contentTables,
   isMarker,
   type StoredVersion,
   versionsOf,
   versionTable,
-} from '../../storage/objects/versions/version-rows.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+} from '../../services/s3/versions/version-rows.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import type { KeyName } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';

@@ -1,8 +1,9 @@
 /** Data that collectors read from the running system, bound in `operator/`. Nothing here changes a key. */
-import type { DeclarationsEntry } from '../../audit/declaration-entries.ts';
-import type { KeyOutputs } from '../../audit/views/key-outputs.ts';
+
 import type { AccountId } from '../../core/ids.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
+import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Declared, DeclaredSince } from '../declarations.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 

@@ -1,6 +1,7 @@
 /** One subject's part of the report. */
-import { sameMaterial } from '../../kms/lineage.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { sameMaterial } from '../../services/kms/lineage.ts';
 import { type Actor, UNDECLARED_LAW } from '../actors.ts';
 import { cellText, fullText, isUnknown, type Verdict } from '../answers.ts';
 import { toIsoTime } from '../basis.ts';

@@ -1,6 +1,7 @@
 /** The result of looking up a subject by name. */
-import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
+
 import type { AccountId } from '../../core/ids.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
 import type { Question } from '../collect/collector.ts';
 import type { ObjectsUnder } from '../collect/objects.ts';
 

@@ -1,9 +1,10 @@
 /** Looks up HSM subjects by name: clusters that are used directly, and keys that they exported or imported. */
-import { type ClusterRecord, clusterTable } from '../../cloudhsm/cluster.ts';
-import { clusterIdIn } from '../../cloudhsm/ids.ts';
-import { type ExportedKey, exportedKeysOf } from '../../kms/export-receipts.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { type ClusterRecord, clusterTable } from '../../services/cloudhsm/cluster.ts';
+import { clusterIdIn } from '../../services/cloudhsm/ids.ts';
+import { type ExportedKey, exportedKeysOf } from '../../services/kms/export-receipts.ts';
 import { clusterKeysHistory, hsmKeyHistory, hsmKeySubject } from '../collect/key-history.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 

@@ -1,10 +1,11 @@
 /** Suggests alternatives for an unknown subject name. */
-import { clusterTable } from '../../cloudhsm/cluster.ts';
+
 import { nearest } from '../../core/did-you-mean.ts';
-import { aliasTable } from '../../kms/aliases.ts';
-import { bucketTable } from '../../storage/objects/rows.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { clusterTable } from '../../services/cloudhsm/cluster.ts';
+import { aliasTable } from '../../services/kms/aliases.ts';
+import { bucketTable } from '../../services/s3/rows.ts';
 import { joinWords } from './party-names.ts';
 
 const SHOWN = 5;

@@ -1,10 +1,10 @@
 /** Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, then HSM clusters. */
 
 import { keyArn } from '../../core/ids.ts';
-import { keyRowId, keyTable } from '../../kms/key.ts';
-import type { TableName } from '../../store/contract.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { untypedTable } from '../../store/table.ts';
+import type { TableName } from '../../platform/database/contract.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { untypedTable } from '../../platform/database/table.ts';
+import { keyRowId, keyTable } from '../../services/kms/key.ts';
 import type { KeyName } from '../collect/key-history.ts';
 import { bucketName, sseS3Name } from '../collect/names.ts';
 import { keyInRow } from './subjects.ts';

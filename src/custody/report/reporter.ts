@@ -1,8 +1,8 @@
 /** The entry point of the custody report on a running server. */
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Journal } from '../../audit/contract.ts';
-import type { DeclarationsEntry } from '../../audit/declaration-entries.ts';
-import { leafHash } from '../../audit/entry.ts';
+import type { Journal } from '../../platform/audit/contract.ts';
+import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
+import { leafHash } from '../../platform/audit/entry.ts';
 import { actorsOf } from '../actors.ts';
 import { cellText, fullText } from '../answers.ts';
 import { type Answer, ask } from '../ask/ask.ts';

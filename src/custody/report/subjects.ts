@@ -8,14 +8,14 @@ import {
   parseKmsArn,
   parseRegion,
 } from '../../core/ids.ts';
-import { aliasesByKey, aliasTable } from '../../kms/aliases.ts';
-import { keyTable } from '../../kms/key.ts';
-import { lineageIds } from '../../kms/lineage.ts';
-import { regionsOf } from '../../kms/related-keys.ts';
-import { isBucketName, isKey } from '../../storage/objects/requests/names.ts';
-import { bucketTable } from '../../storage/objects/rows.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { aliasesByKey, aliasTable } from '../../services/kms/aliases.ts';
+import { keyTable } from '../../services/kms/key.ts';
+import { lineageIds } from '../../services/kms/lineage.ts';
+import { regionsOf } from '../../services/kms/related-keys.ts';
+import { isBucketName, isKey } from '../../services/s3/requests/names.ts';
+import { bucketTable } from '../../services/s3/rows.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import {
   customerKeyHistory,

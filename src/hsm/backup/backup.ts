@@ -6,11 +6,11 @@
 import { type KeyObject, randomBytes } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../core/gcm.ts';
 import { bytes, FrameError, struct, Writer } from '../../engine/protocol/codec.ts';
+import { kinds } from '../files/objects.ts';
+import { type Change, decodeChanges, encodeChanges } from '../files/vault.ts';
 import { AES_KEY_SIZE } from '../keys/keys.ts';
 import { newAesKey } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { kinds } from '../store/objects.ts';
-import { type Change, decodeChanges, encodeChanges } from '../store/vault.ts';
 import type { Wrap } from '../unlock/wraps.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { type BackupHeader, formatBackupHeader, readBackupHeader } from './header.ts';

@@ -4,8 +4,8 @@
  */
 import type { KeyObject } from 'node:crypto';
 import { type BackupHeader, isHeaderAuthentic, readBackupHeader } from '../backup/header.ts';
+import { isAuthentic, readSuperblock } from '../files/superblock.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { isAuthentic, readSuperblock } from '../store/superblock.ts';
 import { parseCode } from '../unlock/code.ts';
 import { codeProof } from '../unlock/code-proof.ts';
 import { openWithUnlockKey, publicUnlockKey, unlockKeyOf, type Wrap, wrapKinds } from '../unlock/wraps.ts';

@@ -1,5 +1,6 @@
 /** Keys: who may use them, for what, and what the HSM reports about them. */
 import { createCipheriv, createHash, type KeyObject, randomBytes } from 'node:crypto';
+import type { ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {
   type KeyOrigin,
@@ -11,7 +12,6 @@ import {
   MAX_EXPORTS_OF_KEY,
   MAX_KEYS,
 } from '../protocol/values.ts';
-import type { ValueOf } from '../store/objects.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 
 export type Key = ValueOf<'key'>;

@@ -4,8 +4,8 @@
  * REPORT_USES.
  */
 
+import type { AuditLog } from '../files/audit-log.ts';
 import { HsmError } from '../protocol/errors.ts';
-import type { AuditLog } from '../store/audit-log.ts';
 
 /** An HSM reads its whole log when it starts, so the log must stay short. */
 const REPORT_MS = 3_600_000;

@@ -5,6 +5,7 @@ import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
+import type { Change } from '../files/vault.ts';
 import { spkiOf } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { Link, routesOf } from '../protocol/link.ts';
@@ -15,7 +16,6 @@ import {
   PEER_VERSION,
   peerMessages,
 } from '../protocol/peer-messages.ts';
-import type { Change } from '../store/vault.ts';
 
 const DEADLINE_MS = 10_000;
 

@@ -1,14 +1,14 @@
 /** Replication with the other members: what this HSM sends of its state, and how it applies what they send. */
 import type { KeyObject } from 'node:crypto';
 import { selfSigned } from '../certificates.ts';
+import { decodeValue, kinds } from '../files/objects.ts';
+import type { Change } from '../files/vault.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { CHANGE_OVERHEAD } from '../protocol/peer-messages.ts';
-import { decodeValue, kinds } from '../store/objects.ts';
-import type { Change } from '../store/vault.ts';
 import type { HsmIds, UnlockedHsm } from '../unlocked-hsm.ts';
 import type { PeerLinkHandlers, Sender } from './peer-links.ts';
 
-/** The limit in bytes for all links together. It equals the maximum size of a log (store/log.ts, MAX_CHAIN). */
+/** The limit in bytes for all links together. It equals the maximum size of a log (hsm/files/log.ts, MAX_CHAIN). */
 const MAX_INBOX = 256 * 1024 * 1024;
 
 export interface ReplicaHooks {

@@ -1,8 +1,8 @@
 import { createPublicKey, randomBytes } from 'node:crypto';
+import type { ValueOf } from '../files/objects.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { modes, tamperAnswers } from '../protocol/values.ts';
-import type { ValueOf } from '../store/objects.ts';
 import { CODE_SIZE, formatCode } from '../unlock/code.ts';
 import { publicUnlockKey, unlockKeyOf } from '../unlock/wraps.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';

@@ -5,8 +5,8 @@
  */
 import { generateKeySync, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../core/kdf.ts';
+import type { ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
-import type { ValueOf } from '../store/objects.ts';
 import { wrapToUnlockKey } from './wraps.ts';
 
 const label = kdfLabel('lockholm/hsm-code-proof/1', 0);

@@ -1,8 +1,8 @@
 /** Users, and the check of their passwords. */
 import { randomBytes } from 'node:crypto';
+import type { ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { MAX_USERS, PASSWORD, USER_NAME, type UserRole, userRoles } from '../protocol/values.ts';
-import type { ValueOf } from '../store/objects.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { LoginLimit } from './login-limit.ts';
 import { isPassword, isRandomPassword, newVerifier, noPassword } from './passwords.ts';

@@ -3,8 +3,8 @@
  * attacker can then neither fill the disk nor infer from a write that a user exists.
  */
 
+import type { AuditLog } from '../files/audit-log.ts';
 import { HsmError } from '../protocol/errors.ts';
-import type { AuditLog } from '../store/audit-log.ts';
 
 const REPORT_MS = 60_000;
 

@@ -4,7 +4,7 @@ import { readFile, realpath, rm, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import type { JsonObject } from '../../core/json.ts';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
-import type { Rows, RowsChange, Stored } from '../../store/rows-contract.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../server-event.ts';
 import { BackupError } from './errors.ts';
 import { MANIFEST_FILE, type Manifest, parseManifest } from './manifest.ts';

@@ -2,10 +2,10 @@
  * Derives the settings of restored buckets from the journal (docs/backup.md, "Buckets"). A restore brings deleted
  * objects back, so it never relaxes Block Public Access, even if the owner did.
  */
-import { isOwnerCopy, type JournalEntry } from '../../audit/contract.ts';
-import { type Body, type Envelope, parseBody, parseEnvelope } from '../../audit/entry.ts';
+
 import type { JsonObject } from '../../core/json.ts';
-import { S3_PRINCIPAL } from '../../storage/envelope/kms-keys.ts';
+import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import {
   blockOf,
   blockOfBucket,
@@ -13,9 +13,10 @@ import {
   type PublicAccessBlock,
   policyReach,
   stricterBlock,
-} from '../../storage/objects/buckets/public-access.ts';
-import { type BucketLock, parseMode } from '../../storage/objects/lock.ts';
-import type { BucketRow, StoredBucket } from '../../storage/objects/rows.ts';
+} from '../../services/s3/buckets/public-access.ts';
+import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
+import { type BucketLock, parseMode } from '../../services/s3/lock.ts';
+import type { BucketRow, StoredBucket } from '../../services/s3/rows.ts';
 
 /** A way in which a restored bucket differs from what its owner set last. */
 export type BucketWarning = 'LifecycleDisabled' | 'PublicAccessBlocked' | 'PolicyNotReplayed';

@@ -5,12 +5,12 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join, relative } from 'node:path';
-import { JournalError } from '../../audit/contract.ts';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
-import { StoreError } from '../../store/contract.ts';
-import { inspectStore } from '../../store/sqlite/inspect.ts';
+import { JournalError } from '../../platform/audit/contract.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import { inspectStore } from '../../platform/database/sqlite/inspect.ts';
 import { JOURNAL_FOLDER } from '../data-files.ts';
-import { decodeState } from '../domain/state-row.ts';
+import { decodeState } from '../domain-keys/state-row.ts';
 import { type Copied, hashFile } from './copy-file.ts';
 import { BackupError, damagedBackup } from './errors.ts';
 import { checkJournal, leafAt } from './journal-files.ts';

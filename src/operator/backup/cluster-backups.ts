@@ -2,17 +2,18 @@
  * Adds HSM clusters to a backup of the server. Keys leave HSMs only in cluster backups, which only HSMs can decrypt. So
  * each cluster is backed up first, and its newest backup is copied.
  */
-import { type BackupRecord, hsmBackupTable } from '../../cloudhsm/backup.ts';
-import type { CloudHsm } from '../../cloudhsm/cloudhsm.ts';
-import { backUpNow, backupProblem } from '../../cloudhsm/cluster/back-up-now.ts';
-import { changesOf } from '../../cloudhsm/cluster/backup-jobs.ts';
-import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
+
 import type { AccountRegion } from '../../core/ids.ts';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
-import { accountRegionPrefix, keyTable } from '../../kms/key.ts';
-import type { KeyStores } from '../../kms/key-stores.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { type BackupRecord, hsmBackupTable } from '../../services/cloudhsm/backup.ts';
+import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
+import { backUpNow, backupProblem } from '../../services/cloudhsm/cluster/back-up-now.ts';
+import { changesOf } from '../../services/cloudhsm/cluster/backup-jobs.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
+import { accountRegionPrefix, keyTable } from '../../services/kms/key.ts';
+import type { KeyStores } from '../../services/kms/key-stores.ts';
 
 /** The state of one cluster's keys and of its newest backup. */
 export interface SavedCluster extends AccountRegion {

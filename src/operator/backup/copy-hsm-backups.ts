@@ -1,9 +1,9 @@
 /** Copies backups of HSM clusters, which are ciphertext, into a backup of the server. */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { BackupRecord as HsmBackup } from '../../cloudhsm/backup.ts';
 import { HSM_BACKUPS_FOLDER, hsmBackupsPath } from '../../hsm-host/files.ts';
-import { syncFolder } from '../../store/durable-file.ts';
+import { syncFolder } from '../../platform/database/durable-file.ts';
+import type { BackupRecord as HsmBackup } from '../../services/cloudhsm/backup.ts';
 import type { MadeBackups } from './cluster-backups.ts';
 import { type Copied, copyHashed } from './copy-file.ts';
 import type { BackupFile } from './manifest.ts';

@@ -6,8 +6,8 @@
 
 import type { JsonObject } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { joinChanges } from '../../store/table.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, encodeServerEvent } from '../server-event.ts';
 import { BackupError } from './errors.ts';
 import { manifestRow } from './manifest.ts';

@@ -1,10 +1,10 @@
 /** Finds the journal files that a backup must copy, and checks copies. */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readRetentionStart } from '../../audit/journal/retention.ts';
-import { damaged, segmentPath, segmentsAmong } from '../../audit/journal/segment-file.ts';
-import { SegmentReader } from '../../audit/journal/segment-reader.ts';
-import { scanSegment } from '../../audit/journal/segment-scan.ts';
+import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
+import { damaged, segmentPath, segmentsAmong } from '../../platform/audit/journal/segment-file.ts';
+import { SegmentReader } from '../../platform/audit/journal/segment-reader.ts';
+import { scanSegment } from '../../platform/audit/journal/segment-scan.ts';
 
 export interface JournalFile {
   /** Relative to the journal's folder. */

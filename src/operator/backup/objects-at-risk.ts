@@ -3,10 +3,10 @@
  * backup is under its old key again, and the deletion of that key is replayed.
  */
 
-import { type KeyRecord, keyRowId, keyTable } from '../../kms/key.ts';
-import { contentTables, isMarker } from '../../storage/objects/versions/version-rows.ts';
-import { scanAll } from '../../store/scan-all.ts';
-import type { UnverifiedRows } from '../../store/sqlite/inspect.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import type { UnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
+import { type KeyRecord, keyRowId, keyTable } from '../../services/kms/key.ts';
+import { contentTables, isMarker } from '../../services/s3/versions/version-rows.ts';
 import { keyName } from './replay-key.ts';
 import type { ReplayState } from './replay-state.ts';
 

@@ -6,9 +6,9 @@
 import { randomUUID } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
-import { defineTable } from '../../store/table.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable } from '../../platform/database/table.ts';
 import type { SavedCluster } from './cluster-backups.ts';
 import type { Manifest } from './manifest.ts';
 

@@ -1,8 +1,9 @@
 /** Functions that all replayed changes of keys share. */
-import type { EncodedEvent } from '../../audit/contract.ts';
+
 import { type AccountRegion, type KeyId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
-import type { Kms, StoredKey } from '../../kms/kms.ts';
-import type { RowsChange } from '../../store/rows-contract.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import type { Kms, StoredKey } from '../../services/kms/kms.ts';
 import { commitWithEvent, type EventParts } from '../server-event.ts';
 
 export interface ReplayParts extends EventParts {

@@ -3,19 +3,19 @@
  * were created after the backup are not in the restored store, and are counted as lost.
  */
 
-import type { Journal, JournalEntry } from '../../audit/contract.ts';
-import { type Body, parseBody, parseEnvelope } from '../../audit/entry.ts';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import type { JsonObject } from '../../core/json.ts';
-import { S3_PRINCIPAL } from '../../storage/envelope/kms-keys.ts';
-import { type ObjectLock, parseMode } from '../../storage/objects/lock.ts';
-import { objectArn } from '../../storage/objects/requests/names.ts';
-import { getBucket } from '../../storage/objects/rows.ts';
-import { findVersion } from '../../storage/objects/versions/find-version.ts';
-import { tableOfRow } from '../../storage/objects/versions/version-change.ts';
-import { isObject, NULL_VERSION } from '../../storage/objects/versions/version-rows.ts';
-import type { RowsChange } from '../../store/rows-contract.ts';
-import { joinChanges } from '../../store/table.ts';
+import type { Journal, JournalEntry } from '../../platform/audit/contract.ts';
+import { type Body, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
+import { type ObjectLock, parseMode } from '../../services/s3/lock.ts';
+import { objectArn } from '../../services/s3/requests/names.ts';
+import { getBucket } from '../../services/s3/rows.ts';
+import { findVersion } from '../../services/s3/versions/find-version.ts';
+import { tableOfRow } from '../../services/s3/versions/version-change.ts';
+import { isObject, NULL_VERSION } from '../../services/s3/versions/version-rows.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, type ReplayParts } from './replay-key.ts';
 

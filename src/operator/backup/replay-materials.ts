@@ -3,12 +3,12 @@
  * is deleted again. Material that was imported again gets the expiry of that import.
  */
 
-import { replaceKey } from '../../kms/change.ts';
-import type { ImportedMaterial, Material } from '../../kms/key.ts';
-import type { StoredKey } from '../../kms/kms.ts';
-import { removeMaterial } from '../../kms/remove-material.ts';
-import { withMaterial } from '../../kms/rules/imported-material.ts';
-import { joinChanges } from '../../store/table.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { replaceKey } from '../../services/kms/change.ts';
+import type { ImportedMaterial, Material } from '../../services/kms/key.ts';
+import type { StoredKey } from '../../services/kms/kms.ts';
+import { removeMaterial } from '../../services/kms/remove-material.ts';
+import { withMaterial } from '../../services/kms/rules/imported-material.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, findKey, type ReplayParts } from './replay-key.ts';
 import type { Desired, DesiredMaterial, ReplayState } from './replay-state.ts';

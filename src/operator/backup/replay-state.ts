@@ -2,9 +2,10 @@
  * Reads from the journal the final state of all keys and access keys that changed after the backup. A restored store is
  * brought to this state (docs/backup.md, "What a restore repeats").
  */
-import { isOwnerCopy, type Journal, type JournalEntry } from '../../audit/contract.ts';
-import { type Body, type Envelope, parseBody, parseEnvelope } from '../../audit/entry.ts';
+
 import { DAY_MS } from '../../core/clock.ts';
+import { isOwnerCopy, type Journal, type JournalEntry } from '../../platform/audit/contract.ts';
+import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { OPERATOR_EVENTS } from '../service.ts';
 
 export type DesiredKey =

@@ -1,16 +1,16 @@
 /** Replays changes from the journal in a restored store. Each step is idempotent. */
 
 import type { JsonObject } from '../../core/json.ts';
-import { accessKeyDeletion, accessKeyTable } from '../../identity/access-keys.ts';
-import { Directory } from '../../identity/iam/directory.ts';
-import { replaceKey } from '../../kms/change.ts';
-import type { KeyRecord } from '../../kms/key.ts';
-import type { Kms } from '../../kms/kms.ts';
-import { destroyWhenDue } from '../../kms/maintenance.ts';
-import { deletionTimer, withoutDeletion, withScheduledDeletion } from '../../kms/rules/deletion.ts';
-import { withState } from '../../kms/rules/imported-material.ts';
-import type { RowsChange } from '../../store/rows-contract.ts';
-import { joinChanges } from '../../store/table.ts';
+import { accessKeyDeletion, accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { replaceKey } from '../../services/kms/change.ts';
+import type { KeyRecord } from '../../services/kms/key.ts';
+import type { Kms } from '../../services/kms/kms.ts';
+import { destroyWhenDue } from '../../services/kms/maintenance.ts';
+import { deletionTimer, withoutDeletion, withScheduledDeletion } from '../../services/kms/rules/deletion.ts';
+import { withState } from '../../services/kms/rules/imported-material.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, findKey, type ReplayParts } from './replay-key.ts';
 import { replayMaterials } from './replay-materials.ts';

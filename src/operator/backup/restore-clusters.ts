@@ -4,13 +4,13 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { Backups } from '../../cloudhsm/backups.ts';
-import { restoreHsms } from '../../cloudhsm/cluster/restore-hsms.ts';
-import { Clusters } from '../../cloudhsm/clusters.ts';
-import type { ClusterTimers } from '../../cloudhsm/timers.ts';
 import type { Clock } from '../../core/clock.ts';
 import { hasHsmStore, hsmBackupsPath } from '../../hsm-host/files.ts';
-import type { Rows, RowsChange } from '../../store/rows-contract.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { Backups } from '../../services/cloudhsm/backups.ts';
+import { restoreHsms } from '../../services/cloudhsm/cluster/restore-hsms.ts';
+import { Clusters } from '../../services/cloudhsm/clusters.ts';
+import type { ClusterTimers } from '../../services/cloudhsm/timers.ts';
 
 export interface RestoreClustersParts {
   readonly rows: Rows;

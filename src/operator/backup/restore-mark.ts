@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { canonicalJson } from '../../core/canonical-json.ts';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../../store/durable-file.ts';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '../../platform/database/durable-file.ts';
 import { restoreMarkPath } from '../data-files.ts';
 import type { ReadBackup } from './check.ts';
 import { BackupError } from './errors.ts';

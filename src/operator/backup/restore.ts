@@ -6,14 +6,14 @@
 
 import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { JournalError } from '../../audit/contract.ts';
-import { readJournalFiles } from '../../audit/journal/read-files.ts';
 import type { Clock } from '../../core/clock.ts';
 import { hsmBackupsPath } from '../../hsm-host/files.ts';
-import { bucketTable } from '../../storage/objects/rows.ts';
-import { openDataFolder } from '../../store/data-folder.ts';
-import { replaceFileDurably, syncFolder } from '../../store/durable-file.ts';
-import { openUnverifiedRows } from '../../store/sqlite/inspect.ts';
+import { JournalError } from '../../platform/audit/contract.ts';
+import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import { openDataFolder } from '../../platform/database/data-folder.ts';
+import { replaceFileDurably, syncFolder } from '../../platform/database/durable-file.ts';
+import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
+import { bucketTable } from '../../services/s3/rows.ts';
 import { JOURNAL_FOLDER, journalPath, nodePath, storePath } from '../data-files.ts';
 import { type BucketWarning, planBuckets } from './bucket-plan.ts';
 import { type CheckedBackup, checkBackup, checkFile } from './check.ts';

@@ -2,8 +2,8 @@
  * Finds the changes that may have taken access away and that a restore does not replay, so that the operator can have
  * them repeated (docs/backup.md, "What you must repeat").
  */
-import { isOwnerCopy, type JournalEntry } from '../../audit/contract.ts';
-import { type Envelope, parseBody, parseEnvelope } from '../../audit/entry.ts';
+import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
+import { type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { OPERATOR_EVENTS } from '../service.ts';
 import { isAccessKeyChange } from './replay-state.ts';
 

@@ -5,12 +5,12 @@
 
 import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
-import type { AccessKey } from '../../identity/access-keys.ts';
-import { FIRST_ACCOUNT } from '../../identity/accounts.ts';
-import { retryConflicts } from '../../store/conflict.ts';
-import { type TableName, tables } from '../../store/contract.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
-import { joinChanges, untypedTable } from '../../store/table.ts';
+import type { AccessKey } from '../../platform/auth/access-keys.ts';
+import { FIRST_ACCOUNT } from '../../platform/auth/accounts.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { type TableName, tables } from '../../platform/database/contract.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { joinChanges, untypedTable } from '../../platform/database/table.ts';
 import { InitError } from '../init/error.ts';
 import { operatorOperation } from '../operation.ts';
 import { structure } from '../shapes.ts';

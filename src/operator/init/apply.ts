@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, type Region } from '../../core/ids.ts';
-import { FIRST_ACCOUNT } from '../../identity/accounts.ts';
+import { FIRST_ACCOUNT } from '../../platform/auth/accounts.ts';
 import { applyBucket, applyObject } from './buckets.ts';
 import { InitCalls, type InitCallsParts } from './calls.ts';
 import { InitError } from './error.ts';

@@ -1,8 +1,8 @@
 /** Buckets of an init file, with their first objects. */
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import type { XmlElement } from '../../wire/rest-xml/xml.ts';
-import { writeXml } from '../../wire/rest-xml/xml.ts';
+import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
+import { writeXml } from '../../platform/api/rest-xml/xml.ts';
 import { type InitCalls, ignoreErrors } from './calls.ts';
 import { isDifferentPolicy, listOfTags, newTags, type ShownTag } from './compare.ts';
 import type { InitBucket, InitObject } from './schema.ts';

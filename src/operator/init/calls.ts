@@ -2,9 +2,9 @@
 import type { Caller } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, type Region, rootArn } from '../../core/ids.ts';
-import { internalRequest, type S3Document } from '../../storage/objects/requests/internal-request.ts';
-import type { Pipeline } from '../../wire/pipeline.ts';
-import type { BoundOperation, Fields } from '../../wire/services.ts';
+import type { Pipeline } from '../../platform/api/pipeline.ts';
+import type { BoundOperation, Fields } from '../../platform/api/services.ts';
+import { internalRequest, type S3Document } from '../../services/s3/requests/internal-request.ts';
 
 /** The address and user agent that the journal shows for an init file. */
 const AGENT = { sourceIp: '127.0.0.1', userAgent: 'lockholm-init' };

@@ -16,8 +16,8 @@ import {
 } from 'yaml';
 import { ServiceError } from '../../core/errors.ts';
 import { type SchemaProblem, schemaProblems } from '../../core/schema.ts';
-import { requireIdentityPolicy } from '../../identity/iam/identity-policy.ts';
-import { type Attachment, PolicyError, readPolicy } from '../../identity/policy/document.ts';
+import { type Attachment, PolicyError, readPolicy } from '../../platform/auth/policy/document.ts';
+import { requireIdentityPolicy } from '../../services/iam/identity-policy.ts';
 import { InitError } from './error.ts';
 import { type InitDocument, initSchema } from './schema.ts';
 

@@ -1,6 +1,6 @@
 /** What init files did at earlier starts: empty rows of table `setting` (docs/formats/store.md). */
-import type { Rows } from '../../store/rows-contract.ts';
-import { defineTable } from '../../store/table.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { defineTable } from '../../platform/database/table.ts';
 
 const stepTable = defineTable<Record<string, never>>({ name: 'setting' });
 

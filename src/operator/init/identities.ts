@@ -1,5 +1,5 @@
 /** Managed policies, users and roles of an init file. */
-import type { Fields } from '../../wire/services.ts';
+import type { Fields } from '../../platform/api/services.ts';
 import { type InitCalls, ignoreErrors } from './calls.ts';
 import { isDifferentPolicy, listOfTags, newTags, type ShownTag } from './compare.ts';
 import type { InitPolicy, InitRole, InitUser } from './schema.ts';

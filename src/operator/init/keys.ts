@@ -1,6 +1,6 @@
 /** KMS keys of an init file, with their aliases and imported key material. */
 import { ServiceError } from '../../core/errors.ts';
-import type { Fields } from '../../wire/services.ts';
+import type { Fields } from '../../platform/api/services.ts';
 import { type InitCalls, ignoreErrors } from './calls.ts';
 import { isDifferentPolicy, newTags } from './compare.ts';
 import type { InitHistory } from './history.ts';

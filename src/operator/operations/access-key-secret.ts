@@ -1,5 +1,5 @@
 /** A new access key as its creation answers it: the only time that its secret is seen. */
-import type { NewAccessKey } from '../../identity/access-keys.ts';
+import type { NewAccessKey } from '../../platform/auth/access-keys.ts';
 import { accessKeyId, structure, type ValueOf } from '../shapes.ts';
 
 /** A new access key in the response that creates it. This is the only time that its secret is revealed. */

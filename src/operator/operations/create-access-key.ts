@@ -1,8 +1,8 @@
 import type { Operation } from '../../core/call.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
-import { newRootAccessKey } from '../../identity/access-keys.ts';
-import { accountTable } from '../../identity/accounts.ts';
-import { joinChanges } from '../../store/table.ts';
+import { newRootAccessKey } from '../../platform/auth/access-keys.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { joinChanges } from '../../platform/database/table.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accountId, displayName, structure } from '../shapes.ts';

@@ -1,9 +1,9 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
-import { getAccount, newAccount, newAccountId } from '../../identity/accounts.ts';
-import { ADMINISTRATOR, newAdministrator } from '../../identity/administrator.ts';
-import { joinChanges } from '../../store/table.ts';
+import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
+import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
+import { joinChanges } from '../../platform/database/table.ts';
 import { OPERATOR_ACCOUNT, operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accountId, displayName, structure, text } from '../shapes.ts';

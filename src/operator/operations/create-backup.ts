@@ -1,6 +1,6 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Backups } from '../backup/backups.ts';
 import { BackupError } from '../backup/errors.ts';
 import { operatorOperation } from '../operation.ts';

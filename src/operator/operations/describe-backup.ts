@@ -1,6 +1,6 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
-import type { Rows, Stored } from '../../store/rows-contract.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { type BackupRecord, getBackup } from '../backup/record.ts';
 import type { BackupProgress } from '../backup/write.ts';
 import { operatorOperation } from '../operation.ts';

@@ -1,6 +1,6 @@
 import type { Operation } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { type RotationStatus, rotationStatus } from '../domain/rotation.ts';
+import { type RotationStatus, rotationStatus } from '../domain-keys/rotation.ts';
 import { operatorOperation } from '../operation.ts';
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../shapes.ts';
 import type { DomainOperationParts } from './rotate-domain-key.ts';

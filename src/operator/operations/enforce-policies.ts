@@ -1,9 +1,9 @@
 import type { Operation } from '../../core/call.ts';
-import { enforcementFrom, openEnforcement } from '../../identity/enforcement.ts';
-import { arnOf, keyTable } from '../../kms/key.ts';
-import { rootAccess } from '../../kms/key-access.ts';
-import type { Kms } from '../../kms/kms.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { enforcementFrom, openEnforcement } from '../../platform/auth/enforcement.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { arnOf, keyTable } from '../../services/kms/key.ts';
+import { rootAccess } from '../../services/kms/key-access.ts';
+import type { Kms } from '../../services/kms/kms.ts';
 import { operatorOperation } from '../operation.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../shapes.ts';
 

@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
 import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '../../core/ids.ts';
-import { aliasTable } from '../../kms/aliases.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { aliasTable } from '../../services/kms/aliases.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { listOf, structure, text, type ValueOf } from '../shapes.ts';

@@ -2,10 +2,10 @@
 
 import { ServiceError } from '../../core/errors.ts';
 import { aliasArn } from '../../core/ids.ts';
-import { aliasTable } from '../../kms/aliases.ts';
-import { accountRegionPrefix, arnOf, type KeyRecord, keyTable } from '../../kms/key.ts';
-import type { Kms, StoredKey } from '../../kms/kms.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { aliasTable } from '../../services/kms/aliases.ts';
+import { accountRegionPrefix, arnOf, type KeyRecord, keyTable } from '../../services/kms/key.ts';
+import type { Kms, StoredKey } from '../../services/kms/kms.ts';
 
 /**
  * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to none. Rejects

@@ -1,13 +1,14 @@
 /** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
-import type { CloudHsm } from '../../cloudhsm/cloudhsm.ts';
-import { clusterState, isUsable } from '../../cloudhsm/cluster/describe.ts';
-import { hsmCommand } from '../../cloudhsm/cluster/hsm-command.ts';
-import { hsmProblem } from '../../cloudhsm/cluster/hsm-problem.ts';
-import type { ClusterRecord, HsmRecord } from '../../cloudhsm/cluster.ts';
-import { addressOf } from '../../cloudhsm/rules/addresses.ts';
+
 import { addressText } from '../../hsm/client/address.ts';
-import type { KeyStoreRecord } from '../../kms/key-store.ts';
-import type { KeyStores } from '../../kms/key-stores.ts';
+import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
+import { clusterState, isUsable } from '../../services/cloudhsm/cluster/describe.ts';
+import { hsmCommand } from '../../services/cloudhsm/cluster/hsm-command.ts';
+import { hsmProblem } from '../../services/cloudhsm/cluster/hsm-problem.ts';
+import type { ClusterRecord, HsmRecord } from '../../services/cloudhsm/cluster.ts';
+import { addressOf } from '../../services/cloudhsm/rules/addresses.ts';
+import type { KeyStoreRecord } from '../../services/kms/key-store.ts';
+import type { KeyStores } from '../../services/kms/key-stores.ts';
 import type { ClusterBackups } from '../backup/cluster-backups.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../shapes.ts';
 import { savedClusterMembers, shownSavedCluster } from './saved-clusters.ts';

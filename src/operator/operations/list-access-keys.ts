@@ -1,9 +1,9 @@
 import type { Operation } from '../../core/call.ts';
 import { assertDefined, parseAccountId } from '../../core/ids.ts';
-import { accessKeyTable } from '../../identity/access-keys.ts';
-import { getAccount } from '../../identity/accounts.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { scanAll } from '../../store/scan-all.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { getAccount } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeyId, accountId, isoTime, listOf, oneOf, structure, text, type ValueOf } from '../shapes.ts';

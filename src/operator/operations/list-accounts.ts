@@ -1,5 +1,5 @@
 import type { Operation } from '../../core/call.ts';
-import { listAccounts as allAccounts } from '../../identity/accounts.ts';
+import { listAccounts as allAccounts } from '../../platform/auth/accounts.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accountId, isoTime, listOf, structure, text } from '../shapes.ts';

@@ -1,5 +1,5 @@
-import type { ClusterDirectory, ClusterEntry } from '../../cloudhsm/directory.ts';
 import type { Operation } from '../../core/call.ts';
+import type { ClusterDirectory, ClusterEntry } from '../../services/cloudhsm/directory.ts';
 import { operatorOperation } from '../operation.ts';
 import { count, listOf, structure, text, type ValueOf } from '../shapes.ts';
 

@@ -1,8 +1,8 @@
 import type { Operation } from '../../core/call.ts';
-import { Directory } from '../../identity/iam/directory.ts';
-import { arnOf } from '../../kms/key.ts';
-import { keyAccess } from '../../kms/key-access.ts';
-import type { Kms } from '../../kms/kms.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { arnOf } from '../../services/kms/key.ts';
+import { keyAccess } from '../../services/kms/key-access.ts';
+import type { Kms } from '../../services/kms/kms.ts';
 import { operatorOperation } from '../operation.ts';
 import { listOf, structure, text, type ValueOf } from '../shapes.ts';
 import { findNamedKey } from './find-key.ts';

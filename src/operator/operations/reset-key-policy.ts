@@ -1,11 +1,11 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
-import { Directory } from '../../identity/iam/directory.ts';
-import { putKey } from '../../kms/change.ts';
-import { arnOf } from '../../kms/key.ts';
-import { keyAccess } from '../../kms/key-access.ts';
-import type { Kms } from '../../kms/kms.ts';
-import { defaultKeyPolicy } from '../../kms/rules/key-policy.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { putKey } from '../../services/kms/change.ts';
+import { arnOf } from '../../services/kms/key.ts';
+import { keyAccess } from '../../services/kms/key-access.ts';
+import type { Kms } from '../../services/kms/kms.ts';
+import { defaultKeyPolicy } from '../../services/kms/rules/key-policy.ts';
 import { operatorOperation } from '../operation.ts';
 import { structure, text } from '../shapes.ts';
 import { findNamedKey } from './find-key.ts';

@@ -1,5 +1,5 @@
 import type { Operation } from '../../core/call.ts';
-import type { Domain } from '../domain/domain.ts';
+import type { Domain } from '../domain-keys/domain.ts';
 import { operatorOperation } from '../operation.ts';
 import { count, structure } from '../shapes.ts';
 

@@ -1,9 +1,9 @@
 import type { Operation } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import { ServiceError } from '../../core/errors.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import type { Domain } from '../domain/domain.ts';
-import { rotationStatus, scheduleRotation } from '../domain/rotation.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Domain } from '../domain-keys/domain.ts';
+import { rotationStatus, scheduleRotation } from '../domain-keys/rotation.ts';
 import { operatorOperation } from '../operation.ts';
 import { count, structure } from '../shapes.ts';
 

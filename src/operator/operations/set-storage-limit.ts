@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
 import { rootArn } from '../../core/ids.ts';
-import { type Account, accountTable } from '../../identity/accounts.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+import { type Account, accountTable } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../operation.ts';
 import { accountId, count, structure } from '../shapes.ts';
 import { noSuchAccount } from './not-found.ts';

@@ -1,5 +1,5 @@
 import type { Operation } from '../../core/call.ts';
-import { type AccessKey, accessKeyTable } from '../../identity/access-keys.ts';
+import { type AccessKey, accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { operatorOperation } from '../operation.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeyId, displayName, structure, type ValueOf } from '../shapes.ts';

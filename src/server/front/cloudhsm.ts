@@ -1,23 +1,29 @@
 /** Connects CloudHSM with database, journal, jobs and the host of the HSMs. */
-import { Backups } from '../../cloudhsm/backups.ts';
-import type { CloudHsm } from '../../cloudhsm/cloudhsm.ts';
-import { backUpDaily, destroyBackup, expireBackups, makeBackup } from '../../cloudhsm/cluster/backup-jobs.ts';
+
+import type { AccountRegion } from '../../core/ids.ts';
+import type { HostClient } from '../../hsm-host/client.ts';
+import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { Backups } from '../../services/cloudhsm/backups.ts';
+import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
+import {
+  backUpDaily,
+  destroyBackup,
+  expireBackups,
+  makeBackup,
+} from '../../services/cloudhsm/cluster/backup-jobs.ts';
 import {
   finishCreation,
   finishDeletion,
   finishInitialization,
   removeHsm,
-} from '../../cloudhsm/cluster/jobs.ts';
-import { Reconciler, type Warn } from '../../cloudhsm/cluster/reconciler.ts';
-import { Clusters } from '../../cloudhsm/clusters.ts';
-import { ClusterDirectory } from '../../cloudhsm/directory.ts';
-import type { ClusterEventName } from '../../cloudhsm/events.ts';
-import type { BackupTimer, ClusterTimer, ClusterTimers, HsmTimer } from '../../cloudhsm/timers.ts';
-import type { AccountRegion } from '../../core/ids.ts';
-import type { HostClient } from '../../hsm-host/client.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { type JobHandler, type JobRequest, schedule } from '../../store/job-runner.ts';
-import type { Rows, RowsChange } from '../../store/rows-contract.ts';
+} from '../../services/cloudhsm/cluster/jobs.ts';
+import { Reconciler, type Warn } from '../../services/cloudhsm/cluster/reconciler.ts';
+import { Clusters } from '../../services/cloudhsm/clusters.ts';
+import { ClusterDirectory } from '../../services/cloudhsm/directory.ts';
+import type { ClusterEventName } from '../../services/cloudhsm/events.ts';
+import type { BackupTimer, ClusterTimer, ClusterTimers, HsmTimer } from '../../services/cloudhsm/timers.ts';
+import type { Settings } from '../settings/settings.ts';
 import { accountRegionOf } from './job-account-region.ts';
 import { type ServiceEventParts, serviceEvents } from './service-events.ts';
 

@@ -1,8 +1,5 @@
 /** Connects the custody report with the services of this front. */
 
-import type { CloudHsm } from '../../cloudhsm/cloudhsm.ts';
-import { recordExports } from '../../cloudhsm/cluster/exports.ts';
-import type { ClusterRecord } from '../../cloudhsm/cluster.ts';
 import type { Operation } from '../../core/call.ts';
 import { Clusters } from '../../custody/collect/clusters.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
@@ -14,10 +11,13 @@ import { askCustody } from '../../operator/operations/ask-custody.ts';
 import { explainCustody } from '../../operator/operations/explain-custody.ts';
 import { reportCustody } from '../../operator/operations/report-custody.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { retryConflicts } from '../../store/conflict.ts';
-import { dueTimeOf, jobTable, kindPrefix } from '../../store/job-record.ts';
-import type { Rows } from '../../store/rows-contract.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { dueTimeOf, jobTable, kindPrefix } from '../../platform/database/job-record.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
+import { recordExports } from '../../services/cloudhsm/cluster/exports.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
+import type { Settings } from '../settings/settings.ts';
 import { DESTROY, ERASE, EXPIRE } from './kms.ts';
 import type { Services } from './services.ts';
 import type { StoreAndJournal } from './store-and-journal.ts';

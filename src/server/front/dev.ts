@@ -1,10 +1,10 @@
 /** The additional endpoint of a server that runs with `--dev`. */
 import type { Caller } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
-import { OPERATOR_SERVICE } from '../../identity/authorizer.ts';
 import { type ResetParts, reset } from '../../operator/dev/reset.ts';
 import { OPERATOR_EVENTS } from '../../operator/service.ts';
-import { DevProtocol } from '../../wire/dev-protocol.ts';
+import { DevProtocol } from '../../platform/api/dev-protocol.ts';
+import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
 
 export interface DevServiceParts extends ResetParts {
   readonly caller: Caller;

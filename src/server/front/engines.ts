@@ -1,11 +1,11 @@
 /** Connects the front to the engines, and passes on the status that the supervisor reports. */
 import type { Socket } from 'node:net';
-import type { CounterSessions } from '../../audit/views/counter-sessions.ts';
+import type { Log } from '../../core/log.ts';
 import { EngineClient } from '../../engine/protocol/client.ts';
 import type { Lane } from '../../engine/protocol/ipc.ts';
-import type { Domain } from '../../operator/domain/domain.ts';
+import type { Domain } from '../../operator/domain-keys/domain.ts';
 import { EngineWatch } from '../../operator/engine-watch.ts';
-import type { Log } from '../../wire/log.ts';
+import type { CounterSessions } from '../../platform/audit/views/counter-sessions.ts';
 
 export interface EngineObservers {
   readonly sessions: CounterSessions;

@@ -1,9 +1,9 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
 import { systemClock } from '../../core/clock.ts';
+import type { Log } from '../../core/log.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
-import type { HttpListener } from '../../wire/http/listener.ts';
-import type { Log } from '../../wire/log.ts';
+import type { HttpListener } from '../../platform/api/http/listener.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';

@@ -4,9 +4,9 @@ import type { Region } from '../../core/ids.ts';
 import { applyInit } from '../../operator/init/apply.ts';
 import { readInit } from '../../operator/init/file.ts';
 import { noHistory, storedHistory } from '../../operator/init/history.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import type { Pipeline } from '../../wire/pipeline.ts';
-import { bindOperations } from '../../wire/services.ts';
+import type { Pipeline } from '../../platform/api/pipeline.ts';
+import { bindOperations } from '../../platform/api/services.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EnsureAccount } from '../ensure-account.ts';
 import type { StartContext } from './store-and-journal.ts';
 

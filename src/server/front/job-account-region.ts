@@ -1,6 +1,6 @@
 /** The account and Region in the payload of a job. */
 import { type AccountRegion, assertDefined, parseAccountId, parseRegion } from '../../core/ids.ts';
-import type { JobRequest } from '../../store/job-runner.ts';
+import type { JobRequest } from '../../platform/database/job-runner.ts';
 
 export const accountRegionOf = ({ payload }: JobRequest): AccountRegion => ({
   account: assertDefined(parseAccountId(String(payload.account)), 'account'),

@@ -1,15 +1,16 @@
 /** Background jobs: timers of keys, key stores and clusters, and rotation of the domain key. */
-import type { CloudHsm } from '../../cloudhsm/cloudhsm.ts';
+
 import type { Clock } from '../../core/clock.ts';
+import type { Log } from '../../core/log.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { StoreParts } from '../../keystores/cloudhsm/stores.ts';
-import type { Kms } from '../../kms/kms.ts';
-import type { Domain } from '../../operator/domain/domain.ts';
-import { ROTATION_JOB, rotationJob } from '../../operator/domain/rotation.ts';
-import { ClockGuard } from '../../store/clock-guard.ts';
-import { JobRunner } from '../../store/job-runner.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import type { Log } from '../../wire/log.ts';
+import type { Domain } from '../../operator/domain-keys/domain.ts';
+import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
+import { ClockGuard } from '../../platform/database/clock-guard.ts';
+import { JobRunner } from '../../platform/database/job-runner.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
+import type { StoreParts } from '../../services/kms/key-stores/cloudhsm/stores.ts';
+import type { Kms } from '../../services/kms/kms.ts';
 import { cloudHsmJobs } from './cloudhsm.ts';
 import { keyStoreJobs } from './key-stores.ts';
 import { kmsJobs } from './kms.ts';

@@ -1,22 +1,22 @@
 /** Connects custom key stores with clusters, engine, database, journal and jobs. */
 import type { Clock } from '../../core/clock.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import { hsmBackend } from '../../keystores/cloudhsm/backend.ts';
-import { connectStore, markPasswordRefused } from '../../keystores/cloudhsm/connect.ts';
-import { Connections } from '../../keystores/cloudhsm/connections.ts';
-import { Credentials } from '../../keystores/cloudhsm/credentials.ts';
-import { disconnectStore } from '../../keystores/cloudhsm/disconnect.ts';
-import { dropOrphan } from '../../keystores/cloudhsm/erase-key.ts';
-import type { Warn } from '../../keystores/cloudhsm/pool.ts';
-import type { StoreParts } from '../../keystores/cloudhsm/stores.ts';
-import type { ServiceEvents } from '../../kms/events.ts';
-import type { HsmClusters } from '../../kms/hsm-clusters.ts';
-import type { KeyStoreRecord } from '../../kms/key-store.ts';
-import { KeyStores } from '../../kms/key-stores.ts';
-import type { Kms } from '../../kms/kms.ts';
-import type { AttemptTimer, OrphanTimer, StoreTimer, Timers } from '../../kms/timers.ts';
-import { type JobHandler, type JobRequest, schedule } from '../../store/job-runner.ts';
-import type { Rows, RowsChange } from '../../store/rows-contract.ts';
+import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import type { ServiceEvents } from '../../services/kms/events.ts';
+import type { HsmClusters } from '../../services/kms/hsm-clusters.ts';
+import type { KeyStoreRecord } from '../../services/kms/key-store.ts';
+import { hsmBackend } from '../../services/kms/key-stores/cloudhsm/backend.ts';
+import { connectStore, markPasswordRefused } from '../../services/kms/key-stores/cloudhsm/connect.ts';
+import { Connections } from '../../services/kms/key-stores/cloudhsm/connections.ts';
+import { Credentials } from '../../services/kms/key-stores/cloudhsm/credentials.ts';
+import { disconnectStore } from '../../services/kms/key-stores/cloudhsm/disconnect.ts';
+import { dropOrphan } from '../../services/kms/key-stores/cloudhsm/erase-key.ts';
+import type { Warn } from '../../services/kms/key-stores/cloudhsm/pool.ts';
+import type { StoreParts } from '../../services/kms/key-stores/cloudhsm/stores.ts';
+import { KeyStores } from '../../services/kms/key-stores.ts';
+import type { Kms } from '../../services/kms/kms.ts';
+import type { AttemptTimer, OrphanTimer, StoreTimer, Timers } from '../../services/kms/timers.ts';
 import { accountRegionOf } from './job-account-region.ts';
 
 export interface KeyStoreParts {

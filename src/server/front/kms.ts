@@ -2,34 +2,39 @@
 import type { Region } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { Authorizer } from '../../identity/authorizer.ts';
-import { Directory } from '../../identity/iam/directory.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
 import {
   principalArn,
   principalId,
   toPrincipalArns,
   toPrincipalIds,
-} from '../../identity/iam/principal-ids.ts';
-import { Aliases } from '../../kms/aliases.ts';
-import { AWS_ROOT } from '../../kms/attestation/aws-root.ts';
-import { Recipients } from '../../kms/attestation/recipients.ts';
-import { engineBackend, engineMaterialGenerator } from '../../kms/backends/engine.ts';
-import { engineImports } from '../../kms/backends/engine-imports.ts';
-import { selectBackend } from '../../kms/backends/select.ts';
-import type { ServiceEvents } from '../../kms/events.ts';
-import { Grants } from '../../kms/grants.ts';
-import { ImportKeys } from '../../kms/import-keys.ts';
-import type { KeyRecord } from '../../kms/key.ts';
-import { KeyQuota } from '../../kms/key-quota.ts';
-import { Keys } from '../../kms/keys.ts';
-import type { Kms } from '../../kms/kms.ts';
-import type { LastUsageReader } from '../../kms/last-usage.ts';
-import { destroyWhenDue, dropImportKeyWhenDue, expireWhenDue, rotateWhenDue } from '../../kms/maintenance.ts';
-import { Materials } from '../../kms/materials.ts';
-import { RequestQuotas } from '../../kms/request-quotas.ts';
-import type { KeyTimer, Timers } from '../../kms/timers.ts';
-import { type JobHandler, type JobRequest, schedule } from '../../store/job-runner.ts';
-import type { Rows, RowsChange } from '../../store/rows-contract.ts';
+} from '../../platform/auth/directory/principal-ids.ts';
+import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { Aliases } from '../../services/kms/aliases.ts';
+import { AWS_ROOT } from '../../services/kms/attestation/aws-root.ts';
+import { Recipients } from '../../services/kms/attestation/recipients.ts';
+import { engineBackend, engineMaterialGenerator } from '../../services/kms/backends/engine.ts';
+import { engineImports } from '../../services/kms/backends/engine-imports.ts';
+import { selectBackend } from '../../services/kms/backends/select.ts';
+import type { ServiceEvents } from '../../services/kms/events.ts';
+import { Grants } from '../../services/kms/grants.ts';
+import { ImportKeys } from '../../services/kms/import-keys.ts';
+import type { KeyRecord } from '../../services/kms/key.ts';
+import { KeyQuota } from '../../services/kms/key-quota.ts';
+import { Keys } from '../../services/kms/keys.ts';
+import type { Kms } from '../../services/kms/kms.ts';
+import type { LastUsageReader } from '../../services/kms/last-usage.ts';
+import {
+  destroyWhenDue,
+  dropImportKeyWhenDue,
+  expireWhenDue,
+  rotateWhenDue,
+} from '../../services/kms/maintenance.ts';
+import { Materials } from '../../services/kms/materials.ts';
+import { RequestQuotas } from '../../services/kms/request-quotas.ts';
+import type { KeyTimer, Timers } from '../../services/kms/timers.ts';
 import { accountRegionOf } from './job-account-region.ts';
 import { type BoundKeyStores, storeTimers } from './key-stores.ts';
 

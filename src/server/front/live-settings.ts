@@ -2,9 +2,9 @@
  * Reloadable settings. The supervisor reads them, because only it has the flags and environment of `lockholm serve`.
  */
 
-import { freezeSettings, type Settings } from '../../settings/settings.ts';
-import type { Log } from '../../wire/log.ts';
+import type { Log } from '../../core/log.ts';
 import type { Reloaded } from '../ipc.ts';
+import { freezeSettings, type Settings } from '../settings/settings.ts';
 
 /** Holds the front's current settings as one frozen value, which a reload replaces as a whole. */
 export class LiveSettings {

@@ -3,12 +3,12 @@
  * events of CloudTrail.
  */
 import { randomUUID } from 'node:crypto';
-import type { EncodedEvent, EventFacts, Journal } from '../../audit/contract.ts';
 import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { AccountId } from '../../core/ids.ts';
-import type { ServiceEvent, ServiceEvents } from '../../kms/events.ts';
-import type { Rows, RowsChange } from '../../store/rows-contract.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../../platform/audit/contract.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import type { ServiceEvent, ServiceEvents } from '../../services/kms/events.ts';
 
 const KMS = 'kms.amazonaws.com';
 /** CloudTrail has this instead of address and user agent for actions of AWS itself. */

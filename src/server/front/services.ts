@@ -2,14 +2,14 @@
 import { readFile } from 'node:fs/promises';
 import { lockholmVersion } from '../../cli/version.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
-import { openEnforcement } from '../../identity/enforcement.ts';
-import { PolicyAuthorizer } from '../../identity/policy-authorizer.ts';
 import { Backups } from '../../operator/backup/backups.ts';
 import { ClusterBackups } from '../../operator/backup/cluster-backups.ts';
 import { finishRestore } from '../../operator/backup/finish-restore.ts';
 import { journalPath } from '../../operator/data-files.ts';
-import { startRotationSchedule } from '../../operator/domain/rotation-schedule.ts';
-import { createEraser } from '../../store/eraser.ts';
+import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
+import { openEnforcement } from '../../platform/auth/enforcement.ts';
+import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
+import { createEraser } from '../../platform/database/eraser.ts';
 import { bindCloudHsm } from './cloudhsm.ts';
 import { startJobs } from './jobs.ts';
 import { bindKeyStores } from './key-stores.ts';

@@ -1,17 +1,17 @@
 /** The first step of starting the front, which needs no engine. */
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
-import { openAudit } from '../../audit/open-audit.ts';
 import type { Clock } from '../../core/clock.ts';
 import { assertDefined, parseRegion } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../../operator/operation.ts';
-import type { Settings } from '../../settings/settings.ts';
-import { DataFolderError } from '../../store/data-folder.ts';
-import { lockDataFolder } from '../../store/data-lock.ts';
-import { readFileIfExists, replaceFileDurably } from '../../store/durable-file.ts';
-import { openSqliteStore } from '../../store/sqlite/store.ts';
-import type { Log } from '../../wire/log.ts';
+import { openAudit } from '../../platform/audit/open-audit.ts';
+import { DataFolderError } from '../../platform/database/data-folder.ts';
+import { lockDataFolder } from '../../platform/database/data-lock.ts';
+import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
+import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
+import type { Settings } from '../settings/settings.ts';
 import type { LiveSettings } from './live-settings.ts';
 
 /** The values that every step of a start may use. */

@@ -3,22 +3,22 @@ import type { Call, Caller, Service } from '../../core/call.ts';
 import { FairQueue } from '../../core/fair-queue.ts';
 import { HttpHead } from '../../core/http-head.ts';
 import { assertDefined } from '../../core/ids.ts';
-import type { Kms } from '../../kms/kms.ts';
-import type { S3Input } from '../../storage/objects/service.ts';
-import type { Rows } from '../../store/rows-contract.ts';
-import { bucketSource } from '../../tagging/buckets.ts';
-import { distinctTagsCache } from '../../tagging/distinct-tags.ts';
-import { keySource } from '../../tagging/keys.ts';
-import { TAGGING_PRINCIPAL, taggingService } from '../../tagging/service.ts';
-import type { Pipeline } from '../../wire/pipeline.ts';
-import { type BoundOperation, bindOperations, type Fields } from '../../wire/services.ts';
+import type { Pipeline } from '../../platform/api/pipeline.ts';
+import { type BoundOperation, bindOperations, type Fields } from '../../platform/api/services.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Kms } from '../../services/kms/kms.ts';
+import type { S3Input } from '../../services/s3/service.ts';
+import { bucketSource } from '../../services/tagging/buckets.ts';
+import { distinctTagsCache } from '../../services/tagging/distinct-tags.ts';
+import { keySource } from '../../services/tagging/keys.ts';
+import { TAGGING_PRINCIPAL, taggingService } from '../../services/tagging/service.ts';
 
 export interface TaggingParts {
   readonly pipeline: Pipeline;
   readonly rows: Rows;
   readonly kms: Kms;
   readonly kmsService: Service;
-  /** Changes the tags of buckets (storage/objects/service.ts, `s3TagChanges`). */
+  /** Changes the tags of buckets (services/s3/service.ts, `s3TagChanges`). */
   readonly bucketTags: Service;
 }
 

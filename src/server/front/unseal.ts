@@ -1,13 +1,14 @@
 /** The second step of starting the front. After it, keys can be used and rows can be verified. */
-import { DeclarationEntries } from '../../audit/declaration-entries.ts';
-import type { Audit, StartupRecovery } from '../../audit/open-audit.ts';
+
+import type { Log } from '../../core/log.ts';
 import { verifyRestored } from '../../operator/backup/finish-restore.ts';
 import { readRestoreMark } from '../../operator/backup/restore-mark.ts';
-import { Domain } from '../../operator/domain/domain.ts';
-import { reloadingEngine } from '../../operator/domain/reloading-engine.ts';
-import { engineAuthenticator } from '../../store/engine-authenticator.ts';
-import { openRows } from '../../store/rows.ts';
-import type { Log } from '../../wire/log.ts';
+import { Domain } from '../../operator/domain-keys/domain.ts';
+import { reloadingEngine } from '../../operator/domain-keys/reloading-engine.ts';
+import { DeclarationEntries } from '../../platform/audit/declaration-entries.ts';
+import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
+import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
+import { openRows } from '../../platform/database/rows.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';

@@ -28,7 +28,7 @@ import {
 } from '@peculiar/asn1-x509';
 import { distinguishedName, issueCertificate } from '../../core/certificates.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { readFileIfExists, replaceFileDurably } from '../../store/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
 import type { TlsCertificate } from './tls.ts';
 

@@ -4,8 +4,8 @@ import { unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { DAY_MS } from '../../core/clock.ts';
-import type { Settings } from '../../settings/settings.ts';
-import type { Log } from '../../wire/log.ts';
+import type { Log } from '../../core/log.ts';
+import type { Settings } from '../settings/settings.ts';
 import { openLocalAuthority } from './local-authority.ts';
 
 /** PEM. */

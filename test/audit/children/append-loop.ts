@@ -1,5 +1,5 @@
 /** Appends to the journal in argv[2] until it is killed, 16 at a time; prints each id once it is durable. */
-import { openJournal } from '../../../src/audit/journal/journal.ts';
+import { openJournal } from '../../../src/platform/audit/journal/journal.ts';
 import { event, NODE } from '../sample.ts';
 
 const journal = await openJournal(process.argv[2] ?? '', { node: NODE, segmentBytes: 200_000 });

@@ -1,10 +1,10 @@
 /** Commits rows with events, as a server does, in the folder argv[2], until it is killed; prints each id when done. */
 import { join } from 'node:path';
-import { openJournal } from '../../../src/audit/journal/journal.ts';
-import { Outbox, replayOutbox } from '../../../src/audit/outbox.ts';
-import { outboxRow } from '../../../src/store/outbox-row.ts';
-import { openSqliteStore } from '../../../src/store/sqlite/store.ts';
-import { HmacAuthenticator } from '../../store/hmac-authenticator.ts';
+import { openJournal } from '../../../src/platform/audit/journal/journal.ts';
+import { Outbox, replayOutbox } from '../../../src/platform/audit/outbox.ts';
+import { outboxRow } from '../../../src/platform/database/outbox-row.ts';
+import { openSqliteStore } from '../../../src/platform/database/sqlite/store.ts';
+import { HmacAuthenticator } from '../../database/hmac-authenticator.ts';
 import { event, NODE } from '../sample.ts';
 
 const folder = process.argv[2] ?? '';

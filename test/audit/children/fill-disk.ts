@@ -4,8 +4,8 @@
  */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { JournalError } from '../../../src/audit/contract.ts';
-import { openJournal } from '../../../src/audit/journal/journal.ts';
+import { JournalError } from '../../../src/platform/audit/contract.ts';
+import { openJournal } from '../../../src/platform/audit/journal/journal.ts';
 import { collect, event, NODE } from '../sample.ts';
 
 const disk = process.argv[2] ?? '';

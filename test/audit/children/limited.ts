@@ -3,8 +3,8 @@
  * that there is room again. Prints acknowledged ids, and `!` with what happened.
  */
 import { once } from 'node:events';
-import { JournalError } from '../../../src/audit/contract.ts';
-import { openJournal } from '../../../src/audit/journal/journal.ts';
+import { JournalError } from '../../../src/platform/audit/contract.ts';
+import { openJournal } from '../../../src/platform/audit/journal/journal.ts';
 import { event, NODE } from '../sample.ts';
 
 const journal = await openJournal(process.argv[2] ?? '', { node: NODE });

@@ -2,7 +2,7 @@
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import { NAME_SIZE } from '../../../src/engine/protocol/ciphertext.ts';
 import { HsmConnection } from '../../../src/hsm/client/connection.ts';
-import { KMS_USER } from '../../../src/kms/key-store.ts';
+import { KMS_USER } from '../../../src/services/kms/key-store.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
 import { type Attempt, attempt, nothing } from './attempt.ts';
 import type { InHsm, SeizedFolder } from './seized-folder.ts';

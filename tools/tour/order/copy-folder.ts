@@ -4,7 +4,7 @@ import { cpSync, lstatSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { journalPath, storePath } from '../../../src/operator/data-files.ts';
-import { ignoreMissing } from '../../../src/store/missing-files.ts';
+import { ignoreMissing } from '../../../src/platform/database/missing-files.ts';
 
 const TRIES = 50;
 const PAUSE_MS = 100;

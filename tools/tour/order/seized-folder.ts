@@ -14,20 +14,24 @@ import { type Binding, encodeBinding } from '../../../src/engine/protocol/bindin
 import { parseHeader } from '../../../src/engine/protocol/ciphertext.ts';
 import { parseSeal } from '../../../src/engine/seal/format.ts';
 import { openToken } from '../../../src/engine/tokens.ts';
-import { materialBinding } from '../../../src/kms/backends/engine.ts';
-import type { KeyRecord } from '../../../src/kms/key.ts';
-import { type CredentialRow, credentialBinding, type KeyStoreRecord } from '../../../src/kms/key-store.ts';
-import { type MaterialRow, materialRowId } from '../../../src/kms/materials.ts';
 import { objectsPath, storePath } from '../../../src/operator/data-files.ts';
-import { decodeState } from '../../../src/operator/domain/state-row.ts';
-import { ObjectKey } from '../../../src/storage/envelope/object-key.ts';
-import { ObjectReader } from '../../../src/storage/envelope/reader.ts';
-import { type S3Root, s3RootBinding } from '../../../src/storage/envelope/s3-root.ts';
-import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/storage/objects/requests/names.ts';
-import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/storage/objects/rows.ts';
-import type { Row, TableName } from '../../../src/store/contract.ts';
-import { decodeRow } from '../../../src/store/row-content.ts';
-import { Reads } from '../../../src/store/sqlite/reads.ts';
+import { decodeState } from '../../../src/operator/domain-keys/state-row.ts';
+import type { Row, TableName } from '../../../src/platform/database/contract.ts';
+import { decodeRow } from '../../../src/platform/database/row-content.ts';
+import { Reads } from '../../../src/platform/database/sqlite/reads.ts';
+import { materialBinding } from '../../../src/services/kms/backends/engine.ts';
+import type { KeyRecord } from '../../../src/services/kms/key.ts';
+import {
+  type CredentialRow,
+  credentialBinding,
+  type KeyStoreRecord,
+} from '../../../src/services/kms/key-store.ts';
+import { type MaterialRow, materialRowId } from '../../../src/services/kms/materials.ts';
+import { ObjectKey } from '../../../src/services/s3/envelope/object-key.ts';
+import { ObjectReader } from '../../../src/services/s3/envelope/reader.ts';
+import { type S3Root, s3RootBinding } from '../../../src/services/s3/envelope/s3-root.ts';
+import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/services/s3/requests/names.ts';
+import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/services/s3/rows.ts';
 import { BUCKET } from '../arrangement.ts';
 import { copyFolder } from './copy-folder.ts';
 

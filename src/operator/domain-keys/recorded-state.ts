@@ -1,0 +1,114 @@
+/**
+ * Finds the last domain state in the journal: its epoch and hash. A checkpoint row stores the result up to some index,
+ * so that startup reads only later entries. An old checkpoint only causes more reading, so a rolled-back store cannot
+ * hide newer epochs. A forged checkpoint fails its MAC.
+ */
+
+import type { Journal, JournalEntry } from '../../platform/audit/contract.ts';
+import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { defineTable } from '../../platform/database/table.ts';
+
+export const STATE_EVENT = 'DomainStateChanged';
+
+export interface RecordedState {
+  /** 0 if the journal records no state. */
+  readonly epoch: number;
+  /** Hex SHA-256 of the sealed state. */
+  readonly sha256: string;
+  /** An index at or before the entry that records this state. Retention must keep all entries from here on. */
+  readonly at: number;
+}
+interface Checkpoint extends RecordedState {
+  /** Entries before this one are accounted for. */
+  readonly index: number;
+}
+const checkpointTable = defineTable<Checkpoint>({ name: 'setting' });
+
+const NONE: Checkpoint = { index: 0, epoch: 0, sha256: '', at: 0 };
+/** The number of entries between checkpoints. Reading this many takes a fraction of a second. */
+const CHECKPOINT_INTERVAL = 50_000;
+const NAME_FIELD = Buffer.from(`"name":"${STATE_EVENT}"`);
+
+export interface RecordingJournal extends Pick<Journal, 'size' | 'read'> {
+  /** Index of the first entry of the current segment. */
+  readonly lastSegment: number;
+  /** Prevents retention from deleting this entry and later ones. */
+  keepFrom(index: number): void;
+}
+
+/**
+ * Returns the last recorded state, reading from the checkpoint `mark`. Without one it reads the whole journal, as is
+ * needed if the store is new or its rows cannot be verified.
+ */
+export const recordedSince = async (
+  journal: Pick<Journal, 'read'>,
+  mark: Checkpoint = NONE,
+): Promise<RecordedState> => {
+  let last: RecordedState = mark;
+  for await (const entry of journal.read(mark.index)) last = stateIn(entry) ?? last;
+  return { epoch: last.epoch, sha256: last.sha256, at: last.at };
+};
+
+function stateIn(entry: JournalEntry): RecordedState | undefined {
+  const { buffer, byteOffset, byteLength } = entry.envelope;
+  if (!Buffer.from(buffer, byteOffset, byteLength).includes(NAME_FIELD)) return undefined;
+  const { type, name, errorCode } = parseEnvelope(entry);
+  if (type !== 'LockholmEvent' || name !== STATE_EVENT || errorCode !== undefined) return undefined;
+  const facts = parseBody(entry)?.additionalEventData;
+  return typeof facts?.epoch === 'number'
+    ? { epoch: facts.epoch, sha256: String(facts.sha256), at: entry.index }
+    : undefined;
+}
+
+/**
+ * Tracks the last state in one node's journal. Calls must not overlap with each other, or with the writing of a state's
+ * entry.
+ */
+export class RecordedStates {
+  readonly #rows: Rows;
+  readonly #journal: RecordingJournal;
+  readonly #rowId: string;
+  #index = 0;
+  #last: RecordedState = NONE;
+
+  constructor(rows: Rows, journal: RecordingJournal, node: string) {
+    this.#rows = rows;
+    this.#journal = journal;
+    this.#rowId = `domain-recorded/${node}`;
+  }
+
+  /** Returns the last recorded state. Rejects with RowError if the checkpoint row fails verification. */
+  async read(): Promise<RecordedState> {
+    const stored = await this.#rows.get(checkpointTable, this.#rowId);
+    // A checkpoint beyond the end of the journal belongs to another journal.
+    const mark = stored !== undefined && stored.value.index <= this.#journal.size ? stored.value : NONE;
+    this.#index = mark.index;
+    this.note(await recordedSince(this.#journal, mark));
+    return this.#last;
+  }
+
+  /** Notes that this state was journalled, and protects its entry from retention. */
+  note(state: RecordedState): void {
+    this.#last = state;
+    this.#journal.keepFrom(state.at);
+  }
+
+  /** Whether the state's entry is in an older segment, which retention cannot delete until the entry is repeated. */
+  get aging(): boolean {
+    return this.#last.at < this.#journal.lastSegment;
+  }
+
+  /** Whether a new checkpoint is due. */
+  get behind(): boolean {
+    return this.#journal.size - this.#index >= CHECKPOINT_INTERVAL;
+  }
+
+  async save(): Promise<void> {
+    const index = this.#journal.size;
+    const before = await this.#rows.get(checkpointTable, this.#rowId);
+    const value: Checkpoint = { ...this.#last, index };
+    await this.#rows.commit(checkpointTable.upsert(this.#rowId, before, value));
+    this.#index = index;
+  }
+}

@@ -1,0 +1,37 @@
+/** The one row of table `domain`: the sealed domain state and its epoch. docs/formats/domain-state.md, "Row". */
+import { hash } from 'node:crypto';
+import { canonicalJson } from '../../core/canonical-json.ts';
+import type { Row, Store } from '../../platform/database/contract.ts';
+
+export const domainRow = { table: 'domain', id: 'state' } as const;
+
+export interface SealedState {
+  readonly epoch: number;
+  readonly blob: Uint8Array;
+}
+export interface StoredState extends SealedState {
+  /** The version of the row. */
+  readonly version: number;
+}
+
+/** Returns the hexadecimal SHA-256 that identifies a state in the journal. */
+export const sealedHash = ({ blob }: SealedState): string => hash('sha256', blob, 'hex');
+
+/** Encodes a state as the row of table `domain`. */
+export function encodeState({ epoch, blob }: SealedState, version: number): Row {
+  const content = canonicalJson({ epoch, blob: Buffer.from(blob).toString('base64') });
+  // The state is sealed under the root key: it needs no MAC, and its own MAC key is inside.
+  return { ...domainRow, version, content: Buffer.from(content), mac: Buffer.alloc(0) };
+}
+
+/** Returns the stored state, or undefined in a new store. */
+export async function readState(store: Store): Promise<StoredState | undefined> {
+  const row = await store.get(domainRow.table, domainRow.id);
+  return row && decodeState(row);
+}
+
+/** Decodes the row. The epoch is unauthenticated until an engine has opened the blob. */
+export function decodeState({ version, content }: Pick<Row, 'version' | 'content'>): StoredState {
+  const { epoch, blob } = JSON.parse(Buffer.from(content).toString()) as { epoch: number; blob: string };
+  return { epoch, blob: Buffer.from(blob, 'base64'), version };
+}

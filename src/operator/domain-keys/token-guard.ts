@@ -1,0 +1,73 @@
+/**
+ * Keeps tokens under an outdated domain key out of the store. A token could be created just before a rotation and
+ * committed after the rotation has scanned its table; retiring the old key would then destroy it. So each commit of a
+ * token requires an unchanged domain state. A token under an older key causes a conflict, and the retried call creates
+ * a new token.
+ */
+
+import { domainKeyOf } from '../../engine/protocol/token-header.ts';
+import { isConflict } from '../../platform/database/conflict.ts';
+import { type Row, type Store, type StoreChange, StoreError } from '../../platform/database/contract.ts';
+import { domainRow } from './state-row.ts';
+import { isTokenTable, type TokenRow, tokenOf } from './token-rows.ts';
+
+export interface CurrentDomain {
+  /** The version of the row that has the state. */
+  readonly version: number;
+  /** The domain key that new tokens are under. */
+  readonly currentKey: number;
+}
+export interface GuardedDomain {
+  /** Waits for pending changes, then returns the current state. Rejects if none is loaded yet. */
+  settled(): Promise<CurrentDomain>;
+  /** Rereads the stored state, and loads it if it changed. */
+  refresh(): Promise<unknown>;
+}
+
+/** Wraps a store so that committing a new token under an old domain key rejects with StoreError `conflict`. */
+export function guardTokens(store: Store, domain: GuardedDomain): Store {
+  return {
+    get: (table, id) => store.get(table, id),
+    scan: (table, prefix, options) => store.scan(table, prefix, options),
+    count: (table, prefix) => store.count(table, prefix),
+    commit: (change) => (writesToken(change) ? commitTokens(store, domain, change) : store.commit(change)),
+    changes: (position, limit) => store.changes(position, limit),
+    position: () => store.position(),
+    outbox: (limit) => store.outbox(limit),
+    dropOutbox: (ids) => store.dropOutbox(ids),
+    erase: () => store.erase(),
+    backup: (path, progress) => store.backup(path, progress),
+    close: () => store.close(),
+  };
+}
+
+const writesToken = ({ put = [] }: StoreChange): boolean => put.some(({ table }) => isTokenTable(table));
+
+async function commitTokens(store: Store, domain: GuardedDomain, change: StoreChange) {
+  const { version, currentKey } = await domain.settled();
+  for (const row of change.put ?? []) {
+    if (!isTokenTable(row.table) || domainKeyOf(tokenIn(row)) === currentKey) continue;
+    if (!(await isUnchanged(store, row))) throw outdated();
+  }
+  try {
+    return await store.commit({ ...change, expect: [...(change.expect ?? []), { ...domainRow, version }] });
+  } catch (error) {
+    if (isConflict(error)) await domain.refresh();
+    throw error;
+  }
+}
+
+/**
+ * Whether the row keeps its token. A concurrent re-encryption of the token then fails, because the row has a new
+ * version.
+ */
+async function isUnchanged(store: Store, row: Row): Promise<boolean> {
+  const before = await store.get(row.table, row.id);
+  return before?.version === row.version - 1 && tokenIn(before).equals(tokenIn(row));
+}
+
+const tokenIn = ({ content }: Pick<Row, 'content'>): Buffer =>
+  tokenOf(JSON.parse(Buffer.from(content).toString()) as TokenRow);
+
+const outdated = (): StoreError =>
+  new StoreError('conflict', 'the token is under a domain key that was replaced');

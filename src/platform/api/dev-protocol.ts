@@ -1,0 +1,64 @@
+/** The extra endpoint of a `--dev` server: `POST /_lockholm/reset`. */
+import type { Caller, Service } from '../../core/call.ts';
+import { ServiceError } from '../../core/errors.ts';
+import type { HttpHead } from '../../core/http-head.ts';
+import { assertDefined, type Region } from '../../core/ids.ts';
+import type { Authenticator } from '../auth/authenticator.ts';
+import { refuseCrossSiteRequest } from '../auth/dev/cross-site.ts';
+import { statusOf } from './errors.ts';
+import type { BufferedRoute, Protocol, Reply } from './protocol.ts';
+import { bindOperations } from './services.ts';
+
+const RESET = '/_lockholm/reset';
+const BODY_LIMIT = 1024;
+const CONTENT_TYPE = 'application/json';
+
+export interface DevProtocolParts {
+  /** MUST have the operation `Reset`. */
+  readonly service: Service;
+  /** The caller that the journal records for a reset. */
+  readonly caller: Caller;
+  readonly region: Region;
+  /** See `DevParts.domain`. */
+  readonly domain: string | null;
+}
+
+/** Accepts a reset without a signature, but refuses cross-site requests. */
+export class DevProtocol implements Protocol {
+  readonly authenticator: Authenticator;
+  readonly #reset: BufferedRoute;
+
+  constructor({ service, caller, region, domain }: DevProtocolParts) {
+    this.authenticator = {
+      authenticate(head) {
+        refuseCrossSiteRequest(head, domain);
+        return { caller, region };
+      },
+    };
+    const bound = bindOperations(service).find(({ operation }) => operation.name === 'Reset');
+    this.#reset = {
+      streamed: false,
+      bound: assertDefined(bound, 'service'),
+      bodyLimit: BODY_LIMIT,
+      decode: () => ({}),
+      encode: () => reply(200, { status: 'reset' }),
+    };
+  }
+
+  route(head: HttpHead): BufferedRoute | ServiceError | undefined {
+    if (head.path !== RESET) return undefined;
+    return head.method === 'POST'
+      ? this.#reset
+      : new ServiceError('UnknownOperationException', `Use POST ${RESET}`);
+  }
+
+  errorReply(error: ServiceError): Reply {
+    return reply(statusOf(error), { code: error.code, message: error.wireMessage });
+  }
+}
+
+const reply = (status: number, body: object): Reply => ({
+  status,
+  contentType: CONTENT_TYPE,
+  body: JSON.stringify(body),
+});

@@ -1,0 +1,82 @@
+/**
+ * Converts what an operation throws to the error that the client sees. Details of internal errors stay in its `cause`.
+ */
+
+import { ServiceError } from '../../core/errors.ts';
+import { EngineError } from '../../engine/protocol/messages.ts';
+import { isConflict } from '../database/conflict.ts';
+import type { Admission } from './journal-budget.ts';
+
+/** A service's error codes for server faults. */
+export interface FaultNames {
+  readonly internal: string;
+  readonly unavailable: string;
+}
+
+/** KeyUnavailableException would blame a key, and operations such as CreateKey do not have it. */
+const kmsFaults: FaultNames = { internal: 'KMSInternalException', unavailable: 'DependencyTimeoutException' };
+const cloudHsmFaults: FaultNames = {
+  internal: 'CloudHsmInternalFailureException',
+  unavailable: 'CloudHsmServiceException',
+};
+const commonFaults: FaultNames = { internal: 'InternalFailure', unavailable: 'ServiceUnavailable' };
+
+const faultsByService: ReadonlyMap<string, FaultNames> = new Map([
+  ['kms', kmsFaults],
+  ['cloudhsm', cloudHsmFaults],
+  ['tagging', { internal: 'InternalServiceException', unavailable: 'InternalServiceException' }],
+]);
+
+/** Returns the service's own codes, or AWS's common codes if it has none. */
+export const faultNames = (service: string): FaultNames => faultsByService.get(service) ?? commonFaults;
+
+/** Errors of the engine after which a retry may succeed. */
+const transientCodes: readonly string[] = ['unavailable', 'sealed'];
+
+/** Returns a ServiceError unchanged. A conflict becomes throttling, and anything else a generic server fault. */
+export function toServiceError(error: unknown, names: FaultNames): ServiceError {
+  if (error instanceof ServiceError) return error;
+  if (isConflict(error)) return tooManyChanges(error);
+  if (error instanceof EngineError && transientCodes.includes(error.code)) {
+    const message = 'The request was rejected because the keys are not available now. Retry the request.';
+    return new ServiceError(names.unavailable, message, 'server', error);
+  }
+  const message = 'The request was rejected because an internal exception occurred. Retry the request.';
+  return new ServiceError(names.internal, message, 'server', error);
+}
+
+const statuses: ReadonlyMap<string, number> = new Map([
+  ['RequestEntityTooLargeException', 413],
+  ['DependencyTimeoutException', 503],
+  ['ServiceUnavailable', 503],
+]);
+
+/** Returns the HTTP status for the JSON protocols. Every client fault is 400, except for an oversized body. */
+export const statusOf = (error: ServiceError): number =>
+  statuses.get(error.code) ?? (error.fault === 'client' ? 400 : 500);
+
+/** Returns the error for contention on a resource. SDKs retry it. The message is AWS's. */
+export const tooManyChanges = (cause?: unknown): ServiceError =>
+  new ServiceError(
+    'ThrottlingException',
+    'You have exceeded the rate at which you may change this resource. Reduce the frequency of your calls.',
+    'client',
+    cause,
+  );
+
+/** Returns the error for when the memory for incoming bodies is exhausted. SDKs retry it. */
+export const tooManyBodies = (): ServiceError =>
+  new ServiceError('ThrottlingException', 'Too many requests are being received at once. Try again.');
+
+/** Returns the error for a call whose event exceeds the caller's journal budget. SDKs retry it. */
+export const tooManyEvents = (admission: Admission): ServiceError =>
+  new ServiceError(
+    'ThrottlingException',
+    admission === 'authorised'
+      ? 'Your calls write too much to the audit journal. Reduce their frequency, or ask the operator for more space.'
+      : 'Too many of your calls were refused. Correct them, or reduce their frequency to see the reason.',
+  );
+
+/** Returns the error for a body that exceeds its route's `bodyLimit`. */
+export const bodyTooLarge = (): ServiceError =>
+  new ServiceError('RequestEntityTooLargeException', 'The request body is larger than any valid request.');

@@ -1,0 +1,318 @@
+/**
+ * Every call takes the same steps, regardless of protocol: `#answer` authenticates it, and `#perform` lists the rest. A
+ * request that fails before authentication is counted but not journalled, so that it cannot be used to fill the disk.
+ */
+
+import { randomUUID } from 'node:crypto';
+import type { Caller, Target } from '../../core/call.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { ServiceError } from '../../core/errors.ts';
+import type { HttpHead } from '../../core/http-head.ts';
+import type { Region } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
+import type { Authenticated } from '../auth/authenticator.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import { isConflict, retryConflicts } from '../database/conflict.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import { PipelineCall } from './call.ts';
+import { Counters } from './counters.ts';
+import { tooManyEvents, toServiceError } from './errors.ts';
+import { eventFacts } from './event-facts.ts';
+import { EventLoopBatch } from './event-loop-batch.ts';
+import type { RequestBody } from './http/body-stream.ts';
+import type { Client } from './http/trusted-proxies.ts';
+import type { Admission, JournalBudget } from './journal-budget.ts';
+import type { Protocol, Reply, Route } from './protocol.ts';
+import { RowQueues } from './row-queues.ts';
+import type { BoundOperation, Fields } from './services.ts';
+
+export interface PipelineParts {
+  readonly rows: Rows;
+  readonly journal: Journal;
+  /** Without it, no call is throttled for the size of its events. */
+  readonly budget?: JournalBudget;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly authorizer: Authorizer;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called once an event that was committed with a change is in the journal, so that its outbox row can be dropped. */
+  readonly journalled: (eventId: string) => void;
+  readonly clientOf: (head: HttpHead) => Client;
+}
+
+/** A request whose body was read, or arrives as a stream under a declared hash. */
+export interface Request {
+  readonly head: HttpHead;
+  readonly requestId: string;
+  readonly protocol: Protocol;
+  readonly route: Route;
+  /** The hex SHA-256 of the body, or the declared value for a streamed body. */
+  readonly payloadHash: string;
+  readonly stream?: RequestBody;
+  /** Decodes the input. */
+  read(): Fields | Promise<Fields>;
+}
+
+/** A call from within Lockholm, on behalf of a user or of Lockholm itself. */
+export interface InternalRequest {
+  readonly bound: BoundOperation;
+  readonly caller: Caller;
+  readonly region: Region;
+  /** As decoded: blobs are Uint8Array, timestamps milliseconds. */
+  readonly input: Fields;
+  /** These two are seen by the journal and by policies. They default to the name of the calling service. */
+  readonly sourceIp?: string;
+  readonly userAgent?: string;
+  /** See `Call.chosenId`. */
+  readonly chosenId?: string;
+}
+
+/** The maximum number of changes queued for one row, which is a few seconds of work for the store. */
+const MAX_WAITING = 1000;
+const NEWEST_TLS = '1.3';
+const UNWRITABLE = 'the journal cannot be written';
+
+interface Arrival {
+  readonly request: Request;
+  readonly authenticated: () => void;
+  readonly answer: (reply: Reply) => void;
+}
+
+/** Supplies a call's input and encodes its output. */
+interface Source<Answer> {
+  read(): Fields | Promise<Fields>;
+  encode(output: unknown): Answer;
+}
+
+/** Thrown to restart a call that had to wait for its row locks. It keeps the locks for the next attempt. */
+class Waited extends Error {}
+
+/** Runs external and internal calls. A call's result is returned only once its event is durable in the journal. */
+export class Pipeline {
+  /** Counts the requests that were refused before authentication, by error code. */
+  readonly refused = new Counters();
+  readonly #parts: PipelineParts;
+  readonly #queues = new RowQueues(MAX_WAITING);
+  readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
+    for (const arrival of arrivals) void this.#answer(arrival);
+  });
+  #unwritable: string | undefined;
+
+  constructor(parts: PipelineParts) {
+    this.#parts = parts;
+  }
+
+  /** Why no call can succeed now, or undefined. */
+  get unready(): string | undefined {
+    return this.#unwritable;
+  }
+
+  /** Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once. */
+  serve(request: Request, authenticated: () => void, answer: (reply: Reply) => void): void {
+    this.#turn.add({ request, authenticated, answer });
+  }
+
+  /** Runs an internal call, which skips only authentication, and returns its raw output. Rejects with ServiceError. */
+  invoke({ input, ...request }: InternalRequest): Promise<unknown> {
+    const { bound, caller } = request;
+    // CloudTrail shows the calling service instead of an address and a user agent.
+    const from = caller.invokedBy ?? bound.service.eventSource;
+    const time = this.#parts.clock.now();
+    // Internal calls use no network, so policies that require TLS must not refuse them.
+    const common = { requestId: randomUUID(), time, tlsVersion: NEWEST_TLS, isInternal: true };
+    const facts = { sourceIp: from, userAgent: from, ...request, ...common };
+    return this.#perform(new PipelineCall(facts, this.#commit), {
+      read: () => input,
+      encode: (output) => output,
+    });
+  }
+
+  /** Counts a request that failed before authentication, and returns its error reply. */
+  refuse(protocol: Protocol, error: ServiceError, requestId: string): Reply {
+    this.refused.add(error.code);
+    if (error.fault === 'server') this.#parts.log.error('a request failed', { requestId, error });
+    return protocol.errorReply(error);
+  }
+
+  /** Authenticates a request before its input is decoded or anything is journalled. */
+  async #answer({ request, authenticated, answer }: Arrival): Promise<void> {
+    const { head, protocol, route, requestId, payloadHash } = request;
+    let sender: Authenticated;
+    try {
+      const { authenticator = protocol.authenticator } = route;
+      sender = await authenticator.authenticate(head, route.bound.service.name, payloadHash);
+    } catch (error) {
+      answer(this.refuse(protocol, toServiceError(error, route.bound.faults), requestId));
+      return;
+    }
+    // An anonymous client's connection stays unauthenticated, so it can still be evicted.
+    if (sender.caller.type !== 'Anonymous') authenticated();
+    const call = this.#callOf(request, sender);
+    let reply: Reply;
+    try {
+      reply = await this.#perform(call, { read: request.read, encode: route.encode });
+    } catch (error) {
+      reply = protocol.errorReply(error as ServiceError);
+    }
+    answer(reply);
+  }
+
+  /**
+   * The steps of every call whose caller is known, in order: decode, validate, resolve, authorise, run, encode,
+   * journal. Rejects with ServiceError alone, once the failure is journalled. Each `await` lets the other calls of the
+   * same turn reach the same step, so that its code stays in the processor's caches.
+   */
+  async #perform<Answer>(call: PipelineCall, source: Source<Answer>): Promise<Answer> {
+    const { operation, validate } = call.bound;
+    let answer: Answer | undefined;
+    let event: EncodedEvent;
+    try {
+      const reading = source.read();
+      const input = reading instanceof Promise ? await reading : reading;
+      validate(input);
+      call.input = input;
+      const output = await this.#retryConflicts(call, async () => {
+        const { targets, resolved } = await operation.resolve(input, call);
+        await this.#authorise(call, targets);
+        if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
+        recordOwners(call, targets);
+        return operation.run(input, call, resolved);
+      });
+      answer = source.encode(output);
+      event = call.committed ?? this.#parts.encodeEvent(eventFacts(call));
+    } catch (error) {
+      await discard(answer);
+      throw await this.#fail(call, error);
+    }
+    await this.#append(call, event).catch(async (error: unknown) => {
+      await discard(answer);
+      throw error;
+    });
+    return answer;
+  }
+
+  /**
+   * Throws or rejects with AccessDeniedException at the first target that is not allowed. Most decisions are made from
+   * memory, and then there is no promise to wait for.
+   */
+  #authorise(call: PipelineCall, targets: readonly Target[], from = 0): Promise<void> | undefined {
+    if (targets.length === 0) throw new TypeError(`${call.operation} names nothing to authorise`);
+    for (const [i, target] of targets.entries()) {
+      if (i < from) continue;
+      const deciding = this.#parts.authorizer.authorize(call, target);
+      if (deciding !== undefined) return deciding.then(() => this.#authorise(call, targets, i + 1));
+    }
+    return undefined;
+  }
+
+  /** Returns whether the journal has space for the call's event. A call that has begun to run always gets its event. */
+  #admit(call: PipelineCall, admission: Admission): boolean {
+    if (call.admission === 'authorised') return true;
+    const isAdmitted = this.#parts.budget?.admit(call, admission) !== false;
+    call.admission = isAdmitted ? admission : 'throttled';
+    return isAdmitted;
+  }
+
+  /** After a conflict with another change, the call runs again while it holds the rows that it changes. */
+  async #retryConflicts(call: PipelineCall, attempt: () => Promise<unknown>): Promise<unknown> {
+    let runs = 0;
+    const run = async (): Promise<unknown> => {
+      for (;;) {
+        if (runs++ > 0) call.restart();
+        try {
+          return await attempt();
+        } catch (error) {
+          if (!(error instanceof Waited)) throw error;
+        }
+      }
+    };
+    try {
+      return await retryConflicts(run, () => call.repeatable);
+    } finally {
+      if (call.held !== undefined) this.#queues.release(call.held);
+    }
+  }
+
+  #callOf(
+    { head, requestId, route, stream }: Request,
+    { caller, region, account, signature }: Authenticated,
+  ): PipelineCall {
+    const facts = {
+      bound: route.bound,
+      requestId,
+      time: this.#parts.clock.now(),
+      region,
+      caller,
+      account,
+      ...this.#parts.clientOf(head),
+      userAgent: head.get('user-agent') ?? '',
+      referer: head.get('referer'),
+      signature,
+      stream,
+    };
+    return new PipelineCall(facts, this.#commit);
+  }
+
+  readonly #commit = async (call: PipelineCall, change: RowsChange): Promise<EncodedEvent> => {
+    call.held ??= new Set();
+    // Another change came first, so what the call read may be out of date.
+    if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
+    const event = this.#parts.encodeEvent(eventFacts(call));
+    await this.#parts.rows.commit({ ...change, event });
+    return event;
+  };
+
+  /** Journals a failed call unless it is throttled, and returns the error for the client. */
+  async #fail(call: PipelineCall, thrown: unknown): Promise<ServiceError> {
+    const error = toServiceError(thrown, call.bound.faults);
+    const { requestId, service, operation } = call;
+    if (error.fault === 'server') {
+      this.#parts.log.error('a call failed', { requestId, service, operation, error });
+    } else if (isConflict(error.cause)) {
+      this.#parts.log.warn('a call failed on write conflicts', { requestId, service, operation });
+    }
+    if (call.admission === 'throttled') return error;
+    if (!this.#admit(call, 'refused')) return tooManyEvents('refused');
+    try {
+      // A committed change took effect, so the journal must record its success.
+      await this.#append(call, call.committed ?? this.#parts.encodeEvent(eventFacts(call, error)));
+    } catch (unwritten) {
+      return toServiceError(unwritten, call.bound.faults);
+    }
+    return error;
+  }
+
+  /** Resolves when the event is durable. Rejects with ServiceError. */
+  async #append(call: PipelineCall, event: EncodedEvent): Promise<void> {
+    if (call.admission !== 'throttled') this.#parts.budget?.charge(call, call.admission, event);
+    try {
+      await this.#parts.journal.append(event);
+    } catch (error) {
+      this.#parts.log.error(UNWRITABLE, { requestId: call.requestId, error });
+      this.#waitForJournal();
+      throw toServiceError(error, call.bound.faults);
+    }
+    if (call.committed === undefined) return;
+    for (const { id } of [event, ...(event.copies ?? [])]) this.#parts.journalled(id);
+  }
+
+  /** Marks the pipeline as unready until the journal accepts another entry. */
+  #waitForJournal(): void {
+    if (this.#unwritable !== undefined) return;
+    this.#unwritable = UNWRITABLE;
+    const stop = this.#parts.journal.subscribe(() => {
+      this.#unwritable = undefined;
+      stop();
+    });
+  }
+}
+
+/** Records the other accounts that own the call's targets. Each gets a copy of the event (platform/audit/event.ts). */
+function recordOwners({ account, record: { owners } }: PipelineCall, targets: readonly Target[]): void {
+  for (const { account: owner } of targets)
+    if (owner !== account && !owners.includes(owner)) owners.push(owner);
+}
+
+/** Closes the file that an answer may hold open, when the answer is not sent. */
+const discard = (reply: unknown): Promise<void> | undefined => (reply as Reply | undefined)?.stream?.close();

@@ -1,0 +1,57 @@
+/** S3's XML error responses. */
+import type { ServiceError } from '../../../core/errors.ts';
+import { MalformedSessionToken } from '../../auth/sigv4/verifier.ts';
+import type { AnsweredRequest, Reply } from '../protocol.ts';
+import { RestXmlError } from './error.ts';
+import { errorText, writeXml, XML_TYPE } from './xml.ts';
+
+/** Maps protocol-independent errors to S3's status and code (S3 API reference, "Error responses"). */
+const common: ReadonlyMap<string, readonly [number, string]> = new Map([
+  ['AccessDeniedException', [403, 'AccessDenied']],
+  ['MissingAuthenticationTokenException', [403, 'AccessDenied']],
+  ['InvalidSignatureException', [403, 'SignatureDoesNotMatch']],
+  ['IncompleteSignatureException', [400, 'AuthorizationHeaderMalformed']],
+  ['UnrecognizedClientException', [403, 'InvalidAccessKeyId']],
+  ['ExpiredTokenException', [400, 'ExpiredToken']],
+  ['AuthorizationQueryParametersError', [400, 'AuthorizationQueryParametersError']],
+  ['RequestEntityTooLargeException', [400, 'EntityTooLarge']],
+  ['XAmzContentSHA256Mismatch', [400, 'XAmzContentSHA256Mismatch']],
+  ['ThrottlingException', [503, 'SlowDown']],
+  ['ValidationException', [400, 'InvalidArgument']],
+  ['ServiceUnavailable', [503, 'ServiceUnavailable']],
+]);
+const SKEW = /^Signature (?:expired|not yet current):/;
+const UNSIGNED_HEADER = / must be a 'SignedHeader' /;
+const SCOPE = /^(?:Credential should be scoped|Date in Credential scope)/;
+
+function statusAndCode(error: ServiceError): readonly [number, string] {
+  if (error instanceof RestXmlError) return [error.status, error.code];
+  if (error instanceof MalformedSessionToken) return [400, 'InvalidToken'];
+  if (error.code === 'InvalidSignatureException') {
+    // SDKs adjust their clock offset when they receive this code.
+    if (SKEW.test(error.message)) return [403, 'RequestTimeTooSkewed'];
+    if (UNSIGNED_HEADER.test(error.message)) return [403, 'AccessDenied'];
+    if (SCOPE.test(error.message)) return [400, 'AuthorizationHeaderMalformed'];
+  }
+  return common.get(error.code) ?? (error.fault === 'server' ? [500, 'InternalError'] : [400, error.code]);
+}
+
+/** Returns the `<Error>` response. An unmapped server fault becomes InternalError. */
+export function errorReply(error: ServiceError, requestIdHeader: string): Reply {
+  const [status, code] = statusAndCode(error);
+  const facts = error instanceof RestXmlError ? error.facts : {};
+  const texts = Object.entries({ Message: error.wireMessage ?? code, ...facts.elements });
+  return {
+    status,
+    contentType: XML_TYPE,
+    requestIdHeader,
+    headers: facts.headers ?? [],
+    body: ({ head, requestId }: AnsweredRequest) =>
+      writeXml('Error', {
+        Code: code,
+        ...Object.fromEntries(texts.map(([name, text]) => [name, errorText(text)])),
+        Resource: head.path,
+        RequestId: requestId,
+      }),
+  };
+}

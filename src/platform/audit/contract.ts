@@ -1,0 +1,91 @@
+/**
+ * The interface of the journal. Formats: docs/formats/journal.md.
+ *
+ * An event is two canonical JSON texts. The envelope (at most 4 KiB, no personal data, immutable) becomes a Merkle
+ * leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the remaining
+ * CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
+ */
+import type { Caller, KeyUse, Refusal } from '../../core/call.ts';
+import type { JsonObject } from '../../core/json.ts';
+
+export interface EncodedEvent {
+  readonly id: string;
+  readonly envelope: Uint8Array;
+  /** Salt (16 bytes) and body JSON. */
+  readonly body: Uint8Array;
+  /** Copies for other accounts whose resources the call used, and further parts. All are appended together. */
+  readonly copies?: readonly EncodedEvent[];
+}
+
+/** The statements that allowed a call, or why it was refused. */
+export type PolicyDecision = Refusal | Pick<Refusal, 'statements'>;
+
+/** The facts of an event, from the pipeline or a background task. */
+export interface EventFacts {
+  readonly id: string;
+  readonly requestId: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  readonly type: 'AwsApiCall' | 'AwsServiceEvent' | 'LockholmEvent';
+  readonly source: string;
+  readonly name: string;
+  /** The account whose log the event is in. */
+  readonly account: string;
+  /** Other accounts, each of which gets a copy of the event. */
+  readonly owners?: readonly string[];
+  /** The id of the caller's event. It is set in that event and in each copy, which links them. */
+  readonly shared?: string;
+  readonly region: string;
+  readonly readOnly: boolean;
+  readonly caller: Caller;
+  /** The decision of the policies about the call. Absent if a fixed rule decided. */
+  readonly decision?: PolicyDecision;
+  readonly sourceIp: string;
+  readonly userAgent: string;
+  readonly resources: readonly string[];
+  readonly uses: readonly KeyUse[];
+  readonly errorCode?: string;
+  readonly errorMessage?: string;
+  readonly requestParameters: JsonObject | null;
+  readonly responseElements: JsonObject | null;
+  readonly additionalEventData: JsonObject | null;
+}
+
+/**
+ * Whether an event is the resource owner's copy of a cross-account call. Counts of calls or key uses across all
+ * accounts MUST exclude copies.
+ */
+export const isOwnerCopy = ({ id, shared }: Pick<EventFacts, 'id' | 'shared'>): boolean =>
+  shared !== undefined && shared !== id;
+
+export interface JournalEntry extends Omit<EncodedEvent, 'copies'> {
+  /** Segment's first index + record number: gapless from 0. */
+  readonly index: number;
+}
+
+export interface Journal {
+  /**
+   * Resolves when the event and its copies are durable. Rejects with JournalError when the journal cannot be written.
+   */
+  append(event: EncodedEvent): Promise<void>;
+  /** Number of durable entries. */
+  readonly size: number;
+  /** Time of the last durable entry, ms since the epoch; 0 when empty. */
+  readonly lastTime: number;
+  /** Returns the durable entries from `index` on, in order. */
+  read(index: number): AsyncIterable<JournalEntry>;
+  /** Calls `listener` with each new entry once it is durable, in order. Returns a function that unsubscribes. */
+  subscribe(listener: (entry: JournalEntry) => void): () => void;
+  close(): Promise<void>;
+}
+
+export type JournalErrorCode = 'full' | 'corrupt' | 'closed' | 'unavailable';
+/** A failure to read or write the journal. After `full`, appends succeed again once disk space is freed. */
+export class JournalError extends Error {
+  override readonly name = 'JournalError';
+  readonly code: JournalErrorCode;
+  constructor(code: JournalErrorCode, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.code = code;
+  }
+}

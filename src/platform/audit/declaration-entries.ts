@@ -1,0 +1,125 @@
+/**
+ * Lists the journal entries that record changes to declarations. The custody report compares the database with this
+ * list, because a row can be deleted without a trace, but a journal entry cannot.
+ *
+ * The list is stored with the index of the next entry to read, so that startup need not read the whole journal. If the
+ * stored list is deleted or rolled back, it is completed by rereading more of the journal.
+ */
+
+import type { Rows } from '../database/rows-contract.ts';
+import { defineTable } from '../database/table.ts';
+import type { JournalEntry } from './contract.ts';
+import { entryFacts, entryTime } from './entry.ts';
+import type { FileJournal } from './journal/journal.ts';
+
+export const DECLARATIONS_CHANGED = 'DeclarationsChanged';
+
+export interface DeclarationsEntry {
+  /** Absent for entries that retention removed from the journal before they were listed. */
+  readonly id?: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+}
+
+export interface DeclarationEntriesParts {
+  readonly rows: Pick<Rows, 'get' | 'commit'>;
+  readonly journal: Pick<FileJournal, 'read' | 'size' | 'first' | 'subscribe'>;
+  readonly node: string;
+  /** Called when the list could not be stored. Storing is retried. */
+  readonly report?: (error: Error) => void;
+}
+
+interface StoredList {
+  readonly index: number;
+  readonly entries: readonly DeclarationsEntry[];
+}
+const listTable = defineTable<StoredList>({ name: 'setting' });
+
+const STORE_MS = 60_000;
+
+/** Follows the journal until it is closed, and stores the list once a minute. */
+export class DeclarationEntries {
+  readonly #parts: DeclarationEntriesParts;
+  readonly #entries: DeclarationsEntry[];
+  #index: number;
+  #stored = 0;
+  #storing: Promise<void> | undefined;
+  #unsubscribe: () => void = () => undefined;
+  readonly #timer: NodeJS.Timeout;
+
+  private constructor(parts: DeclarationEntriesParts, { index, entries }: StoredList) {
+    this.#parts = parts;
+    this.#entries = [...entries];
+    this.#index = index;
+    this.#timer = setInterval(() => void this.#store(), STORE_MS).unref();
+  }
+
+  /** Loads and updates the list. Rejects with JournalError, StoreError, or RowError if the list is not authentic. */
+  static async open(parts: DeclarationEntriesParts): Promise<DeclarationEntries> {
+    const { rows, journal, node } = parts;
+    const stored = (await rows.get(listTable, idOf(node)))?.value ?? { index: 0, entries: [] };
+    const list = new DeclarationEntries(parts, await clampToJournal(stored, journal));
+    await list.#catchUp();
+    await list.#store();
+    return list;
+  }
+
+  /** Oldest first. */
+  get all(): readonly DeclarationsEntry[] {
+    return this.#entries;
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    this.#unsubscribe();
+    await this.#store();
+  }
+
+  async #catchUp(): Promise<void> {
+    const { journal } = this.#parts;
+    while (this.#index < journal.size)
+      for await (const entry of journal.read(this.#index)) this.#apply(entry);
+    this.#unsubscribe = journal.subscribe((entry) => this.#apply(entry));
+  }
+
+  #apply(entry: JournalEntry): void {
+    this.#index = entry.index + 1;
+    const { id, time, type, name } = entryFacts(entry);
+    if (type !== 'LockholmEvent' || name !== DECLARATIONS_CHANGED) return;
+    if (!this.#entries.some((known) => known.id === id)) this.#entries.push({ id, time });
+  }
+
+  /** Stores the list. Errors are reported, not thrown. */
+  #store(): Promise<void> {
+    this.#storing ??= this.#commit()
+      .catch((error) => (this.#parts.report ?? process.emitWarning)(error))
+      .finally(() => {
+        this.#storing = undefined;
+      });
+    return this.#storing;
+  }
+
+  async #commit(): Promise<void> {
+    const { rows, node } = this.#parts;
+    const value: StoredList = { index: this.#index, entries: [...this.#entries] };
+    if (value.index === this.#stored) return;
+    const id = idOf(node);
+    await rows.commit(listTable.upsert(id, await rows.get(listTable, id), value));
+    this.#stored = value.index;
+  }
+}
+
+const idOf = (node: string): string => `declaration-entries/${node}`;
+
+/** Moves the list's index into the journal's range. If retention removed unread entries, adds a placeholder. */
+async function clampToJournal(
+  { index, entries }: StoredList,
+  journal: DeclarationEntriesParts['journal'],
+): Promise<StoredList> {
+  const { first, size } = journal;
+  if (index > size) return { index: first, entries };
+  if (index >= first) return { index, entries };
+  for await (const entry of journal.read(first))
+    return { index: first, entries: [...entries, { time: entryTime(entry) }] };
+  return { index: first, entries };
+}

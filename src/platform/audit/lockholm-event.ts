@@ -1,0 +1,49 @@
+/** Events about Lockholm itself. They have type LockholmEvent, and their details in additionalEventData. */
+import { randomUUID } from 'node:crypto';
+import type { Caller } from '../../core/call.ts';
+import { assertDefined, parseAccountId } from '../../core/ids.ts';
+import type { JsonObject } from '../../core/json.ts';
+import type { EventFacts } from './contract.ts';
+
+export const LOCKHOLM_SOURCE = 'lockholm';
+
+/**
+ * The account and Region that an event belongs to. Events of the whole node belong to an account that the server
+ * chooses.
+ */
+export interface EventAccount {
+  readonly account: string;
+  readonly region: string;
+}
+
+/** Returns the facts of an event with a new id and Lockholm as its caller. `time` is in ms since the epoch. */
+export function lockholmEvent(
+  name: string,
+  home: EventAccount,
+  time: number,
+  additionalEventData: JsonObject,
+): EventFacts {
+  const id = randomUUID();
+  const account = assertDefined(parseAccountId(home.account), 'account id');
+  const [arn, principalId, invokedBy] = [LOCKHOLM_SOURCE, LOCKHOLM_SOURCE, LOCKHOLM_SOURCE];
+  const caller: Caller = { type: 'AWSService', account, arn, principalId, invokedBy };
+  return {
+    id,
+    requestId: id,
+    time,
+    type: 'LockholmEvent',
+    source: LOCKHOLM_SOURCE,
+    name,
+    account,
+    region: home.region,
+    readOnly: false,
+    caller,
+    sourceIp: LOCKHOLM_SOURCE,
+    userAgent: LOCKHOLM_SOURCE,
+    resources: [],
+    uses: [],
+    requestParameters: null,
+    responseElements: null,
+    additionalEventData,
+  };
+}

@@ -1,0 +1,111 @@
+/**
+ * Opens and closes the journal and everything that is derived from it, in the right order. `openAudit` only reads. Once
+ * the domain state is loaded, so that rows can be checked, `begin` finishes the work of the last run. Only then may
+ * events be appended.
+ */
+import { systemClock } from '../../core/clock.ts';
+import type { Store } from '../database/contract.ts';
+import type { RowAuthenticator } from '../database/rows-contract.ts';
+import type { EncodedEvent, EventFacts } from './contract.ts';
+import { createEncoder } from './event.ts';
+import { type FileJournal, type JournalOptions, openJournal } from './journal/journal.ts';
+import { retryWhileFull } from './journal/retry-full-journal.ts';
+import { type EventAccount, lockholmEvent } from './lockholm-event.ts';
+import { Outbox, type Replayed, replayOutbox } from './outbox.ts';
+import type { AccessKeyUse } from './views/access-key-uses.ts';
+import { CounterSessions } from './views/counter-sessions.ts';
+import { type LastUsage, openJournalViews } from './views/journal-views.ts';
+import type { KeyOutputs } from './views/key-outputs.ts';
+import { Refusals } from './views/refusals.ts';
+
+export interface AuditOptions extends JournalOptions {
+  readonly folder: string;
+  readonly store: Store;
+  /** The account and Region that events of the whole node belong to. */
+  readonly home: EventAccount;
+}
+
+export interface StartupRecovery extends Replayed {
+  /** Engine sessions of a front that was killed, now closed. */
+  readonly closedSessions: readonly string[];
+}
+
+export interface Audit {
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly journal: FileJournal;
+  /**
+   * MUST be called for each event that was committed with rows, once it is in the journal. MUST NOT be called before
+   * `begin`.
+   */
+  readonly journalled: (eventId: string) => void;
+  readonly sessions: CounterSessions;
+  readonly lastUsage: LastUsage;
+  /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
+  readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
+  /** The last request that an access key signed. */
+  readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
+  readonly refusals: Refusals;
+  /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
+  readonly lastTimeFound: number;
+  /** How many entries were missing from the end of the journal when it was opened, according to the store. */
+  readonly missingEntries: number;
+  /**
+   * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other event is
+   * appended and any request served. Rejects with RowError for an outbox row that Lockholm did not write, or with
+   * JournalError or StoreError.
+   */
+  begin(authenticator: Pick<RowAuthenticator, 'verify'>): Promise<StartupRecovery>;
+  close(): Promise<void>;
+}
+
+/** Opens the journal and brings its views up to date. Rejects with JournalError or StoreError. */
+export async function openAudit(options: AuditOptions): Promise<Audit> {
+  const { clock = systemClock, home } = options;
+  const journal = await openJournal(options.folder, options);
+  try {
+    const lastTimeFound = journal.lastTime;
+    // Suspend retention until the domain state is loaded, which determines the entries that are still needed.
+    journal.keepFrom(0);
+    const encodeEvent = createEncoder(options.node);
+    const parts = { ...options, journal, clock, encodeEvent };
+    const views = await openJournalViews(parts);
+    const { lastUsage, missingEntries } = views;
+    const sessions = new CounterSessions({ ...parts, view: views.counters });
+    let outbox: Outbox | undefined;
+    let stopTrying: () => void = () => undefined;
+    return {
+      encodeEvent,
+      journal,
+      journalled: (eventId) => outbox?.journalled(eventId),
+      sessions,
+      lastUsage,
+      keyOutputs: views.keyOutputs,
+      accessKeyUse: views.accessKeyUse,
+      refusals: new Refusals(journal),
+      lastTimeFound,
+      missingEntries,
+      async begin(authenticator) {
+        const checked = { ...parts, authenticator };
+        const replayed = await replayOutbox(checked);
+        if (missingEntries > 0) {
+          const facts = lockholmEvent('JournalCutShort', home, clock.now(), { missingEntries });
+          await journal.append(encodeEvent(facts));
+        }
+        const closedSessions = await sessions.begin();
+        outbox = new Outbox(checked);
+        stopTrying = retryWhileFull(parts);
+        return { ...replayed, closedSessions };
+      },
+      async close() {
+        stopTrying();
+        await sessions.settled();
+        await outbox?.close();
+        await views.close();
+        await journal.close();
+      },
+    };
+  } catch (error) {
+    await journal.close();
+    throw error;
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Access keys are rows of the table `access-key`, keyed by access key id. The secret is stored as a token that only an
+ * engine can open. It appears in plaintext only once, in the response that creates the key.
+ */
+
+import { randomInt } from 'node:crypto';
+import type { Caller } from '../../core/call.ts';
+import type { Clock } from '../../core/clock.ts';
+import { type AccountId, PARTITION, rootArn } from '../../core/ids.ts';
+import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
+import type { RowsChange, Stored } from '../database/rows-contract.ts';
+import { defineTable, joinChanges } from '../database/table.ts';
+import type { Directory } from './directory/directory.ts';
+import { entityArn, type User } from './directory/entity.ts';
+
+export interface AccessKey {
+  readonly account: AccountId;
+  /** The ARN of the account's root, or the ARN that the user had when the key was created. */
+  readonly principal: string;
+  readonly type: 'Root' | 'IAMUser';
+  /** The unique id of the user; absent for the account's root. */
+  readonly user?: string;
+  readonly status: 'Active' | 'Inactive';
+  /** An optional label for the key. */
+  readonly name?: string;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** Base64. */
+  readonly token: string;
+}
+export const accessKeyTable = defineTable<AccessKey>({ name: 'access-key' });
+
+const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+const RANDOM_CHARACTERS = 16;
+
+/** Returns an id in AWS's format: AKIA (ASIA for a session), then 16 base32 characters with 80 random bits. */
+export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' = 'AKIA'): string {
+  let id: string = prefix;
+  for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomInt(BASE32.length)];
+  return id;
+}
+
+/** Returns the binding of an access key's token. The engine recognises a root key by its empty `usage`. */
+export const accessKeyBinding = (
+  accessKeyId: string,
+  { account, user }: Pick<AccessKey, 'account' | 'user'>,
+): Binding => ({
+  kind: 'access-key-secret',
+  partition: PARTITION,
+  account,
+  region: '*',
+  keyId: accessKeyId,
+  materialId: '',
+  keySpec: '',
+  usage: user === undefined ? '' : 'user',
+  origin: '',
+});
+
+export interface NewAccessKey {
+  readonly accessKeyId: string;
+  /** To be shown once, and never stored or logged. */
+  readonly secret: string;
+  /** Creates the key when committed. */
+  readonly change: RowsChange;
+  readonly value: AccessKey;
+}
+
+/** Generates an access key for an account's root. The key exists only once the caller commits its `change`. */
+export const newRootAccessKey = (
+  engine: Engine,
+  clock: Clock,
+  account: AccountId,
+  name?: string,
+): Promise<NewAccessKey> =>
+  newAccessKey(engine, clock, {
+    account,
+    principal: rootArn(account),
+    type: 'Root',
+    ...(name !== undefined && { name }),
+  });
+
+/** Like `newRootAccessKey`, for a user. The id is random unless `accessKeyId` is given. */
+export const newUserAccessKey = (
+  engine: Engine,
+  clock: Clock,
+  user: User,
+  accessKeyId?: string,
+): Promise<NewAccessKey> =>
+  newAccessKey(
+    engine,
+    clock,
+    { account: user.account, principal: entityArn('user', user), type: 'IAMUser', user: user.id },
+    accessKeyId,
+  );
+
+async function newAccessKey(
+  engine: Engine,
+  clock: Clock,
+  owner: Omit<AccessKey, 'status' | 'created' | 'token'>,
+  accessKeyId = newAccessKeyId(),
+): Promise<NewAccessKey> {
+  const binding = encodeBinding(accessKeyBinding(accessKeyId, owner));
+  const { token, secret } = await engine.call('createAccessKey', { binding });
+  const value: AccessKey = {
+    ...owner,
+    status: 'Active',
+    created: clock.now(),
+    token: Buffer.from(token).toString('base64'),
+  };
+  return { accessKeyId, secret, value, change: accessKeyTable.insert(accessKeyId, value) };
+}
+
+/** Returns the change that deletes an access key and removes it from its user's list. */
+export async function accessKeyDeletion(
+  stored: Stored<AccessKey>,
+  directory: Directory,
+): Promise<RowsChange> {
+  const { id, value } = stored;
+  const user = value.user === undefined ? undefined : await directory.byId('user', value.user);
+  const deletion = accessKeyTable.delete(stored);
+  if (user === undefined) return deletion;
+  const accessKeys = user.value.accessKeys.filter((each) => each !== id);
+  return joinChanges(await directory.change('user', user, { accessKeys }), deletion);
+}
+
+/**
+ * Returns the caller that an access key authenticates. `user` is the current row of the key's user. The principal id of
+ * a root user is its account id (IAM user guide, "CloudTrail userIdentity").
+ */
+export const callerOf = (accessKeyId: string, key: AccessKey, user?: User): Caller =>
+  Object.freeze({
+    type: key.type,
+    account: key.account,
+    arn: user === undefined ? key.principal : entityArn('user', user),
+    principalId: user?.id ?? key.account,
+    accessKeyId,
+  });

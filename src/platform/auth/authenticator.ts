@@ -1,0 +1,42 @@
+import type { Caller, Signature } from '../../core/call.ts';
+import type { HttpHead } from '../../core/http-head.ts';
+import type { AccountId, Region } from '../../core/ids.ts';
+
+import type { ANY_SIGNATURE, ChunkSeed } from './sigv4/chunk-signatures.ts';
+
+export interface Authenticated {
+  readonly caller: Caller;
+  readonly region: Region;
+  /** Absent if the request is not signed. */
+  readonly signature?: Signature;
+  /** Set if the caller has no account: the account that owns the resources and logs the call. */
+  readonly account?: AccountId;
+  /** Set if the body is sent in signed chunks: the start of their signature chain. */
+  readonly chunkSeed?: ChunkSeed | typeof ANY_SIGNATURE;
+}
+
+/** The authentication fields of a POST form. The signature covers the form's policy instead of the request. */
+export interface SignedForm {
+  /** The policy, exactly as it was signed. */
+  readonly text: string;
+  readonly algorithm: string;
+  readonly credential: string;
+  readonly date: string;
+  /** Hexadecimal. */
+  readonly signature: string;
+  readonly token: string | undefined;
+}
+
+/** Identifies the signer of a form. `head` belongs to the request that submits it. Rejects with ServiceError. */
+export interface FormAuthenticator {
+  authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated>;
+}
+
+/**
+ * Identifies the sender of a request, or throws or rejects with ServiceError. `service` is the addressed service, as
+ * named in a credential scope. `payloadHash` is the hex SHA-256 of the body. For a streamed body it is the declared
+ * value, which the reader of the body MUST verify.
+ */
+export interface Authenticator {
+  authenticate(head: HttpHead, service: string, payloadHash: string): Authenticated | Promise<Authenticated>;
+}

@@ -1,0 +1,234 @@
+/**
+ * The interface of a store. It fits SQLite (one server for a data folder) and PostgreSQL (many nodes); each
+ * implementation MUST pass the acceptance suite in test/database/suite.ts. All writes go through `commit`. There is no
+ * transaction callback, so callers compute MACs before they commit.
+ *
+ * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id begins with the
+ * prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in byte order.
+ */
+
+export const tables = [
+  /** Sealed domain state, one row. Not authenticated by MAC: it authenticates itself. */
+  'domain',
+  'account',
+  'access-key',
+  /** Users, groups, roles, managed policies and other IAM entities, by unique id. */
+  'iam',
+  /** Their names: `<account>/<kind>/<name in lower case>`. A deleted name keeps its row. */
+  'iam-name',
+  'key',
+  /** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
+  'material',
+  /** Tokens of private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
+  'import-key',
+  'alias',
+  /** Aliases by key: `<account>/<region>/<key id>/<alias name>`. */
+  'alias-by-key',
+  /** Grants of keys: `<account>/<region>/<key id>/<grant id>`. */
+  'grant',
+  /** The grants that a principal has on a key: `<account>/<region>/<key id>/<principal>`. */
+  'grant-by-grantee',
+  /** Grants by retiring principal: `<region>/<principal>/<account>/<key id>/<grant id>`. */
+  'grant-by-retirer',
+  /** Append-only lineage records of key material. */
+  'lineage',
+  /** Signed statements of HSMs about keys that were exported from them: `<account>/<SHA-256 of the wrapped bytes>`. */
+  'export-receipt',
+  /** The token of an account's S3 root: `<account>`. */
+  's3-root',
+  /** Buckets, by their name. */
+  'bucket',
+  /** Buckets by owner: `<account>/<bucket>`. */
+  'bucket-by-account',
+  /** Block Public Access for all buckets of an account: `<account>`. */
+  'public-access-block',
+  /** The current version of each object: `<bucket>/<key>`. */
+  'object',
+  /** Their older versions, and delete markers: services/s3/versions/version-rows.ts. */
+  'object-version',
+  /** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
+  'upload',
+  /** Their parts: `<row of the upload>/<part number>`. */
+  'upload-part',
+  /** HSM clusters: `<account>/<region>/<cluster id>`. */
+  'hsm-cluster',
+  /** Backups of HSM clusters: `<account>/<region>/<backup id>`. */
+  'hsm-backup',
+  /** Addresses that HSMs listen on. */
+  'hsm-address',
+  /**
+   * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
+   */
+  'hsm-limit',
+  /** Custom key stores: `<account>/<region>/<store id>`. */
+  'key-store',
+  /** Written with every change of the set of custom key stores in `<account>/<region>`. */
+  'key-store-limit',
+  /** Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`. */
+  'store-credential',
+  /** Durable background jobs and timers. */
+  'job',
+  /** Derived from the journal, rebuilt from it when lost. */
+  'last-usage',
+  /** Declarations for the custody report, by time: `<time>`. */
+  'declaration',
+  /** Records of backups: when and where each was made, and what is in it. */
+  'backup',
+  'setting',
+] as const;
+export type TableName = (typeof tables)[number];
+
+/**
+ * Tables whose rows refer to object content. Content that no row refers to is removed; parts of unfinished uploads are
+ * tracked in `upload-part`. Current objects MUST come first (`ContentRows`).
+ */
+export const contentTableNames = ['object', 'object-version'] as const satisfies readonly TableName[];
+
+/** Tables excluded from backups. Clients can recreate their rows, and no copy may survive a row's deletion. */
+export const tablesWithoutBackup: readonly TableName[] = ['import-key'];
+
+export interface RowRef {
+  readonly table: TableName;
+  readonly id: string;
+}
+export interface Row extends RowRef {
+  readonly version: number;
+  readonly content: Uint8Array;
+  /** Engine MAC over table, id, version and content; empty where the table carries none. */
+  readonly mac: Uint8Array;
+}
+
+/** An event that is written to the outbox in the transaction of the rows that it describes. */
+export interface OutboxEvent {
+  readonly id: string;
+  readonly envelope: Uint8Array;
+  readonly body: Uint8Array;
+  /** The events of the same call for other accounts. */
+  readonly copies?: readonly OutboxEvent[];
+}
+export interface OutboxRow extends Omit<OutboxEvent, 'copies'> {
+  /** Engine MAC over id and envelope, which names the body by its hash: outbox-row.ts. */
+  readonly mac: Uint8Array;
+}
+
+/** The state in which a commit must find a row. */
+export interface RowState extends RowRef {
+  /** 0 if the row must not exist. */
+  readonly version: number;
+  /** The row's MAC in base64. Versions restart after a deletion, so only the MAC identifies the row that was read. */
+  readonly mac?: string | undefined;
+}
+
+/** The ids that begin with `prefix`. Both bounds are exclusive, and begin with `prefix` too. */
+export interface IdRange {
+  readonly prefix: string;
+  readonly after?: string | undefined;
+  readonly before?: string | undefined;
+}
+export interface RowRange extends IdRange {
+  readonly table: TableName;
+}
+
+export interface StoreChange {
+  /** Conditions on rows that the change does not write. */
+  readonly expect?: readonly RowState[];
+  /** Ranges that must have no rows before the change, except those that it deletes. */
+  readonly expectEmpty?: readonly RowRange[];
+  /** A row of version n expects version n - 1, with the MAC `replaces`. */
+  readonly put?: readonly (Row & { readonly replaces?: string | undefined })[];
+  readonly delete?: readonly RowState[];
+  readonly event?: OutboxRow;
+  /** Further events, written like `event`. */
+  readonly copies?: readonly OutboxRow[];
+}
+
+/** Returns the states that a change requires of the rows that it names. */
+export const expectedStates = ({
+  expect = [],
+  put = [],
+  delete: deleted = [],
+}: StoreChange): readonly RowState[] => [
+  ...expect,
+  ...put.map(({ table, id, version, replaces }) => ({ table, id, version: version - 1, mac: replaces })),
+  ...deleted,
+];
+
+/** Whether a stored row, or its absence, is what a change expects. */
+export function isInState(
+  row: Pick<Row, 'version' | 'mac'> | undefined,
+  { version, mac }: RowState,
+): boolean {
+  if (row === undefined) return version === 0;
+  return row.version === version && (mac === undefined || Buffer.from(mac, 'base64').equals(row.mac));
+}
+
+/** All events of a change, in the order in which they are written. */
+export const eventsOf = ({ event, copies = [] }: StoreChange): readonly OutboxRow[] =>
+  event === undefined ? copies : [event, ...copies];
+
+/** `position` counts commits in commit order, as a decimal string. */
+export interface CommitResult {
+  readonly position: string;
+}
+
+export interface ChangeEntry extends RowRef {
+  readonly position: string;
+  /** 0 when the row was deleted. */
+  readonly version: number;
+}
+
+export interface ScanOptions {
+  /** Exclusive: ids after this one, compared by bytes. */
+  readonly after?: string;
+  readonly limit: number;
+}
+
+export interface Store {
+  get(table: TableName, id: string): Promise<Row | undefined>;
+  /** Rows whose id begins with `prefix`, in byte order. */
+  scan(table: TableName, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
+  /** Returns how many rows a scan without limit would find. */
+  count(table: TableName, prefix: string): Promise<number>;
+  /** Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold. */
+  commit(change: StoreChange): Promise<CommitResult>;
+  /**
+   * Returns the change feed after `position` ('0' for the beginning), in commit order. The entries of a commit share
+   * its position and are never split, so the result can exceed `limit`. A commit without rows has no entry. Rejects
+   * with `pruned` if `position` is too old, or is ahead of the feed because an older store was restored. The reader
+   * MUST then drop its cache.
+   */
+  changes(position: string, limit: number): Promise<readonly ChangeEntry[]>;
+  /** Returns the position of the last commit. */
+  position(): Promise<string>;
+  outbox(limit: number): Promise<readonly OutboxRow[]>;
+  /** Removes outbox rows. Their events MUST be in the journal. */
+  dropOutbox(ids: readonly string[]): Promise<void>;
+  /**
+   * Makes deleted rows unrecoverable from the store's files. Returns `pending` if that needs a rotation of the domain
+   * key as well.
+   */
+  erase(): Promise<'erased' | 'pending'>;
+  /**
+   * Writes a consistent copy of the store to one file at `path`, which MUST NOT exist, while the store is in use. The
+   * copy has all tables but `tablesWithoutBackup`, and no traces of deleted rows.
+   */
+  backup(path: string, progress?: (done: number, total: number) => void): Promise<void>;
+  close(): Promise<void>;
+}
+
+/**
+ * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are damaged.
+ * `newer-schema`: a newer Lockholm wrote the store. `pruned`: see `changes`. `unavailable`: anything else; the change
+ * may or may not have been applied, so reread the outbox and the rows.
+ */
+export type StoreErrorCode = 'conflict' | 'full' | 'corrupt' | 'newer-schema' | 'pruned' | 'unavailable';
+
+/** A store failure, with a code that is the same for every database. */
+export class StoreError extends Error {
+  override readonly name = 'StoreError';
+  readonly code: StoreErrorCode;
+  constructor(code: StoreErrorCode, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.code = code;
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an encrypted
+ * file of the host (docs/formats/hsm-store.md, "Backup").
+ */
+
+import type { AccountRegion } from '../../core/ids.ts';
+import type { BackupState, ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
+import type { Mode } from '../../hsm/protocol/values.ts';
+import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import { accountRegionPrefix, type ClusterRecord, type Initialization } from './cluster.ts';
+
+export interface BackupContent {
+  readonly size: number;
+  /** Hexadecimal. */
+  readonly sha256: string;
+  readonly keys: number;
+  /** Whether the server's seal opens the backup, because the HSM was unattended; absent in rows of earlier versions. */
+  readonly hostOpens?: boolean;
+  /** The number of changes of each HSM in the backup, by HSM id; absent in rows of earlier versions. */
+  readonly changes?: Readonly<Record<string, number>>;
+}
+
+export interface BackupRecord extends AccountRegion {
+  readonly id: string;
+  readonly clusterId: string;
+  readonly state: BackupState;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** When the backup will be destroyed, or was. */
+  readonly deletion?: number;
+  readonly neverExpires: boolean;
+  readonly hsmType: string;
+  readonly mode: ClusterMode;
+  readonly start: Mode;
+  readonly family: string;
+  readonly initialization: Initialization;
+  /** The machine that it is on: see ClusterRecord. */
+  readonly elsewhere?: string;
+  readonly tags: readonly Tag[];
+  /** Set when the backup is READY. */
+  readonly content?: BackupContent;
+}
+export const hsmBackupTable = defineTable<BackupRecord>({ name: 'hsm-backup' });
+export type StoredBackup = Stored<BackupRecord>;
+
+export const backupRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
+
+/** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
+export const replaceBackup = (stored: StoredBackup, value: BackupRecord): RowsChange =>
+  hsmBackupTable.update(stored, value);
+
+/** Like `replaceBackup`, but changes only the given fields. */
+export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): RowsChange =>
+  replaceBackup(stored, { ...stored.value, ...change });
+
+/** Returns the record of a backup in state CREATE_IN_PROGRESS. Throws if the cluster is not initialized. */
+export function newBackup(cluster: ClusterRecord, id: string, created: number): BackupRecord {
+  const { account, region, hsmType, mode, start, family, initialization, elsewhere } = cluster;
+  if (initialization === undefined) throw new TypeError(`cluster ${cluster.id} has nothing to back up`);
+  return {
+    account,
+    region,
+    id,
+    clusterId: cluster.id,
+    state: 'CREATE_IN_PROGRESS',
+    created,
+    neverExpires: false,
+    hsmType,
+    mode,
+    start,
+    family,
+    initialization,
+    ...(elsewhere !== undefined && { elsewhere }),
+    tags: [],
+  };
+}

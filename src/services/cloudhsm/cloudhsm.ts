@@ -1,0 +1,30 @@
+/** The services that the operations of CloudHSM v2 use. `server/` composes them. */
+import type { Call } from '../../core/call.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { HostClient } from '../../hsm-host/client.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import type { Backups } from './backups.ts';
+import type { Clusters } from './clusters.ts';
+import type { ClusterEvents } from './events.ts';
+import type { ClusterTimers } from './timers.ts';
+
+export type CloudHsmCall = Call<RowsChange>;
+
+export interface HsmNetwork {
+  /** The first two octets of HSM addresses, such as `127.96`. */
+  readonly prefix: string;
+  readonly port: number;
+}
+
+export interface CloudHsm {
+  readonly rows: Rows;
+  readonly clusters: Clusters;
+  readonly backups: Backups;
+  readonly host: HostClient;
+  readonly events: ClusterEvents;
+  readonly timers: ClusterTimers;
+  readonly clock: Clock;
+  readonly network: HsmNetwork;
+  /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */
+  reconcile(cluster: string): void;
+}

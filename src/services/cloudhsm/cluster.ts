@@ -1,0 +1,122 @@
+/**
+ * A cluster: one row of table `hsm-cluster`, `<account>/<region>/<cluster id>`, with its HSMs. The row has the
+ * desired state; the reported state of each HSM is in hsm-host/client.ts.
+ */
+
+import type { AccountRegion } from '../../core/ids.ts';
+import type { ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
+import type { Bootstrap } from '../../hsm/protocol/host-messages.ts';
+import type { Mode } from '../../hsm/protocol/values.ts';
+import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { defineIndex, defineTable } from '../../platform/database/table.ts';
+
+/** The stored states. DEGRADED is not stored, but derived from the HSMs. */
+export type StoredClusterState =
+  | 'CREATE_IN_PROGRESS'
+  | 'UNINITIALIZED'
+  | 'INITIALIZE_IN_PROGRESS'
+  | 'INITIALIZED'
+  | 'ACTIVE'
+  | 'DELETE_IN_PROGRESS'
+  | 'DELETED';
+
+export interface HsmRecord {
+  readonly id: string;
+  readonly zone: string;
+  readonly eniId: string;
+  /** An address of 127.0.0.0/8, or the port on another machine (rules/addresses.ts). */
+  readonly address: string;
+  readonly state: 'CREATE_IN_PROGRESS' | 'ACTIVE' | 'DELETE_IN_PROGRESS';
+  readonly beginning: Bootstrap;
+  /** The backup that it is restored from. */
+  readonly backupId?: string;
+  /**
+   * When the HSM was first found locked, in milliseconds since the epoch; null while it is unlocked. Until then its
+   * memory had the cluster's keys, which the custody report shows.
+   */
+  readonly lockedSince?: number | null;
+  /** The backup that is made before the HSM is erased. */
+  readonly lastBackup?: string;
+  /** Set on the last HSM before its removal, once all of the cluster's exports are recorded. */
+  readonly heard?: boolean;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+}
+
+export interface Initialization {
+  /** PEM. */
+  readonly clusterCertificate: string;
+  readonly trustAnchor: string;
+}
+
+export interface ClusterRecord extends AccountRegion {
+  readonly id: string;
+  readonly state: StoredClusterState;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  readonly deleted?: number;
+  readonly hsmType: string;
+  readonly mode: ClusterMode;
+  /** How its HSMs start (docs/hsm.md). Once it has HSMs, this follows the mode that they report. */
+  readonly start: Mode;
+  /** Subnet by availability zone. */
+  readonly subnets: Readonly<Record<string, string>>;
+  readonly retentionDays: number;
+  readonly sourceBackupId?: string;
+  /** The first cluster of the family: clusters restored from backups have the same cluster key. */
+  readonly family: string;
+  /** The id of the machine that holds its HSMs and backups, set with the first HSM. Absent for the server's own. */
+  readonly elsewhere?: string;
+  /** Every value that the setting `hsm-host` has had for that machine. Declared facts refer to it by these names. */
+  readonly machineNames?: readonly string[];
+  /** PEM; set from the first HSM until the cluster is initialized. */
+  readonly csr?: string;
+  /** The input of InitializeCluster. It is not valid yet in state INITIALIZE_IN_PROGRESS. */
+  readonly initialization?: Initialization;
+  readonly tags: readonly Tag[];
+  readonly hsms: readonly HsmRecord[];
+  /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
+  readonly meteredHours?: number;
+  /** The last HSM was removed before all exports were recorded, so some may never be known. */
+  readonly unheard?: boolean;
+  /** When the next daily backup is due; set since the activation. */
+  readonly nextBackup?: number;
+}
+export const clusterTable = defineTable<ClusterRecord>({ name: 'hsm-cluster' });
+export type StoredCluster = Stored<ClusterRecord>;
+
+/** Returns the prefix shared by the row ids of an account's clusters and backups in one Region. */
+export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
+export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({ name: 'hsm-address' });
+
+export const clusterRowId = (accountRegion: AccountRegion, id: string): string =>
+  accountRegionPrefix(accountRegion) + id;
+
+/** Returns a change that replaces the row. Its commit fails if the row has changed since `stored` was read. */
+export const replaceCluster = (stored: StoredCluster, value: ClusterRecord): RowsChange =>
+  clusterTable.update(stored, value);
+
+/** Like `replaceCluster`, but changes only the given fields. */
+export const putCluster = (stored: StoredCluster, change: Partial<ClusterRecord>): RowsChange =>
+  replaceCluster(stored, { ...stored.value, ...change });
+
+/** Like `putCluster`, but changes fields of one HSM. */
+export const putHsm = (stored: StoredCluster, id: string, change: Partial<HsmRecord>): RowsChange =>
+  putCluster(stored, { hsms: changeHsm(stored.value.hsms, id, change) });
+
+/** Returns a copy of the list in which `change` is applied to the HSM with this id. */
+export const changeHsm = (
+  hsms: readonly HsmRecord[],
+  id: string,
+  change: Partial<HsmRecord>,
+): readonly HsmRecord[] => hsms.map((hsm) => (hsm.id === id ? { ...hsm, ...change } : hsm));
+
+/** The HSMs that are not being deleted. */
+export const membersOf = ({ hsms }: ClusterRecord): readonly HsmRecord[] =>
+  hsms.filter(({ state }) => state !== 'DELETE_IN_PROGRESS');
+
+const HOUR_MS = 3_600_000;
+
+/** Returns the age of an HSM in hours, rounded up as AWS bills it. */
+export const ageInHours = ({ created }: HsmRecord, now: number): number =>
+  Math.max(1, Math.ceil((now - created) / HOUR_MS));

@@ -1,0 +1,41 @@
+/** A backup of a cluster on request of the operator. */
+
+import { HsmError } from '../../../hsm/protocol/errors.ts';
+import type { HostClient } from '../../../hsm-host/client.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { BackupRecord } from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import type { ClusterRecord } from '../cluster.ts';
+import { machineProblem } from '../rules/machine.ts';
+import { makeBackup } from './backup-jobs.ts';
+import { clusterState, isUsable } from './describe.ts';
+import { createBackupRow } from './new-backup.ts';
+import { eventOf } from './progress.ts';
+
+/** The delay of a fallback job, which creates the backup if this process exits before it is done. */
+const JOB_AFTER_MS = 10 * 60_000;
+
+/** Resolves when the backup is READY. Rejects with HsmError `state` if the cluster cannot make one now. */
+export async function backUpNow(cluster: ClusterRecord, parts: CloudHsm): Promise<BackupRecord> {
+  const problem = backupProblem(cluster, parts.host);
+  if (problem !== undefined) throw new HsmError('state', problem);
+  const now = parts.clock.now();
+  const { backup, change } = createBackupRow(cluster, now);
+  const { account, region, id: backupId } = backup;
+  const named = { account, region, backupId };
+  const job = parts.timers.takeBackup(named, now + JOB_AFTER_MS);
+  await parts.events.commit(joinChanges(change, job), eventOf(cluster, 'UpdateCluster'));
+  await makeBackup(named, parts);
+  const made = await parts.backups.get(named, backupId);
+  if (made?.value.state === 'READY') return made.value;
+  throw new HsmError('state', 'The HSMs of the cluster were deleted before the backup was made.');
+}
+
+/** Why the cluster cannot make a backup now, and what to do; undefined if it can. */
+export function backupProblem(cluster: ClusterRecord, host: HostClient): string | undefined {
+  if (cluster.state !== 'ACTIVE')
+    return 'It is not active yet, so its HSM has no keys except that of the cluster.';
+  if (cluster.hsms.length === 0) return 'It has no HSM.';
+  if (cluster.hsms.some((hsm) => isUsable(hsm, host))) return undefined;
+  return machineProblem(cluster, host) ?? clusterState(cluster, host).StateMessage ?? 'No HSM is active.';
+}

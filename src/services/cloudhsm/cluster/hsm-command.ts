@@ -1,0 +1,30 @@
+/** Returns the command that `lockholm status` suggests to unlock, approve or delete an HSM, if any. */
+import { addressText, unlockCommand } from '../../../hsm/client/address.ts';
+import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import type { ClusterRecord, HsmRecord } from '../cluster.ts';
+import { addressOf } from '../rules/addresses.ts';
+import { isUsable } from './describe.ts';
+
+export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudHsm): string | undefined {
+  const address = addressOf(hsm, parts);
+  const status = parts.host.status(hsm.id);
+  switch (parts.host.state(hsm.id)) {
+    case 'locked': {
+      // An HSM that is restored from a backup has no certificate yet, only its identity.
+      const identity =
+        status?.certificate === '' ? ` --identity ${identityFingerprint(status.identity)}` : '';
+      return unlockCommand([address]) + identity;
+    }
+    case 'joining': {
+      const member = cluster.hsms.find((each) => isUsable(each, parts.host));
+      if (member === undefined) return undefined;
+      const at = addressText(addressOf(member, parts));
+      return `lockholm hsm member approve ${hsm.id} --joining ${addressText(address)} --hsm ${at}`;
+    }
+    case 'zeroized':
+      return `aws cloudhsmv2 delete-hsm --cluster-id ${cluster.id} --hsm-id ${hsm.id} --region ${cluster.region}`;
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,44 @@
+/** Why an HSM cannot be used, and what to do: the StateMessage of the API, at most 300 characters. */
+import type { HsmState } from '../../../hsm/protocol/values.ts';
+import type { HostClient } from '../../../hsm-host/client.ts';
+import type { ClusterRecord, HsmRecord } from '../cluster.ts';
+import { formatAddress } from '../rules/addresses.ts';
+import { machineProblem } from '../rules/machine.ts';
+
+const MAX_LENGTH = 300;
+
+type Advice = (hsm: HsmRecord, reason: string, address: string) => string | undefined;
+const nothing: Advice = () => undefined;
+
+const advice: Readonly<Record<HsmState, Advice>> = {
+  uninitialized: nothing,
+  initialized: nothing,
+  active: nothing,
+  joining: ({ id }) =>
+    `Waiting for an administrator to approve it: lockholm hsm member approve ${id}. If no other ` +
+    'HSM is left to approve it, delete it and create another one, which is restored from the newest backup.',
+  restoring: () => 'The backup is being restored.',
+  locked: (_hsm, _reason, address) =>
+    `Locked: its keys are encrypted until it gets the unlock code: lockholm hsm unlock --hsm ${address}`,
+  behind: () => 'Receiving the latest changes from the other HSMs of the cluster.',
+  halted: (_hsm, reason) => `Halted: ${reason}`,
+  zeroized: () => 'Zeroized: its keys are erased. Delete it and create another HSM.',
+};
+
+/** Returns what is wrong with the HSM and how to fix it, or undefined if nothing is. */
+export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HostClient): string | undefined {
+  const misplaced = machineProblem(cluster, host);
+  if (misplaced !== undefined) return shortened(misplaced);
+  const status = host.status(hsm.id);
+  if (status !== undefined && status.problem !== '') return shortened(status.problem);
+  const state = host.state(hsm.id);
+  if (status === undefined || state === undefined) return 'The HSM is being started.';
+  const address = formatAddress(hsm, host);
+  // An HSM that is restored from a backup has no certificate until it is unlocked.
+  const proof = state === 'locked' && status.certificate === '' ? `${address} --identity IDENTITY` : address;
+  const problem = advice[state](hsm, status.reason, proof);
+  return problem === undefined ? undefined : shortened(problem);
+}
+
+/** Fits the text into StateMessage, whose pattern in the service model (`.*`) allows only one line. */
+const shortened = (text: string): string => text.replaceAll(/\s+/g, ' ').slice(0, MAX_LENGTH);

@@ -1,0 +1,98 @@
+/** Updates to a cluster's row that follow from the status of its HSMs. */
+
+import { modes } from '../../../hsm/protocol/values.ts';
+import type { HsmStatus } from '../../../hsm-host/messages.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import {
+  type ClusterRecord,
+  changeHsm,
+  type HsmRecord,
+  membersOf,
+  putCluster,
+  type StoredCluster,
+} from '../cluster.ts';
+import type { ClusterEvent, ClusterEventName } from '../events.ts';
+import { clusterArn } from '../ids.ts';
+import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
+
+export interface Progress {
+  readonly change: RowsChange;
+  readonly event: ClusterEvent;
+}
+
+/** Returns the next update with its journal event, or undefined if the row is up to date. */
+export function progressOf(stored: StoredCluster, parts: CloudHsm): Progress | undefined {
+  const { elsewhere, machineNames = [] } = stored.value;
+  const { machine, machineId } = parts.host;
+  const isThere = elsewhere !== undefined && elsewhere === machineId;
+  if (isThere && machine !== undefined && !machineNames.includes(machine))
+    return {
+      change: putCluster(stored, { machineNames: [...machineNames, machine] }),
+      event: eventOf(stored.value, 'UpdateCluster'),
+    };
+  for (const hsm of membersOf(stored.value)) {
+    const status = parts.host.status(hsm.id);
+    if (status === undefined || !status.running) continue;
+    const step = stepOf(stored, hsm, status, parts);
+    if (step !== undefined) return step;
+  }
+  return undefined;
+}
+
+function stepOf(
+  stored: StoredCluster,
+  hsm: HsmRecord,
+  status: HsmStatus,
+  parts: CloudHsm,
+): Progress | undefined {
+  const cluster = stored.value;
+  const state = parts.host.state(hsm.id);
+  const change = (name: ClusterEventName, to: Partial<ClusterRecord>, ...more: readonly RowsChange[]) => ({
+    change: joinChanges(putCluster(stored, to), ...more),
+    event: eventOf(cluster, name, hsm.id),
+  });
+
+  if (cluster.state === 'UNINITIALIZED' && status.csr !== '' && status.csr !== cluster.csr)
+    return change('UpdateCluster', { csr: status.csr });
+  if (cluster.state === 'INITIALIZED' && status.activated) {
+    const now = parts.clock.now();
+    const first = createBackupWithJob(cluster, now, parts);
+    const daily = scheduleFirstBackup(cluster, now, parts);
+    const to = { state: 'ACTIVE', nextBackup: daily.due } as const;
+    return change('ActivateCluster', to, first, daily.change);
+  }
+  const start = modes[status.mode];
+  if (state === 'active' && start !== undefined && start !== cluster.start)
+    return change('UpdateCluster', { start });
+  const isLocked = state === 'locked';
+  if ((isLocked || state === 'active') && isLocked === ((hsm.lockedSince ?? null) === null)) {
+    const lockedSince = isLocked ? parts.clock.now() : null;
+    return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });
+  }
+  if (hsm.state !== 'CREATE_IN_PROGRESS' || !isMade(hsm, state)) return undefined;
+  const hsms = changeHsm(cluster.hsms, hsm.id, { state: 'ACTIVE' });
+  const now = parts.clock.now();
+  if (hsm.beginning === 'first') return change('CreateHsm', { hsms });
+  // The daily backups of a restored cluster begin with its first own backup.
+  const daily = cluster.nextBackup === undefined ? scheduleFirstBackup(cluster, now, parts) : undefined;
+  return change(
+    'CreateHsm',
+    { hsms, ...(daily !== undefined && { nextBackup: daily.due }) },
+    createBackupWithJob(cluster, now, parts),
+    daily?.change ?? {},
+  );
+}
+
+const isMade = (hsm: HsmRecord, state: string | undefined): boolean =>
+  state === 'active' || (hsm.beginning === 'first' && (state === 'uninitialized' || state === 'initialized'));
+
+/** Builds a journal event about the cluster and, if `hsmId` is given, one of its HSMs. */
+export const eventOf = (cluster: ClusterRecord, name: ClusterEventName, hsmId?: string): ClusterEvent => ({
+  account: cluster.account,
+  region: cluster.region,
+  name,
+  resources: [clusterArn(cluster, cluster.id)],
+  additionalEventData: { clusterId: cluster.id, ...(hsmId !== undefined && { hsmId }) },
+});

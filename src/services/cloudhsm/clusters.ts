@@ -1,0 +1,69 @@
+/** Reads clusters from the database, and counts them for the limits of an account. */
+
+import type { AccountRegion } from '../../core/ids.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import { accountRegionPrefix, clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
+import { resourceNotFound } from './errors.ts';
+
+const limitTable = defineTable<Record<string, never>>({ name: 'hsm-limit' });
+
+/** Looks up cluster rows. It never writes: callers commit the changes. */
+export class Clusters {
+  readonly #rows: Rows;
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  get(accountRegion: AccountRegion, id: string): Promise<StoredCluster | undefined> {
+    return this.#rows.get(clusterTable, clusterRowId(accountRegion, id));
+  }
+
+  /** Throws CloudHsmResourceNotFoundException if there is none, or if it is deleted. */
+  async require(accountRegion: AccountRegion, id: string): Promise<StoredCluster> {
+    return requireCluster(await this.get(accountRegion, id), id);
+  }
+
+  /** Includes deleted clusters. In byte order of the ids. */
+  all(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
+    return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
+  }
+
+  /** The clusters of every account and Region. */
+  everywhere(): AsyncIterable<StoredCluster> {
+    return scanAll(this.#rows, clusterTable, '');
+  }
+
+  /**
+   * Counts clusters and HSMs. A commit that adds one MUST include `change`, which conflicts with concurrent
+   * additions.
+   */
+  async counted({ account, region }: AccountRegion): Promise<Counted> {
+    const id = `${account}/${region}`;
+    // Read this row before the clusters, so that a commit between the two reads causes a conflict.
+    const limit = await this.#rows.get(limitTable, id);
+    const present = (await this.all({ account, region })).filter(({ value }) => value.state !== 'DELETED');
+    return {
+      clusters: present.length,
+      hsms: present.reduce((sum, { value }) => sum + value.hsms.length, 0),
+      change: limitTable.upsert(id, limit, {}),
+    };
+  }
+}
+
+export interface Counted {
+  readonly clusters: number;
+  readonly hsms: number;
+  readonly change: RowsChange;
+}
+
+/** Returns the CloudHsmResourceNotFoundException for a missing or deleted cluster. */
+export const noCluster = (id: string) =>
+  resourceNotFound(`The cluster ${id} was not found. Check the ID and the Region.`);
+
+/** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
+export function requireCluster(found: StoredCluster | undefined, id: string): StoredCluster {
+  if (found === undefined || found.value.state === 'DELETED') throw noCluster(id);
+  return found;
+}

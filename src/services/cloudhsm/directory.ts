@@ -1,0 +1,96 @@
+/** Clusters for other parts of the server: custom key stores, commands, the custody report. */
+import type { AccountRegion } from '../../core/ids.ts';
+import type { Cluster } from '../../core/shapes/cloudhsmv2.ts';
+import type { HsmAddress } from '../../hsm/client/connection.ts';
+import { certificateFingerprint, identityFingerprint, parseCertificate } from '../../hsm/protocol/chain.ts';
+import type { HsmState, Mode } from '../../hsm/protocol/values.ts';
+import type { CloudHsm } from './cloudhsm.ts';
+import { clusterState, isUsable } from './cluster/describe.ts';
+import type { ClusterRecord, HsmRecord } from './cluster.ts';
+import { addressOf } from './rules/addresses.ts';
+
+export interface HsmEntry {
+  readonly id: string;
+  readonly zone: string;
+  /** The TCP address. TLS terminates inside the HSM (hsm/client/connection.ts). */
+  readonly address: HsmAddress;
+  /** Undefined while the state is not known. */
+  readonly state: HsmState | undefined;
+  /** Whether the HSM is ACTIVE and can be used now. */
+  readonly serves: boolean;
+  /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
+  readonly identity: string;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+}
+
+export interface ClusterEntry extends AccountRegion {
+  readonly id: string;
+  readonly state: NonNullable<Cluster['State']>;
+  readonly start: Mode;
+  /** PEM of the customer's CA; undefined before the cluster is initialized. */
+  readonly trustAnchor: string | undefined;
+  /** The certificate in PEM, and its SHA-256. All clusters of a family share it. */
+  readonly clusterCertificate: string | undefined;
+  readonly clusterCertificateFingerprint: string | undefined;
+  /** The first cluster of the family. */
+  readonly family: string;
+  readonly hsms: readonly HsmEntry[];
+}
+
+/** A read-only view of the clusters that are not deleted, combining their rows with the live status of their HSMs. */
+export class ClusterDirectory {
+  readonly #parts: CloudHsm;
+  constructor(parts: CloudHsm) {
+    this.#parts = parts;
+  }
+
+  /** Undefined if there is none in this account and Region, or if it was deleted. */
+  async find(accountRegion: AccountRegion, id: string): Promise<ClusterEntry | undefined> {
+    const found = await this.#parts.clusters.get(accountRegion, id);
+    return found === undefined || found.value.state === 'DELETED' ? undefined : this.#entry(found.value);
+  }
+
+  async all(accountRegion: AccountRegion): Promise<readonly ClusterEntry[]> {
+    const found = (await this.#parts.clusters.all(accountRegion)).map(({ value }) => value);
+    return found.filter(({ state }) => state !== 'DELETED').map((cluster) => this.#entry(cluster));
+  }
+
+  /** For custody reports and commands, which know only the ids of clusters. */
+  async everywhere(): Promise<readonly ClusterEntry[]> {
+    const found = await Array.fromAsync(this.#parts.clusters.everywhere());
+    return found.filter(({ value }) => value.state !== 'DELETED').map(({ value }) => this.#entry(value));
+  }
+
+  #entry(cluster: ClusterRecord): ClusterEntry {
+    const { account, region, id, start, family, hsms } = cluster;
+    const initialized = cluster.state !== 'INITIALIZE_IN_PROGRESS' ? cluster.initialization : undefined;
+    const certificate = initialized?.clusterCertificate;
+    return {
+      account,
+      region,
+      id,
+      state: clusterState(cluster, this.#parts.host).State,
+      start,
+      trustAnchor: initialized?.trustAnchor,
+      clusterCertificate: certificate,
+      clusterCertificateFingerprint: certificate && certificateFingerprint(parseCertificate(certificate)),
+      family,
+      hsms: hsms.map((hsm) => this.#hsm(hsm)),
+    };
+  }
+
+  #hsm(hsm: HsmRecord): HsmEntry {
+    const { host } = this.#parts;
+    const identity = host.status(hsm.id)?.identity ?? Buffer.alloc(0);
+    return {
+      id: hsm.id,
+      zone: hsm.zone,
+      address: addressOf(hsm, this.#parts),
+      state: host.state(hsm.id),
+      serves: isUsable(hsm, host),
+      identity: identity.length === 0 ? '' : identityFingerprint(identity),
+      created: hsm.created,
+    };
+  }
+}

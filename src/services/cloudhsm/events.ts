@@ -1,0 +1,32 @@
+/** Changes of clusters that Lockholm makes without a request, journalled as service events of CloudTrail. */
+import type { AccountRegion } from '../../core/ids.ts';
+import type { JsonObject } from '../../core/json.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+
+/**
+ * `UpdateCluster`: the row was updated from the reports of its HSMs. `RecordExports`, `RecordUnwrapped`: keys were
+ * exported from the HSMs, or unwrapped into them.
+ */
+export type ClusterEventName =
+  | 'CreateCluster'
+  | 'UpdateCluster'
+  | 'InitializeCluster'
+  | 'ActivateCluster'
+  | 'DeleteCluster'
+  | 'CreateHsm'
+  | 'DeleteHsm'
+  | 'CreateBackup'
+  | 'DeleteBackup'
+  | 'RecordExports'
+  | 'RecordUnwrapped';
+
+export interface ClusterEvent extends AccountRegion {
+  readonly name: ClusterEventName;
+  readonly resources: readonly string[];
+  readonly additionalEventData: JsonObject;
+}
+
+export interface ClusterEvents {
+  /** Makes the change and its journal entry durable together, as a call's `commit` does. */
+  commit(change: RowsChange, event: ClusterEvent): Promise<void>;
+}

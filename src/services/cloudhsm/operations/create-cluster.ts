@@ -1,0 +1,109 @@
+import type { AccountRegion } from '../../../core/ids.ts';
+import type { CreateClusterRequest, CreateClusterResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { BackupRecord } from '../backup.ts';
+import { noBackup } from '../backups.ts';
+import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
+import { describeCluster } from '../cluster/describe.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
+import { invalidRequest } from '../errors.ts';
+import { onAccount } from '../handler.ts';
+import { backupArn, clusterArn, newId } from '../ids.ts';
+import { requireMachine } from '../rules/machine.ts';
+import {
+  MAX_CLUSTERS,
+  modeOf,
+  requireHsmType,
+  requireNetworkType,
+  retentionDays,
+  zonesOf,
+} from '../rules/new-cluster.ts';
+import { chosenMode, requireValidTags } from '../tags.ts';
+
+/** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
+export const createCluster = onAccount<CreateClusterRequest, CreateClusterResponse>({
+  action: 'cloudhsm:CreateCluster',
+  readOnly: false,
+  audit: [
+    'BackupRetentionPolicy',
+    'HsmType',
+    'Mode',
+    'NetworkType',
+    'SourceBackupId',
+    'SubnetIds',
+    'TagList',
+  ],
+  sourceBackup: ({ SourceBackupId }) => SourceBackupId && backupIdIn(SourceBackupId),
+  async run(input, call, parts) {
+    const cluster = await newCluster(input, call, parts);
+    const counted = await parts.clusters.counted(call);
+    if (counted.clusters >= MAX_CLUSTERS)
+      throw invalidRequest(
+        `There are ${MAX_CLUSTERS} clusters in this account and Region, which is the limit.`,
+      );
+    const { account, region, id, created } = cluster;
+    call.record.resources.push(clusterArn(call, id));
+    call.record.responseElements = { clusterId: id };
+    await call.commit(
+      joinChanges(
+        clusterTable.insert(clusterRowId(call, id), cluster),
+        counted.change,
+        parts.timers.createCluster({ account, region, clusterId: id }, created),
+      ),
+    );
+    return { Cluster: describeCluster(cluster, parts.host) };
+  },
+});
+
+async function newCluster(
+  input: CreateClusterRequest,
+  call: CloudHsmCall,
+  parts: CloudHsm,
+): Promise<ClusterRecord> {
+  const { HsmType, SourceBackupId, TagList = [] } = input;
+  requireHsmType(HsmType);
+  requireNetworkType(input.NetworkType);
+  requireValidTags(TagList);
+  const start = chosenMode(TagList);
+  const source = SourceBackupId === undefined ? undefined : await sourceBackup(SourceBackupId, call, parts);
+  if (source !== undefined && start !== undefined && start !== source.start)
+    throw invalidRequest(
+      `The HSMs of the backup are ${source.start}, and so are those restored from it. Their administrator can ` +
+        'change that afterwards: lockholm hsm mode.',
+    );
+  if (source !== undefined) requireMachine(source, parts.host);
+  const id = newId('cluster');
+  return {
+    account: call.account,
+    region: call.region,
+    id,
+    state: 'CREATE_IN_PROGRESS',
+    created: call.time,
+    hsmType: HsmType,
+    mode: modeOf(input, source?.mode),
+    start: start ?? source?.start ?? 'attended',
+    subnets: zonesOf(call, input.SubnetIds),
+    retentionDays: retentionDays(input.BackupRetentionPolicy),
+    family: source?.family ?? id,
+    ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
+    ...(source?.elsewhere !== undefined && { elsewhere: source.elsewhere }),
+    tags: TagList,
+    hsms: [],
+  };
+}
+
+const backupIdIn = (idOrArn: string): string => idOrArn.slice(idOrArn.lastIndexOf('/') + 1);
+
+/** The backup that SourceBackupId names by id or ARN. Backups of other accounts and Regions are not found. */
+async function sourceBackup(
+  idOrArn: string,
+  accountRegion: AccountRegion,
+  { backups }: CloudHsm,
+): Promise<BackupRecord> {
+  const id = backupIdIn(idOrArn);
+  if (idOrArn !== id && idOrArn !== backupArn(accountRegion, id)) throw noBackup(idOrArn);
+  const { value } = await backups.require(accountRegion, id);
+  if (value.state !== 'READY')
+    throw invalidRequest(`The backup ${id} is in state ${value.state}; only one that is READY can be used.`);
+  return value;
+}

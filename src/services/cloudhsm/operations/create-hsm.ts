@@ -1,0 +1,77 @@
+import type { CreateHsmRequest, CreateHsmResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { describeHsm } from '../cluster/describe.ts';
+import { type ClusterRecord, type HsmRecord, replaceCluster } from '../cluster.ts';
+import { invalidRequest } from '../errors.ts';
+import { onCluster } from '../handler.ts';
+import { networkId, newId } from '../ids.ts';
+import { allocateAddress } from '../rules/addresses.ts';
+import { currentMachine, requireMachine } from '../rules/machine.ts';
+import { MAX_HSMS } from '../rules/new-cluster.ts';
+
+/** CloudHSM API reference, "CreateHsm". */
+export const createHsm = onCluster<CreateHsmRequest, CreateHsmResponse>({
+  action: 'cloudhsm:CreateHsm',
+  readOnly: false,
+  audit: ['AvailabilityZone', 'ClusterId', 'IpAddress'],
+  async run({ AvailabilityZone, IpAddress }, call, cluster, parts) {
+    const { value } = cluster;
+    if (!Object.hasOwn(value.subnets, AvailabilityZone))
+      throw invalidRequest(
+        `The cluster ${value.id} has no subnet in ${AvailabilityZone}; it has them in ` +
+          `${Object.keys(value.subnets).join(', ')}.`,
+      );
+    const begin = await bootstrapOf(value, parts);
+    const { elsewhere: _last, machineNames: _names, ...rest } = value;
+    const placed = begin.beginning === 'first' ? { ...rest, ...currentMachine(parts.host) } : value;
+    requireMachine(placed, parts.host);
+    const counted = await parts.clusters.counted(call);
+    if (counted.hsms >= MAX_HSMS)
+      throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
+    const id = newId('hsm');
+    const taken = await allocateAddress(id, IpAddress, parts);
+    const hsm = {
+      id,
+      zone: AvailabilityZone,
+      eniId: networkId('eni', id),
+      address: taken.address,
+      state: 'CREATE_IN_PROGRESS',
+      ...begin,
+      created: call.time,
+    } as const;
+    call.record.responseElements = { hsmId: id };
+    const put = replaceCluster(cluster, { ...placed, hsms: [...value.hsms, hsm] });
+    await call.commit(joinChanges(put, counted.change, taken.change));
+    parts.reconcile(cluster.id);
+    return { Hsm: describeHsm(placed, hsm, parts.host) };
+  },
+});
+
+/** How a new HSM gets its keys: it creates the cluster's key, restores a backup, or gets the keys of the other HSMs. */
+async function bootstrapOf(
+  cluster: ClusterRecord,
+  { backups, host }: CloudHsm,
+): Promise<Pick<HsmRecord, 'beginning' | 'backupId'>> {
+  const { id, state, hsms } = cluster;
+  if (hsms.length === 0 && state === 'UNINITIALIZED') return { beginning: 'first' };
+  if (state !== 'ACTIVE')
+    throw invalidRequest(
+      `The cluster ${id} is in state ${state}: it has one HSM until it is initialized and activated (lockholm hsm ` +
+        'activate).',
+    );
+  // A zeroized HSM has no keys, and no administrator can log in to approve another one.
+  const whole = hsms.filter((hsm) => host.state(hsm.id) !== 'zeroized');
+  if (whole.some((hsm) => hsm.state === 'ACTIVE')) return { beginning: 'join' };
+  if (whole.length > 0)
+    throw invalidRequest(
+      `The cluster ${id} has an HSM that is being made or deleted: wait until that is done.`,
+    );
+  const newest = await backups.newestReady(cluster, id);
+  const backupId = newest?.value.id ?? cluster.sourceBackupId;
+  if (backupId === undefined)
+    throw invalidRequest(
+      `The cluster ${id} has neither an HSM with its keys nor a backup: they are lost. Delete it.`,
+    );
+  return { beginning: 'restore', backupId };
+}

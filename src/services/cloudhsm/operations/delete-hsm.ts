@@ -1,0 +1,67 @@
+import type { DeleteHsmRequest, DeleteHsmResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { isUsable } from '../cluster/describe.ts';
+import { createBackupRow } from '../cluster/new-backup.ts';
+import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
+import { invalidRequest, resourceNotFound } from '../errors.ts';
+import { onCluster } from '../handler.ts';
+import { requireMachine } from '../rules/machine.ts';
+
+/** CloudHSM API reference, "DeleteHsm". An active cluster is backed up before the HSM is erased. */
+export const deleteHsm = onCluster<DeleteHsmRequest, DeleteHsmResponse>({
+  action: 'cloudhsm:DeleteHsm',
+  readOnly: false,
+  audit: ['ClusterId', 'EniId', 'EniIp', 'HsmId'],
+  async run(input, call, cluster, parts) {
+    const hsm = namedBy(input, cluster.value.hsms);
+    const { account, region, id } = cluster.value;
+    if (hsm.state === 'DELETE_IN_PROGRESS') throw invalidRequest(`The HSM ${hsm.id} is being deleted.`);
+    if (cluster.value.state === 'INITIALIZE_IN_PROGRESS')
+      throw invalidRequest(`The cluster ${id} is being initialized.`);
+    const saved = requireDeletable(cluster.value, hsm, parts);
+    const last = saved === 'needs-backup' ? createBackupRow(cluster.value, call.time) : undefined;
+    const lastBackup = last && { lastBackup: last.backup.id };
+    call.record.responseElements = { hsmId: hsm.id };
+    await call.commit(
+      joinChanges(
+        putHsm(cluster, hsm.id, { state: 'DELETE_IN_PROGRESS', ...lastBackup }),
+        last?.change ?? {},
+        parts.timers.deleteHsm({ account, region, clusterId: id, hsmId: hsm.id }, call.time),
+      ),
+    );
+    return { HsmId: hsm.id };
+  },
+});
+
+function namedBy({ HsmId, EniId, EniIp }: DeleteHsmRequest, hsms: readonly HsmRecord[]): HsmRecord {
+  const given = [HsmId, EniId, EniIp].filter((each) => each !== undefined);
+  if (given.length !== 1) throw invalidRequest('Give one of HsmId, EniId and EniIp.');
+  const found = hsms.find(({ id, eniId, address }) => HsmId === id || EniId === eniId || EniIp === address);
+  if (found === undefined) throw resourceNotFound(`The cluster has no HSM ${given[0]}.`);
+  return found;
+}
+
+/** A cluster tag whose value names an HSM that may be deleted even if it has the only copy of some keys. */
+const DISCARD_TAG = 'discard-hsm';
+
+/** Returns whether to back up first. Throws CloudHsmInvalidRequestException if the deletion could lose keys. */
+function requireDeletable(
+  cluster: ClusterRecord,
+  hsm: HsmRecord,
+  { host }: CloudHsm,
+): 'needs-backup' | 'is-saved' {
+  const discarded = cluster.tags.some(({ Key, Value }) => Key === DISCARD_TAG && Value === hsm.id);
+  if (!discarded) requireMachine(cluster, host);
+  // If the cluster or the HSM never became active, no user keys can be lost.
+  if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
+  if (cluster.hsms.some((each) => isUsable(each, host))) return 'needs-backup';
+  const state = host.state(hsm.id);
+  const status = host.status(hsm.id);
+  const nothingNew = status !== undefined && status.saved > 0 && status.saved >= status.changes;
+  if (state === 'zeroized' || nothingNew || discarded) return 'is-saved';
+  throw invalidRequest(
+    `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up: unlock it ` +
+      `first. To discard them, tag the cluster ${DISCARD_TAG}=${hsm.id} and delete the HSM again.`,
+  );
+}

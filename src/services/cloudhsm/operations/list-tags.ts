@@ -1,0 +1,18 @@
+import type { ListTagsRequest, ListTagsResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { tagsOf } from '../cluster/describe.ts';
+import { onTags } from '../handler.ts';
+import { pageOf } from '../rules/listing.ts';
+
+const MAX_RESULTS = 100;
+
+/** CloudHSM API reference, "ListTags". */
+export const listTags = onTags<ListTagsRequest, ListTagsResponse>({
+  action: 'cloudhsm:ListTags',
+  readOnly: true,
+  audit: ['MaxResults', 'NextToken', 'ResourceId'],
+  async run(input, _call, resource) {
+    const tags = resource.kind === 'cluster' ? tagsOf(resource.stored.value) : resource.stored.value.tags;
+    const { items, next } = pageOf(tags, 'ListTags', input, MAX_RESULTS, ({ Key }) => Key);
+    return { TagList: items, ...next };
+  },
+});

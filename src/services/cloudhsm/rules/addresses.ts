@@ -1,0 +1,83 @@
+/**
+ * The addresses of HSMs. On the server's machine each HSM has its own loopback address, which stands for one in a
+ * subnet. On another machine each has its own port, stored as `:<port>`, because the address of that machine may
+ * change.
+ */
+
+import { createHash } from 'node:crypto';
+import type { HsmAddress } from '../../../hsm/client/connection.ts';
+import type { HostClient } from '../../../hsm-host/client.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type HsmRecord, hsmsByAddress } from '../cluster.ts';
+import { invalidRequest } from '../errors.ts';
+
+export interface AllocatedAddress {
+  readonly address: string;
+  readonly change: RowsChange;
+}
+
+const TRIES = 64;
+
+/**
+ * Returns a free address, or the requested IpAddress `wanted`, with the change that reserves it. If another request
+ * reserves it first, the commit conflicts. Throws CloudHsmInvalidRequestException if no such address is available.
+ */
+export async function allocateAddress(
+  hsmId: string,
+  wanted: string | undefined,
+  { rows, network, host }: CloudHsm,
+): Promise<AllocatedAddress> {
+  const isFree = async (address: string): Promise<boolean> =>
+    (await rows.get(hsmsByAddress, address)) === undefined;
+  if (wanted !== undefined) {
+    if (host.machine !== undefined)
+      throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
+    const ours = wanted.startsWith(`${network.prefix}.`) && isHost(wanted);
+    if (!ours)
+      throw invalidRequest(
+        `IpAddress must be in the range ${network.prefix}.0.1 to ${network.prefix}.255.254.`,
+      );
+    if (!(await isFree(wanted))) throw invalidRequest(`The address ${wanted} is in use.`);
+    return taken(wanted, hsmId);
+  }
+  for (let attempt = 0; attempt < TRIES; attempt += 1) {
+    const address =
+      host.machine === undefined ? candidate(network.prefix, hsmId, attempt) : `:${network.port + attempt}`;
+    if (await isFree(address)) return taken(address, hsmId);
+  }
+  throw invalidRequest('No address is free for another HSM.');
+}
+
+const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':');
+
+/** Formats the address for `lockholm hsm --hsm`. The port is omitted for local HSMs, which all use `hsm-port`. */
+export function formatAddress(hsm: HsmRecord, { machine = '' }: HostClient): string {
+  if (!isElsewhere(hsm)) return hsm.address;
+  return (machine.includes(':') ? `[${machine}]` : machine) + hsm.address;
+}
+
+/** The address and port that clients connect to. */
+export const addressOf = (hsm: HsmRecord, { network, host }: CloudHsm): HsmAddress =>
+  isElsewhere(hsm)
+    ? { host: host.machine ?? '', port: Number(hsm.address.slice(1)) }
+    : { host: hsm.address, port: network.port };
+
+const taken = (address: string, hsmId: string): AllocatedAddress => ({
+  address,
+  change: hsmsByAddress.insert(address, { hsmId }),
+});
+
+/**
+ * The address depends on the HSM's id, so that two servers on one machine rarely choose the same. It never ends in .0
+ * or .255.
+ */
+function candidate(prefix: string, hsmId: string, attempt: number): string {
+  const [third = 0, fourth = 0] = createHash('sha256').update(`${hsmId}/${attempt}`).digest();
+  return `${prefix}.${third}.${1 + (fourth % 254)}`;
+}
+
+function isHost(address: string): boolean {
+  const parts = address.split('.').map(Number);
+  return parts.every((part) => part <= 255) && parts[3] !== 0 && parts[3] !== 255;
+}

@@ -1,0 +1,50 @@
+/** Tags of clusters and backups, and the one that chooses how a cluster's HSMs start. */
+import type { Tag } from '../../core/shapes/cloudhsmv2.ts';
+import { type Mode, modes } from '../../hsm/protocol/values.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { putBackup } from './backup.ts';
+import { putCluster } from './cluster.ts';
+import { limitExceeded, tagError } from './errors.ts';
+import type { Tagged } from './handler.ts';
+
+/** `attended` or `unattended`, given to CreateCluster: docs/hsm.md. */
+export const MODE_TAG = 'lockholm:mode';
+const OWN = 'lockholm:';
+const MAX_TAGS = 50;
+
+/** Throws CloudHsmTagException if a key is repeated or begins with `aws:`. */
+export function requireValidTags(tags: readonly Tag[]): void {
+  const keys = tags.map(({ Key }) => Key);
+  if (keys.some((key) => key.toLowerCase().startsWith('aws:')))
+    throw tagError('Tag keys that begin with aws: are reserved.');
+  if (new Set(keys).size !== keys.length) throw tagError('A tag key is given twice.');
+}
+
+/** Returns the mode that a new cluster's tags select, if any. Throws CloudHsmTagException for an unknown mode. */
+export function chosenMode(tags: readonly Tag[]): Mode | undefined {
+  const chosen = tags.find(({ Key }) => Key === MODE_TAG)?.Value;
+  if (chosen === undefined) return undefined;
+  const mode = modes.find((each) => each === chosen);
+  if (mode === undefined) throw tagError(`The value of ${MODE_TAG} must be ${modes.join(' or ')}.`);
+  return mode;
+}
+
+/** Throws CloudHsmTagException for keys that begin with `lockholm:`, which only CreateCluster may set. */
+export function requireNoReservedTags(keys: readonly string[]): void {
+  if (keys.some((key) => key.startsWith(OWN)))
+    throw tagError(
+      `Tags that begin with ${OWN} can only be set by CreateCluster. The mode of an active cluster is changed by its ` +
+        'administrator: lockholm hsm mode.',
+    );
+}
+
+/** Adds or overwrites tags, keeping their order. Throws CloudHsmResourceLimitExceededException above 50 tags. */
+export function mergeTags(present: readonly Tag[], added: readonly Tag[]): readonly Tag[] {
+  const merged = new Map([...present, ...added].map((tag) => [tag.Key, tag]));
+  if (merged.size > MAX_TAGS) throw limitExceeded(`A resource has at most ${MAX_TAGS} tags.`);
+  return [...merged.values()];
+}
+
+/** Replaces the tags of a cluster or backup. */
+export const putTags = (resource: Tagged, tags: readonly Tag[]): RowsChange =>
+  resource.kind === 'cluster' ? putCluster(resource.stored, { tags }) : putBackup(resource.stored, { tags });

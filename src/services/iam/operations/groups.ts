@@ -1,0 +1,150 @@
+/** IAM API reference: groups and their members. */
+
+import type {
+  AddUserToGroupRequest,
+  CreateGroupRequest,
+  DeleteGroupRequest,
+  GetGroupRequest,
+  ListGroupsForUserRequest,
+  ListGroupsRequest,
+  RemoveUserFromGroupRequest,
+  UpdateGroupRequest,
+} from '../../../core/shapes/iam.ts';
+import type { Directory } from '../../../platform/auth/directory/directory.ts';
+import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
+import { deleteConflict, limitExceeded } from '../../../platform/auth/directory/errors.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { showGroup, showUser } from '../entity-responses.ts';
+import { onAccount, onNamed, onNew } from '../handler.ts';
+import { pageOf, pageOfList } from '../paging.ts';
+import { limits } from '../rules.ts';
+import { renaming } from './renaming.ts';
+
+export const createGroup = onNew<CreateGroupRequest, unknown>(
+  'group',
+  'GroupName',
+  async ({ GroupName: name, Path: path = '/' }, call, { directory }) => {
+    const { account, time: created } = call;
+    const { value, change } = await directory.create('group', {
+      account,
+      name,
+      path,
+      created,
+      tags: [],
+      attached: [],
+      inline: {},
+      members: 0,
+    });
+    await call.commit(change);
+    return { Group: showGroup(value) };
+  },
+);
+
+export const getGroup = onNamed<'group', GetGroupRequest, unknown>(
+  'group',
+  'GroupName',
+  true,
+  async (input, group, { account }, { directory }) => {
+    const { items, ...page } = await pageOf(
+      input,
+      (after) => usersOf(directory, account, group.value.id, after),
+      ({ value }) => value.name,
+    );
+    const users = await Promise.all(items.map(({ value }) => showUser(directory, value)));
+    return { Group: showGroup(group.value), Users: users, ...page };
+  },
+);
+
+async function* usersOf(
+  directory: Directory,
+  account: Parameters<Directory['list']>[0],
+  group: string,
+  after: string | undefined,
+): AsyncGenerator<StoredEntity<'user'>> {
+  for await (const user of directory.list(account, 'user', { after }))
+    if (user.value.groups.includes(group)) yield user;
+}
+
+export const updateGroup = renaming<UpdateGroupRequest>(
+  'group',
+  'iam:UpdateGroup',
+  ({ GroupName, NewGroupName, NewPath }) => ({ name: GroupName, newName: NewGroupName, newPath: NewPath }),
+);
+
+export const deleteGroup = onNamed<'group', DeleteGroupRequest, void>(
+  'group',
+  'GroupName',
+  false,
+  async (_input, group, call, { directory }) => {
+    const { members, attached, inline } = group.value;
+    if (members > 0) throw deleteConflict('Cannot delete entity, must remove users from group first.');
+    if (attached.length > 0) throw deleteConflict('Cannot delete entity, must detach all policies first.');
+    if (Object.keys(inline).length > 0)
+      throw deleteConflict('Cannot delete entity, must delete policies first.');
+    await call.commit(await directory.delete('group', group));
+  },
+);
+
+export const listGroups = onAccount<ListGroupsRequest, unknown>(
+  true,
+  async (input, { account }, { directory }) => {
+    const { items, ...page } = await pageOf(
+      input,
+      (after) => directory.list(account, 'group', { path: input.PathPrefix, after }),
+      ({ value }) => value.name,
+    );
+    return { Groups: items.map(({ value }) => showGroup(value)), ...page };
+  },
+);
+
+/** Adding a member again changes nothing. */
+export const addUserToGroup = onNamed<'group', AddUserToGroupRequest, void>(
+  'group',
+  'GroupName',
+  false,
+  async ({ UserName }, group, call, { directory }) => {
+    const user = await directory.require(call.account, 'user', UserName);
+    const { groups, name } = user.value;
+    if (groups.includes(group.value.id)) return;
+    if (groups.length >= limits.groupsPerUser)
+      throw limitExceeded(`Cannot exceed quota for GroupsPerUser: ${limits.groupsPerUser} (${name})`);
+    await call.commit(
+      joinChanges(
+        await directory.change('user', user, { groups: [...groups, group.value.id] }),
+        await directory.change('group', group, { members: group.value.members + 1 }),
+      ),
+    );
+  },
+);
+
+export const removeUserFromGroup = onNamed<'group', RemoveUserFromGroupRequest, void>(
+  'group',
+  'GroupName',
+  false,
+  async ({ UserName }, group, call, { directory }) => {
+    const user = await directory.require(call.account, 'user', UserName);
+    const { groups } = user.value;
+    if (!groups.includes(group.value.id)) return;
+    await call.commit(
+      joinChanges(
+        await directory.change('user', user, { groups: groups.filter((id) => id !== group.value.id) }),
+        await directory.change('group', group, { members: group.value.members - 1 }),
+      ),
+    );
+  },
+);
+
+export const listGroupsForUser = onNamed<'user', ListGroupsForUserRequest, unknown>(
+  'user',
+  'UserName',
+  true,
+  async (input, user, _call, { directory }) => {
+    const groups = await Promise.all(user.value.groups.map((id) => directory.byId('group', id)));
+    const { items, ...page } = await pageOfList(
+      input,
+      groups.flatMap((group) => (group === undefined ? [] : [showGroup(group.value)])),
+      ({ GroupName }) => GroupName,
+    );
+    return { Groups: items, ...page };
+  },
+);

@@ -1,0 +1,41 @@
+/** IAM API reference: UpdateUser and UpdateGroup, which give an entity a new name or path. */
+import { entityArn } from '../../../platform/auth/directory/entity.ts';
+import { arnOfNamed, type OperationRow } from '../handler.ts';
+import type { Iam, IamCall } from '../iam.ts';
+
+interface Renaming {
+  readonly name: string;
+  readonly newName: string | undefined;
+  readonly newPath: string | undefined;
+}
+
+const changesOf = ({ newName, newPath }: Renaming) => ({
+  ...(newPath !== undefined && { path: newPath }),
+  ...(newName !== undefined && { name: newName }),
+});
+
+/**
+ * Defines a rename operation. The caller also needs permission for the new ARN (IAM API reference, "UpdateUser").
+ * Otherwise a user who may update itself could move into a path that policies trust.
+ */
+export const renaming = <Input>(
+  kind: 'user' | 'group',
+  action: string,
+  read: (input: Input) => Renaming,
+): OperationRow => ({
+  readOnly: false,
+  resource: (input: Input, call: IamCall, iam: Iam) => arnOfNamed(call, iam, kind, read(input).name),
+  async alsoNeeds(input: Input, { account }: IamCall, { directory }: Iam) {
+    const asked = read(input);
+    const found = await directory.find(account, kind, asked.name);
+    if (found === undefined) return [];
+    const entity = entityArn(kind, found.value);
+    const resource = entityArn(kind, { ...found.value, ...changesOf(asked) });
+    return resource === entity ? [] : [{ action, resource, entity }];
+  },
+  async run(input: Input, call: IamCall, { directory }: Iam) {
+    const asked = read(input);
+    const entity = await directory.require(call.account, kind, asked.name);
+    await call.commit(await directory.change(kind, entity, changesOf(asked)));
+  },
+});

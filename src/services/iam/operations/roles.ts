@@ -1,0 +1,134 @@
+/** IAM API reference: roles and their trust policies. */
+
+import type {
+  CreateRoleRequest,
+  DeleteRoleRequest,
+  GetRoleRequest,
+  ListRolesRequest,
+  UpdateAssumeRolePolicyRequest,
+  UpdateRoleDescriptionRequest,
+  UpdateRoleRequest,
+} from '../../../core/shapes/iam.ts';
+import type { Directory } from '../../../platform/auth/directory/directory.ts';
+import { deleteConflict, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
+import { toPrincipalIds } from '../../../platform/auth/directory/principal-ids.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { showRole, showUsedRole } from '../entity-responses.ts';
+import { onAccount, onNamed, onNew } from '../handler.ts';
+import { pageOf } from '../paging.ts';
+import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
+import { requireLimitedTrust } from '../shared-issuers.ts';
+
+/** Seconds. */
+const DEFAULT_SESSION = 3600;
+
+/** The actions that are valid in a trust policy. A misspelt action would silently allow nothing. */
+const TRUST_ACTION =
+  /^(?:\*|sts:(?:AssumeRole(?:With(?:SAML|WebIdentity))?|TagSession|SetSourceIdentity|SetContext|[^*?]*[*?].*))$/i;
+
+function trustFrom(directory: Directory, document: string): Promise<string> {
+  const { statements } = requireTrustPolicy(document);
+  if (!statements.every(({ action }) => action.values.every((each) => TRUST_ACTION.test(each))))
+    throw malformedPolicy('AssumeRole policy may only specify STS AssumeRole actions.');
+  for (const statement of statements) requireLimitedTrust(statement);
+  return toPrincipalIds(directory, document);
+}
+
+export const createRole = onNew<CreateRoleRequest, unknown>(
+  'role',
+  'RoleName',
+  async (input, call, { directory }) => {
+    const { account, time: created } = call;
+    const { boundary, counted } = await boundaryFrom(directory, account, input.PermissionsBoundary);
+    const { value, change } = await directory.create('role', {
+      account,
+      name: input.RoleName,
+      path: input.Path ?? '/',
+      created,
+      tags: requireValidTags(input.Tags ?? []),
+      attached: [],
+      inline: {},
+      description: input.Description ?? '',
+      trust: await trustFrom(directory, input.AssumeRolePolicyDocument),
+      maxSession: input.MaxSessionDuration ?? DEFAULT_SESSION,
+      instanceProfiles: [],
+      boundary,
+    });
+    await call.commit(joinChanges(change, counted));
+    // AWS omits the default duration here, but includes it in GetRole.
+    const { MaxSessionDuration, ...shown } = await showRole(directory, value);
+    return { Role: { ...shown, ...(input.MaxSessionDuration !== undefined && { MaxSessionDuration }) } };
+  },
+);
+
+export const getRole = onNamed<'role', GetRoleRequest, unknown>(
+  'role',
+  'RoleName',
+  true,
+  async (_input, { value }, _call, iam) => ({ Role: await showUsedRole(iam, value) }),
+);
+
+export const updateRole = onNamed<'role', UpdateRoleRequest, object>(
+  'role',
+  'RoleName',
+  false,
+  async ({ Description, MaxSessionDuration }, role, call, { directory }) => {
+    const changes = {
+      ...(Description !== undefined && { description: Description }),
+      ...(MaxSessionDuration !== undefined && { maxSession: MaxSessionDuration }),
+    };
+    await call.commit(await directory.change('role', role, changes));
+    return {};
+  },
+);
+
+export const updateRoleDescription = onNamed<'role', UpdateRoleDescriptionRequest, unknown>(
+  'role',
+  'RoleName',
+  false,
+  async ({ Description: description }, role, call, { directory }) => {
+    await call.commit(await directory.change('role', role, { description }));
+    return { Role: await showRole(directory, { ...role.value, description }) };
+  },
+);
+
+export const updateAssumeRolePolicy = onNamed<'role', UpdateAssumeRolePolicyRequest, void>(
+  'role',
+  'RoleName',
+  false,
+  async ({ PolicyDocument }, role, call, { directory }) => {
+    const trust = await trustFrom(directory, PolicyDocument);
+    await call.commit(await directory.change('role', role, { trust }));
+  },
+);
+
+export const deleteRole = onNamed<'role', DeleteRoleRequest, void>(
+  'role',
+  'RoleName',
+  false,
+  async (_input, role, call, { directory }) => {
+    const { attached, inline, instanceProfiles, boundary } = role.value;
+    if (instanceProfiles.length > 0)
+      throw deleteConflict('Cannot delete entity, must remove roles from instance profile first.');
+    if (attached.length > 0) throw deleteConflict('Cannot delete entity, must detach all policies first.');
+    if (Object.keys(inline).length > 0)
+      throw deleteConflict('Cannot delete entity, must delete policies first.');
+    const released = await releasePolicy(directory, boundary, 'boundaries');
+    await call.commit(joinChanges(await directory.delete('role', role), released));
+  },
+);
+
+export const listRoles = onAccount<ListRolesRequest, unknown>(
+  true,
+  async (input, { account }, { directory }) => {
+    const { items, ...page } = await pageOf(
+      input,
+      (after) => directory.list(account, 'role', { path: input.PathPrefix, after }),
+      ({ value }) => value.name,
+    );
+    const roles = await Promise.all(items.map(({ value }) => showRole(directory, value)));
+    // Lists leave these out (IAM API reference, "ListRoles").
+    const shown = roles.map(({ PermissionsBoundary, Tags, ...role }) => role);
+    return { Roles: shown, ...page };
+  },
+);

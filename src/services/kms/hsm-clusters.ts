@@ -1,0 +1,31 @@
+/** The view of HSM clusters that custom key stores need. `server/` provides it. */
+import type { AccountRegion } from '../../core/ids.ts';
+import type { HsmAddress } from '../../hsm/client/connection.ts';
+import type { HsmState } from '../../hsm/protocol/values.ts';
+
+export interface HsmMember {
+  readonly id: string;
+  /** Its availability zone. */
+  readonly zone: string;
+  readonly address: HsmAddress;
+  /** Whether its CloudHSM state is ACTIVE and it currently responds. */
+  readonly serves: boolean;
+  /** The state that the HSM reports, or undefined if unknown. */
+  readonly state?: HsmState | undefined;
+}
+
+export interface HsmCluster {
+  readonly id: string;
+  /** The CloudHSM state. An active cluster is DEGRADED while none of its HSMs is serving. */
+  readonly state: string;
+  /** PEM of the customer's CA; undefined before the cluster is initialized. */
+  readonly trustAnchor: string | undefined;
+  /** SHA-256, hexadecimal. Clusters that share a backup history have the same fingerprint. */
+  readonly clusterCertificateFingerprint: string | undefined;
+  readonly hsms: readonly HsmMember[];
+}
+
+export interface HsmClusters {
+  /** Returns undefined if the cluster does not exist in this account and Region, or was deleted. */
+  find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
+}

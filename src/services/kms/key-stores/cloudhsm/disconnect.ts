@@ -1,0 +1,110 @@
+/**
+ * Disconnects a key store. The HSMs set the password of `kmsuser` to a random value that they do not keep, and sign a
+ * receipt; then Lockholm erases the old password. The state stays DISCONNECTING until every HSM of the cluster has
+ * changed it.
+ *
+ * A kill between the reply of the HSM and the commit loses the receipt. The HSMs then refuse the stored passwords,
+ * which are destroyed in any case, and the store records that there is no receipt.
+ */
+
+import { joinChanges } from '../../../../platform/database/table.ts';
+import {
+  type Credential,
+  type DiscardedCredential,
+  dropCredentials,
+  holdsCredential,
+  type KeyStoreRecord,
+  putKeyStore,
+  replaceKeyStore,
+  type StoredKeyStore,
+} from '../../key-store.ts';
+import type { AttemptTimer } from '../../timers.ts';
+import { commitWithStoreEvent } from './connect.ts';
+import { discardPasswordAt, discardPasswordAtRemaining } from './discard-password.ts';
+import type { ConnectionFailure } from './failures.ts';
+import { findLogin } from './find-login.ts';
+import type { StoreParts } from './stores.ts';
+
+/** The pause before the HSMs are asked again. */
+const RETRY_MS = 3_000;
+
+/** Runs the disconnect job, unless a later attempt superseded it. It is rescheduled while HSMs are unreachable. */
+export async function disconnectStore(timer: AttemptTimer, parts: StoreParts): Promise<void> {
+  const { account, region, storeId, attempt } = timer;
+  const stored = await parts.keyStores.get({ account, region }, storeId);
+  // An earlier run may have committed its change and then failed to erase the old password.
+  if (stored?.value.state !== 'DISCONNECTING' || stored.value.attempt !== attempt) return parts.erase();
+  const store = stored.value;
+  parts.connections.close(store);
+  if (store.credential.state === 'unheard') return askRemaining(stored, store.credential, parts);
+  if (!(await mayHaveLoggedIn(store, parts))) return finish(stored, store.credential, parts);
+  const found = await findLogin(store, parts, false);
+  if ('failure' in found) return withoutLogin(stored, found.failure, parts);
+  const credential = await discardPasswordAt(found.login, store);
+  if (credential.state === 'discarded') return finish(stored, credential, parts);
+  // Store the receipt before asking other HSMs.
+  await waitForMembers(stored, credential, parts.clock.now(), parts);
+}
+
+async function askRemaining(
+  stored: StoredKeyStore,
+  before: DiscardedCredential,
+  parts: StoreParts,
+): Promise<void> {
+  const credential = await discardPasswordAtRemaining(before, stored.value, parts);
+  if (credential.state === 'discarded') return finish(stored, credential, parts);
+  const { notReached } = credential;
+  parts.warn('disconnecting a key store is waiting for unreachable HSMs', {
+    store: stored.value.id,
+    hsms: notReached,
+  });
+  await waitForMembers(stored, credential, parts.clock.now() + RETRY_MS, parts);
+}
+
+const waitForMembers = (
+  stored: StoredKeyStore,
+  credential: DiscardedCredential,
+  until: number,
+  { rows, timers }: StoreParts,
+): Promise<void> =>
+  rows.commit(joinChanges(putKeyStore(stored, { credential }), timers.disconnectAt(stored.value, until)));
+
+/**
+ * A password from the tenant that was never used to log in still belongs to the tenant, and is kept for the next
+ * connect.
+ */
+async function mayHaveLoggedIn(store: KeyStoreRecord, { credentials }: StoreParts): Promise<boolean> {
+  if (!holdsCredential(store)) return false;
+  return store.credential.state === 'own' || (await credentials.find(store, 'next')) !== undefined;
+}
+
+/** If the HSMs refuse the stored passwords, or there are no HSMs, the store is disconnected. Otherwise it must wait. */
+async function withoutLogin(
+  stored: StoredKeyStore,
+  failure: ConnectionFailure,
+  parts: StoreParts,
+): Promise<void> {
+  const { code, passing } = failure;
+  const none = await hasNoHsm(stored.value, parts);
+  if ((!passing && code !== 'INTERNAL_ERROR') || none)
+    return finish(stored, { state: 'destroyed', since: stored.value.credential.since }, parts);
+  parts.warn('disconnecting a key store is waiting for a usable HSM', { store: stored.value.id, ...failure });
+  await parts.rows.commit(parts.timers.disconnectAt(stored.value, parts.clock.now() + RETRY_MS));
+}
+
+async function hasNoHsm(store: KeyStoreRecord, { clusters }: StoreParts): Promise<boolean> {
+  return ((await clusters.find(store, store.clusterId))?.hsms.length ?? 0) === 0;
+}
+
+/** Deletes the stored passwords, except one that still belongs to the tenant. */
+async function finish(stored: StoredKeyStore, credential: Credential, parts: StoreParts): Promise<void> {
+  const store: KeyStoreRecord = { ...stored.value, state: 'DISCONNECTED', credential };
+  const gone = credential.state === 'given' ? [] : (['current', 'next'] as const);
+  const change = joinChanges(replaceKeyStore(stored, store), await dropCredentials(parts.rows, store, gone));
+  const facts = {
+    credential: credential.state,
+    ...('receipt' in credential && { receipt: credential.receipt }),
+  };
+  await commitWithStoreEvent(store, 'CustomKeyStoreDisconnected', change, facts, parts);
+  await parts.erase();
+}

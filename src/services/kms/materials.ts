@@ -1,0 +1,101 @@
+/**
+ * Key material as stored: one row of table `material` per version, `<account>/<region>/<key id>/<material id>`, holding
+ * the token that only the engine opens. For a key in a custom key store only the location is stored, in the key's own
+ * row.
+ */
+
+import { encodeBinding } from '../../engine/protocol/binding.ts';
+import { encodeName, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { defineTable } from '../../platform/database/table.ts';
+import type { HsmMaterial, MaterialHandle } from './backend.ts';
+import { materialBinding } from './backends/engine.ts';
+import { invalidState } from './errors.ts';
+import {
+  accountRegionPrefix,
+  arnOf,
+  currentMaterial,
+  type KeyRecord,
+  type KeyStorePlacement,
+} from './key.ts';
+import type { MaybePromise } from './kms.ts';
+
+export interface MaterialRow {
+  /** Base64. */
+  readonly token: string;
+}
+export const materialTable = defineTable<MaterialRow>({ name: 'material' });
+
+/** Returns the table and id of the row that holds a material's token. */
+export const materialRowId = (
+  key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
+  materialId: string,
+): string => `${accountRegionPrefix(key)}${key.id}/${materialId}`;
+
+/** Resolves key material to the handles that backends accept, synchronously if its row is cached. */
+export class Materials {
+  readonly #rows: Rows;
+  /** Caches the decoded handle for each version of a material's row. */
+  readonly #handles = new WeakMap<MaterialRow, MaterialHandle>();
+  /** Caches the HSM handle for each version of a key's row. */
+  readonly #inStores = new WeakMap<KeyRecord, HsmMaterial>();
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  current(key: KeyRecord): MaybePromise<MaterialHandle> {
+    const found = this.find(key, currentMaterial(key).id);
+    return found instanceof Promise ? found.then((later) => present(key, later)) : present(key, found);
+  }
+
+  /** Returns undefined if the key has no such material, or it was destroyed. */
+  find(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {
+    if (key.inStore !== undefined) return this.#inStore(key, key.inStore, materialId);
+    const rowId = materialRowId(key, materialId);
+    const cached = this.#rows.peek(materialTable, rowId);
+    if (cached !== undefined) return this.#handle(key, materialId, cached);
+    return this.#rows
+      .get(materialTable, rowId)
+      .then((stored) => stored && this.#handle(key, materialId, stored));
+  }
+
+  #handle(key: KeyRecord, materialId: string, stored: Stored<MaterialRow>): MaterialHandle {
+    const known = this.#handles.get(stored.value);
+    if (known !== undefined) return known;
+    const handle: MaterialHandle = {
+      backend: 'engine',
+      keyArn: arnOf(key),
+      materialId,
+      binding: encodeBinding(materialBinding(key, materialId)),
+      token: Buffer.from(stored.value.token, 'base64'),
+    };
+    this.#handles.set(stored.value, handle);
+    return handle;
+  }
+
+  #inStore(key: KeyRecord, inStore: KeyStorePlacement, materialId: string): HsmMaterial | undefined {
+    if (!key.materials.some(({ id }) => id === materialId)) return undefined;
+    const known = this.#inStores.get(key);
+    if (known !== undefined) return known;
+    const { account, region } = key;
+    const handle: HsmMaterial = {
+      backend: 'hsm',
+      keyArn: arnOf(key),
+      materialId,
+      store: { account, region, id: inStore.id },
+      handle: inStore.handle,
+      name: encodeName(SCHEME_HSM, { account, keyId: key.id, materialId }),
+    };
+    this.#inStores.set(key, handle);
+    return handle;
+  }
+}
+
+function present(key: KeyRecord, handle: MaterialHandle | undefined): MaterialHandle {
+  // The material was deleted since the key's row was read.
+  if (handle === undefined && key.origin === 'EXTERNAL')
+    throw invalidState(`${arnOf(key)} is pending import.`);
+  if (handle === undefined) throw new Error(`the current material of key ${key.id} is not in the store`);
+  return handle;
+}

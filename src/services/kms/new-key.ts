@@ -1,0 +1,94 @@
+/** Builds the rows of a new key: its own and, unless its material will be imported, its first material and lineage. */
+
+import { type AccountRegion, type KeyId, newKeyId } from '../../core/ids.ts';
+import type { KeyKind } from '../../core/key-specs.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import { putNewKey } from './change.ts';
+import type { KeyRecord } from './key.ts';
+import { keyStoreTable, type StoredKeyStore } from './key-store.ts';
+import type { Kms } from './kms.ts';
+import { recordGeneratedInHsm } from './lineage.ts';
+import { materialIdOf, putMaterial, type When } from './new-material.ts';
+import { DEFAULT_ROTATION_DAYS, rotationDue } from './rules/rotation.ts';
+
+export const SYMMETRIC = { keySpec: 'SYMMETRIC_DEFAULT', usage: 'ENCRYPT_DECRYPT' } as const;
+
+export type NewKeyTraits = AccountRegion &
+  KeyKind &
+  Pick<KeyRecord, 'manager' | 'description' | 'multiRegion' | 'policy' | 'tags'> & {
+    /** Default: a random id. */
+    readonly id?: KeyId;
+  };
+
+/** The delay before checking for an orphaned HSM key. It exceeds the duration of any CreateKey call. */
+const ORPHAN_MS = 10 * 60_000;
+
+/** Generates a key of origin AWS_KMS, and returns the change that stores it. `rotate` enables automatic rotation. */
+export async function newKey(
+  kms: Kms,
+  traits: NewKeyTraits,
+  when: When,
+  rotate = false,
+): Promise<{ readonly record: KeyRecord; readonly change: RowsChange }> {
+  const base = { id: newKeyId(traits.multiRegion), ...traits, origin: 'AWS_KMS' } as const;
+  const made = await kms.generator.create(base);
+  const record: KeyRecord = {
+    ...base,
+    created: when.time,
+    state: 'Enabled',
+    materials: [{ id: materialIdOf(made), created: when.time, state: 'CURRENT' }],
+    ...unrotated(rotate, when),
+  };
+  return { record, change: joinChanges(putNewKey(record), putMaterial(record, made, when)) };
+}
+
+/** Builds a key of origin EXTERNAL, whose material is still to be imported. */
+export function newEmptyKey(traits: NewKeyTraits, when: When) {
+  const record: KeyRecord = {
+    id: newKeyId(traits.multiRegion),
+    ...traits,
+    origin: 'EXTERNAL',
+    created: when.time,
+    state: 'PendingImport',
+    materials: [],
+    ...unrotated(false, when),
+  };
+  return { record, change: putNewKey(record) };
+}
+
+/** Generates a key in the HSMs of a custom key store, and returns the change that records it. */
+export async function newKeyInStore(
+  kms: Kms,
+  traits: NewKeyTraits,
+  store: StoredKeyStore,
+  when: When,
+): Promise<{ readonly record: KeyRecord; readonly change: RowsChange }> {
+  const id = traits.id ?? newKeyId(false);
+  // Schedule the cleanup first, in case the key is created in the HSMs but its row is never committed.
+  await kms.rows.commit(kms.timers.dropOrphanAt(store.value, id, when.time + ORPHAN_MS));
+  const { materialId, handle, lineage } = await kms.storeBackend.create(store.value, id);
+  const record: KeyRecord = {
+    id,
+    ...traits,
+    origin: 'AWS_CLOUDHSM',
+    inStore: { id: store.value.id, handle, lineage, heldSince: kms.events.begin().time },
+    created: when.time,
+    state: 'Enabled',
+    materials: [{ id: materialIdOf({ materialId }), created: when.time, state: 'CURRENT' }],
+    ...unrotated(false, when),
+  };
+  // Fail the commit if the store has changed meanwhile, for example by a disconnect.
+  const unchanged = keyStoreTable.expect(store);
+  const made = recordGeneratedInHsm(record, materialId, { clusterId: store.value.clusterId, lineage }, when);
+  return { record, change: joinChanges(putNewKey(record), made, unchanged) };
+}
+
+const unrotated = (enabled: boolean, { time }: When) => ({
+  rotation: {
+    enabled,
+    periodInDays: DEFAULT_ROTATION_DAYS,
+    next: rotationDue(time, DEFAULT_ROTATION_DAYS),
+  },
+  onDemandRotations: 0,
+});

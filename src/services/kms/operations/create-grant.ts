@@ -1,0 +1,75 @@
+import type { CreateGrantRequest, CreateGrantResponse } from '../../../core/shapes/kms.ts';
+import type { GrantRecord } from '../grants.ts';
+import { onKey } from '../handler.ts';
+import { arnOf } from '../key.ts';
+import {
+  grantId,
+  grantToken,
+  requireCompatibleKey,
+  requirePrincipal,
+  requireValidGrant,
+} from '../rules/grants.ts';
+import { throwDryRunSucceeded } from '../rules/key-use.ts';
+
+/** KMS API reference, "CreateGrant". Repeating a named grant creates nothing, but returns a new token. */
+export const createGrant = onKey<CreateGrantRequest, CreateGrantResponse>({
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  state: 'enabled',
+  action: 'kms:CreateGrant',
+  readOnly: false,
+  audit: [
+    'KeyId',
+    'GranteePrincipal',
+    'GranteeServicePrincipal',
+    'RetiringPrincipal',
+    'RetiringServicePrincipal',
+    'Operations',
+    'Constraints',
+    'Name',
+    'DryRun',
+  ],
+  conditions: {
+    'kms:GrantOperations': 'Operations',
+    'kms:GranteePrincipal': 'GranteePrincipal',
+    'kms:GranteeServicePrincipal': 'GranteeServicePrincipal',
+    'kms:RetiringPrincipal': 'RetiringPrincipal',
+    'kms:RetiringServicePrincipal': 'RetiringServicePrincipal',
+  },
+  check: requireValidGrant,
+  async run(input, call, stored, kms) {
+    const { value: key } = stored;
+    requireCompatibleKey(input, key);
+    const {
+      GranteePrincipal,
+      GranteeServicePrincipal = '',
+      RetiringPrincipal,
+      RetiringServicePrincipal,
+    } = input;
+    const grantee =
+      GranteePrincipal === undefined
+        ? GranteeServicePrincipal
+        : await requirePrincipal(GranteePrincipal, kms);
+    const retirer =
+      RetiringPrincipal === undefined
+        ? RetiringServicePrincipal
+        : await requirePrincipal(RetiringPrincipal, kms);
+    if (input.DryRun === true) throwDryRunSucceeded();
+    const facts: Omit<GrantRecord, 'id' | 'created'> = {
+      account: key.account,
+      region: key.region,
+      keyId: key.id,
+      name: input.Name ?? '',
+      grantee,
+      ...(retirer !== undefined && { retirer }),
+      operations: [...new Set(input.Operations)].sort(),
+      ...(input.Constraints !== undefined && { constraints: input.Constraints }),
+      issuer: call.account,
+    };
+    const id = grantId(key, facts, call.eventId);
+    call.record.responseElements = { keyId: arnOf(key), grantId: id };
+    if ((await kms.grants.find(key, key.id, id)) === undefined)
+      await call.commit(await kms.grants.create(stored, { id, created: call.time, ...facts }));
+    return { GrantId: id, GrantToken: grantToken(key, id, call.requestId), KeyOrigin: key.origin };
+  },
+});

@@ -1,0 +1,23 @@
+import type { DecapsulateRequest, DecapsulateResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { hideDecryptionCause, throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+
+/** KMS API reference, "Decapsulate". A ciphertext for another key yields a pseudorandom secret. */
+export const decapsulate = onKey<DecapsulateRequest, DecapsulateResponse, 'ENCAPSULATE_DECAPSULATE'>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'ENCAPSULATE_DECAPSULATE',
+  state: 'enabled',
+  algorithm: 'EncapsulationAlgorithm',
+  action: 'kms:Decapsulate',
+  readOnly: true,
+  audit: ['KeyId', 'EncapsulationAlgorithm', 'DryRun'],
+  conditions: { 'kms:EncapsulationAlgorithm': 'EncapsulationAlgorithm' },
+  async run(input, call, { value: key }, kms) {
+    const request = { use: 'decapsulate', ciphertext: input.SharedSecretCiphertextBlob } as const;
+    const { reply, use } = await hideDecryptionCause(useCurrentMaterial(key, request, call, kms));
+    if (input.DryRun === true) return throwDryRunSucceeded();
+    const { EncapsulationAlgorithm } = input;
+    return { KeyId: use.keyArn, SharedSecret: reply.sharedSecret, EncapsulationAlgorithm };
+  },
+});

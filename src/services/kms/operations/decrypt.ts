@@ -1,0 +1,45 @@
+import type { DecryptRequest, DecryptResponse } from '../../../core/shapes/kms.ts';
+import { custom } from '../handler.ts';
+import { materialIdMember } from '../responses/material-id-member.ts';
+import {
+  type CiphertextSource,
+  findCiphertextSource,
+  requireMaterial,
+  requireUsableKey,
+  sourceTarget,
+} from '../rules/ciphertext-source.ts';
+import { decryptionRequest } from '../rules/encryption.ts';
+import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
+import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+
+/** KMS API reference, "Decrypt". A symmetric ciphertext names its key; KeyId, when given, must agree. */
+export const decrypt = custom<DecryptRequest, DecryptResponse, CiphertextSource>({
+  action: 'kms:Decrypt',
+  readOnly: true,
+  audit: ['KeyId', 'EncryptionAlgorithm', 'EncryptionContext', 'DryRun', 'DryRunModifiers'],
+  conditions: {
+    'kms:EncryptionAlgorithm': 'EncryptionAlgorithm',
+    'kms:EncryptionContext': 'EncryptionContext',
+  },
+  find: (input, call, kms) => findCiphertextSource(input, call, kms),
+  targets: (source) => [sourceTarget(source, 'kms:Decrypt')],
+  async run(input, call, source, kms) {
+    const key = requireUsableKey(source, 'Decrypt', call);
+    if (source.ciphertext === undefined) return throwDryRunSucceeded();
+    const material = await requireMaterial(source, key, kms);
+    const { EncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT', EncryptionContext: context } = input;
+    const check = input.DryRun === true;
+    const recipient = await verifyRecipient(input.Recipient, call, kms);
+    const request = { ...decryptionRequest({ algorithm, context }, source.ciphertext, check), ...recipient };
+    const { reply, use } = await hideDecryptionCause(kms.backend.use(material, request));
+    if (check) return throwDryRunSucceeded();
+    call.record.uses.push(use);
+    return {
+      KeyId: use.keyArn,
+      ...secretMember('Plaintext', reply.plaintext, recipient),
+      EncryptionAlgorithm: algorithm,
+      ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
+      KeyOrigin: key.origin,
+    };
+  },
+});

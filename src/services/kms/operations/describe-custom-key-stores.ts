@@ -1,0 +1,47 @@
+import type {
+  CustomKeyStoresListEntry,
+  DescribeCustomKeyStoresRequest,
+  DescribeCustomKeyStoresResponse,
+} from '../../../core/shapes/kms.ts';
+import { storeNotFound, validationError } from '../errors.ts';
+import { onAccount } from '../handler.ts';
+import type { KeyStoreRecord } from '../key-store.ts';
+import { listingIn, pageOf } from '../responses/paging.ts';
+
+/** KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is named. */
+export const describeCustomKeyStores = onAccount<
+  DescribeCustomKeyStoresRequest,
+  DescribeCustomKeyStoresResponse
+>({
+  action: 'kms:DescribeCustomKeyStores',
+  readOnly: true,
+  audit: ['CustomKeyStoreId', 'CustomKeyStoreName', 'Limit', 'Marker'],
+  async run(input, call, kms) {
+    const { CustomKeyStoreId: id, CustomKeyStoreName: name } = input;
+    if (id !== undefined && name !== undefined)
+      throw validationError('CustomKeyStoreId and CustomKeyStoreName cannot both be specified.');
+    const all = (await kms.keyStores.all(call)).map(({ value }) => value);
+    const found = all.filter((store) => store.id === (id ?? store.id) && store.name === (name ?? store.name));
+    if ((id ?? name) !== undefined && found.length === 0) throw storeNotFound();
+    const { items, ...rest } = await pageOf(
+      found,
+      listingIn(call, 'custom key stores'),
+      input,
+      { default: 1000, max: 1000 },
+      (store) => store.id,
+    );
+    return { CustomKeyStores: items.map(keyStoreListEntry), ...rest };
+  },
+});
+
+/** A custom key store as DescribeCustomKeyStores returns it. */
+const keyStoreListEntry = (store: KeyStoreRecord): CustomKeyStoresListEntry => ({
+  CustomKeyStoreId: store.id,
+  CustomKeyStoreName: store.name,
+  CloudHsmClusterId: store.clusterId,
+  TrustAnchorCertificate: store.trustAnchor,
+  ConnectionState: store.state,
+  ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
+  CreationDate: store.created,
+  CustomKeyStoreType: store.type,
+});

@@ -1,0 +1,19 @@
+import type { DisableKeyRotationRequest } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { replaceWithRelatedKeys } from '../related-keys.ts';
+
+/** KMS API reference, "DisableKeyRotation". It also succeeds for keys that cannot rotate. */
+export const disableKeyRotation = onKey<DisableKeyRotationRequest, void>({
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  origins: ['AWS_KMS'],
+  state: 'enabled',
+  primaryOnly: true,
+  action: 'kms:DisableKeyRotation',
+  readOnly: false,
+  audit: ['KeyId'],
+  async run(_input, call, key, kms) {
+    const rotation = { ...key.value.rotation, enabled: false };
+    if (key.value.rotation.enabled) await call.commit(await replaceWithRelatedKeys(key, { rotation }, kms));
+  },
+});

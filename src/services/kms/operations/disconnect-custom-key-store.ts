@@ -1,0 +1,31 @@
+import type {
+  DisconnectCustomKeyStoreRequest,
+  DisconnectCustomKeyStoreResponse,
+} from '../../../core/shapes/kms.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { onStore } from '../handler.ts';
+import { replaceKeyStore } from '../key-store.ts';
+import { requireConnection } from '../rules/key-stores.ts';
+
+/**
+ * KMS API reference, "DisconnectCustomKeyStore". The store's keys are unusable once the call returns. The state stays
+ * DISCONNECTING until the HSMs have discarded Lockholm's password.
+ */
+export const disconnectCustomKeyStore = onStore<
+  DisconnectCustomKeyStoreRequest,
+  DisconnectCustomKeyStoreResponse
+>({
+  action: 'kms:DisconnectCustomKeyStore',
+  readOnly: false,
+  audit: ['CustomKeyStoreId'],
+  async run(_input, call, stored, kms) {
+    const { error: _, ...store } = stored.value;
+    requireConnection(store, call.operation, ['CONNECTED', 'CONNECTING', 'FAILED']);
+    const disconnecting = { ...store, state: 'DISCONNECTING', attempt: call.eventId } as const;
+    await call.commit(
+      joinChanges(replaceKeyStore(stored, disconnecting), kms.timers.disconnectAt(disconnecting, call.time)),
+    );
+    kms.wake();
+    return {};
+  },
+});

@@ -1,0 +1,27 @@
+import type { EnableKeyRotationRequest } from '../../../core/shapes/kms.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { onKey } from '../handler.ts';
+import { replaceWithRelatedKeys } from '../related-keys.ts';
+import { DEFAULT_ROTATION_DAYS, rotationDue } from '../rules/rotation.ts';
+
+/** KMS API reference, "EnableKeyRotation". Each call sets the period and restarts it. */
+export const enableKeyRotation = onKey<EnableKeyRotationRequest, void>({
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  origins: ['AWS_KMS'],
+  state: 'enabled',
+  primaryOnly: true,
+  rotates: true,
+  action: 'kms:EnableKeyRotation',
+  readOnly: false,
+  conditions: { 'kms:RotationPeriodInDays': 'RotationPeriodInDays' },
+  audit: ['KeyId', 'RotationPeriodInDays'],
+  async run(input, call, key, kms) {
+    const periodInDays = input.RotationPeriodInDays ?? DEFAULT_ROTATION_DAYS;
+    const next = rotationDue(call.time, periodInDays);
+    const rotation = { enabled: true, periodInDays, next };
+    await call.commit(
+      joinChanges(await replaceWithRelatedKeys(key, { rotation }, kms), kms.timers.rotateAt(key.value, next)),
+    );
+  },
+});

@@ -1,0 +1,30 @@
+import type { EncryptRequest, EncryptResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { encryptionRequest, requirePlaintextSize } from '../rules/encryption.ts';
+import { throwDryRunSucceeded } from '../rules/key-use.ts';
+
+/** KMS API reference, "Encrypt". The plaintext has 1 to 4,096 bytes; RSA keys have a lower limit. */
+export const encrypt = onKey<EncryptRequest, EncryptResponse, 'ENCRYPT_DECRYPT'>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'ENCRYPT_DECRYPT',
+  state: 'enabled',
+  algorithm: 'EncryptionAlgorithm',
+  action: 'kms:Encrypt',
+  readOnly: true,
+  audit: ['KeyId', 'EncryptionAlgorithm', 'EncryptionContext', 'DryRun'],
+  conditions: {
+    'kms:EncryptionAlgorithm': 'EncryptionAlgorithm',
+    'kms:EncryptionContext': 'EncryptionContext',
+  },
+  async run(input, call, { value: key }, kms) {
+    const { Plaintext: plaintext, EncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT' } = input;
+    const how = encryptionRequest({ algorithm, context: input.EncryptionContext });
+    requirePlaintextSize(key, algorithm, plaintext.length);
+    if (input.DryRun === true) return throwDryRunSucceeded();
+    const material = await kms.materials.current(key);
+    const { reply, use } = await kms.backend.use(material, { ...how, plaintext });
+    call.record.uses.push(use);
+    return { CiphertextBlob: reply.ciphertext, KeyId: use.keyArn, EncryptionAlgorithm: algorithm };
+  },
+});

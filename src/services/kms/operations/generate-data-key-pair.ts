@@ -1,0 +1,40 @@
+import type { GenerateDataKeyPairRequest, GenerateDataKeyPairResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { materialIdMember } from '../responses/material-id-member.ts';
+import { generateDataKeyPairUnder } from '../rules/data-key.ts';
+import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+
+/** KMS API reference, "GenerateDataKeyPair". */
+export const generateDataKeyPair = onKey<
+  GenerateDataKeyPairRequest,
+  GenerateDataKeyPairResponse,
+  'ENCRYPT_DECRYPT'
+>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'ENCRYPT_DECRYPT',
+  state: 'enabled',
+  action: 'kms:GenerateDataKeyPair',
+  readOnly: true,
+  audit: ['KeyId', 'KeyPairSpec', 'EncryptionContext', 'DryRun'],
+  conditions: {
+    'kms:DataKeyPairSpec': 'KeyPairSpec',
+    'kms:EncryptionContext': 'EncryptionContext',
+  },
+  async run(input, call, { value: key }, kms) {
+    const recipient = await verifyRecipient(input.Recipient, call, kms);
+    const { reply, use } = await generateDataKeyPairUnder(key, input, call, kms, {
+      ...recipient,
+      withPlaintext: true,
+    });
+    return {
+      PrivateKeyCiphertextBlob: reply.ciphertext,
+      ...secretMember('PrivateKeyPlaintext', reply.plaintext, recipient),
+      PublicKey: reply.publicKey,
+      KeyId: use.keyArn,
+      KeyPairSpec: input.KeyPairSpec,
+      ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
+      KeyOrigin: key.origin,
+    };
+  },
+});

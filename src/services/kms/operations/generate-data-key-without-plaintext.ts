@@ -1,0 +1,33 @@
+import type {
+  GenerateDataKeyWithoutPlaintextRequest,
+  GenerateDataKeyWithoutPlaintextResponse,
+} from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { materialIdMember } from '../responses/material-id-member.ts';
+import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
+
+/** KMS API reference, "GenerateDataKeyWithoutPlaintext": the data key leaves the engine only encrypted. */
+export const generateDataKeyWithoutPlaintext = onKey<
+  GenerateDataKeyWithoutPlaintextRequest,
+  GenerateDataKeyWithoutPlaintextResponse,
+  'ENCRYPT_DECRYPT'
+>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'ENCRYPT_DECRYPT',
+  state: 'enabled',
+  action: 'kms:GenerateDataKeyWithoutPlaintext',
+  readOnly: true,
+  audit: ['KeyId', 'KeySpec', 'NumberOfBytes', 'EncryptionContext', 'DryRun'],
+  conditions: { 'kms:EncryptionContext': 'EncryptionContext' },
+  check: requireOneLength,
+  async run(input, call, { value: key }, kms) {
+    const { reply, use } = await generateDataKeyUnder(key, input, call, kms, { withPlaintext: false });
+    return {
+      CiphertextBlob: reply.ciphertext,
+      KeyId: use.keyArn,
+      ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
+      KeyOrigin: key.origin,
+    };
+  },
+});

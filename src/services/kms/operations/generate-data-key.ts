@@ -1,0 +1,32 @@
+import type { GenerateDataKeyRequest, GenerateDataKeyResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { materialIdMember } from '../responses/material-id-member.ts';
+import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
+import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+
+/** KMS API reference, "GenerateDataKey". */
+export const generateDataKey = onKey<GenerateDataKeyRequest, GenerateDataKeyResponse, 'ENCRYPT_DECRYPT'>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'ENCRYPT_DECRYPT',
+  state: 'enabled',
+  action: 'kms:GenerateDataKey',
+  readOnly: true,
+  audit: ['KeyId', 'KeySpec', 'NumberOfBytes', 'EncryptionContext', 'DryRun'],
+  conditions: { 'kms:EncryptionContext': 'EncryptionContext' },
+  check: requireOneLength,
+  async run(input, call, { value: key }, kms) {
+    const recipient = await verifyRecipient(input.Recipient, call, kms);
+    const { reply, use } = await generateDataKeyUnder(key, input, call, kms, {
+      ...recipient,
+      withPlaintext: true,
+    });
+    return {
+      CiphertextBlob: reply.ciphertext,
+      ...secretMember('Plaintext', reply.plaintext, recipient),
+      KeyId: use.keyArn,
+      ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
+      KeyOrigin: key.origin,
+    };
+  },
+});

@@ -1,0 +1,21 @@
+import type { GenerateMacRequest, GenerateMacResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+
+/** KMS API reference, "GenerateMac". A key has one algorithm. */
+export const generateMac = onKey<GenerateMacRequest, GenerateMacResponse, 'GENERATE_VERIFY_MAC'>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'GENERATE_VERIFY_MAC',
+  state: 'enabled',
+  algorithm: 'MacAlgorithm',
+  action: 'kms:GenerateMac',
+  readOnly: true,
+  audit: ['KeyId', 'MacAlgorithm', 'DryRun'],
+  conditions: { 'kms:MacAlgorithm': 'MacAlgorithm' },
+  async run({ Message: message, MacAlgorithm, DryRun }, call, { value: key }, kms) {
+    if (DryRun === true) return throwDryRunSucceeded();
+    const { reply, use } = await useCurrentMaterial(key, { use: 'generateMac', message }, call, kms);
+    return { KeyId: use.keyArn, Mac: reply.mac, MacAlgorithm };
+  },
+});

@@ -1,0 +1,22 @@
+import type { GenerateRandomRequest, GenerateRandomResponse } from '../../../core/shapes/kms.ts';
+import { validationError } from '../errors.ts';
+import { onAccount } from '../handler.ts';
+import { connectedStore } from '../rules/key-stores.ts';
+import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+
+/** KMS API reference, "GenerateRandom". Returns 1 to 1,024 bytes, from an HSM if a custom key store is named. */
+export const generateRandom = onAccount<GenerateRandomRequest, GenerateRandomResponse>({
+  action: 'kms:GenerateRandom',
+  readOnly: true,
+  audit: ['NumberOfBytes', 'CustomKeyStoreId'],
+  async run(input, call, kms) {
+    if (input.NumberOfBytes === undefined) throw validationError('NumberOfBytes is required.');
+    const recipient = await verifyRecipient(input.Recipient, call, kms);
+    if (input.CustomKeyStoreId === undefined)
+      return secretMember('Plaintext', await kms.random(input.NumberOfBytes, recipient.recipient), recipient);
+    const store = await connectedStore(input.CustomKeyStoreId, call, kms);
+    const random = await kms.storeBackend.random(store.value, input.NumberOfBytes);
+    const given = recipient.recipient ? await kms.envelope(random, recipient.recipient) : random;
+    return secretMember('Plaintext', given, recipient);
+  },
+});

@@ -1,0 +1,35 @@
+import type { ListGrantsRequest, ListGrantsResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { grantListEntry } from '../responses/grant-list-entry.ts';
+import { page } from '../responses/paging.ts';
+import { requirePrincipal } from '../rules/grants.ts';
+
+/** KMS API reference, "ListGrants". */
+export const listGrants = onKey<ListGrantsRequest, ListGrantsResponse>({
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  state: 'any',
+  action: 'kms:ListGrants',
+  readOnly: true,
+  audit: ['KeyId', 'GrantId', 'GranteePrincipal', 'GranteeServicePrincipal', 'Limit', 'Marker'],
+  async run(input, _call, { value: key }, kms) {
+    const { GrantId: id, GranteePrincipal: arn, GranteeServicePrincipal: service } = input;
+    const grantee = arn === undefined ? service : await requirePrincipal(arn, kms);
+    const { items, ...rest } = await page(
+      `grants of ${key.id}`,
+      input,
+      { default: 50, max: 100 },
+      (after, limit) =>
+        kms.grants.list(
+          key,
+          after,
+          limit,
+          (grant) =>
+            (id === undefined || grant.id === id) && (grantee === undefined || grant.grantee === grantee),
+        ),
+      (grant) => grant.id,
+    );
+    const Grants = await Promise.all(items.map((grant) => grantListEntry(grant, kms)));
+    return { Grants, GrantCount: items.length, ...rest };
+  },
+});

@@ -1,0 +1,21 @@
+import type { RevokeGrantRequest } from '../../../core/shapes/kms.ts';
+import { notFound } from '../errors.ts';
+import { onKey } from '../handler.ts';
+import { throwDryRunSucceeded } from '../rules/key-use.ts';
+
+/** KMS API reference, "RevokeGrant". The revocation takes effect with the next call. */
+export const revokeGrant = onKey<RevokeGrantRequest, void>({
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  state: 'any',
+  action: 'kms:RevokeGrant',
+  readOnly: false,
+  audit: ['KeyId', 'GrantId', 'DryRun'],
+  async run({ GrantId, DryRun }, call, key, kms) {
+    const grant = await kms.grants.find(key.value, key.value.id, GrantId);
+    if (grant === undefined) throw notFound(`Grant ID ${GrantId} not found`);
+    if (DryRun === true) throwDryRunSucceeded();
+    call.record.additionalEventData = { grantId: GrantId };
+    await call.commit(await kms.grants.drop(key, grant));
+  },
+});

@@ -1,0 +1,36 @@
+import type { RotateKeyOnDemandRequest, RotateKeyOnDemandResponse } from '../../../core/shapes/kms.ts';
+import { onKey } from '../handler.ts';
+import { arnOf, currentMaterial } from '../key.ts';
+import { relatedArns } from '../related-keys.ts';
+import { requireOnDemandRotationLeft, rotateMaterial, rotateToPendingMaterial } from '../rules/rotation.ts';
+
+/**
+ * KMS API reference, "RotateKeyOnDemand". Does not move the automatic schedule. A key with imported material switches
+ * to the material that is pending rotation.
+ */
+export const rotateKeyOnDemand = onKey<RotateKeyOnDemandRequest, RotateKeyOnDemandResponse>({
+  key: 'KeyId',
+  forms: 'id-or-arn',
+  origins: ['AWS_KMS', 'EXTERNAL'],
+  state: 'enabled',
+  primaryOnly: true,
+  rotates: true,
+  action: 'kms:RotateKeyOnDemand',
+  readOnly: false,
+  audit: ['KeyId'],
+  async run(_input, call, stored, kms) {
+    requireOnDemandRotationLeft(stored.value);
+    const { key, change } =
+      stored.value.origin === 'EXTERNAL'
+        ? await rotateToPendingMaterial(stored, kms, call)
+        : await rotateMaterial(kms, stored, 'ON_DEMAND', call);
+    call.record.additionalEventData = {
+      rotationType: 'ON_DEMAND',
+      previousKeyMaterialId: currentMaterial(stored.value).id,
+      currentKeyMaterialId: currentMaterial(key).id,
+    };
+    call.record.resources.push(...relatedArns(key));
+    await call.commit(change);
+    return { KeyId: arnOf(key) };
+  },
+});

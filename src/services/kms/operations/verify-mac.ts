@@ -1,0 +1,23 @@
+import type { VerifyMacRequest, VerifyMacResponse } from '../../../core/shapes/kms.ts';
+import { invalidMac } from '../errors.ts';
+import { onKey } from '../handler.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+
+/** KMS API reference, "VerifyMac". An invalid MAC is an error, never `MacValid: false`. */
+export const verifyMac = onKey<VerifyMacRequest, VerifyMacResponse, 'GENERATE_VERIFY_MAC'>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'GENERATE_VERIFY_MAC',
+  state: 'enabled',
+  algorithm: 'MacAlgorithm',
+  action: 'kms:VerifyMac',
+  readOnly: true,
+  audit: ['KeyId', 'MacAlgorithm', 'DryRun'],
+  conditions: { 'kms:MacAlgorithm': 'MacAlgorithm' },
+  async run({ Message: message, Mac: mac, MacAlgorithm, DryRun }, call, { value: key }, kms) {
+    const { reply, use } = await useCurrentMaterial(key, { use: 'verifyMac', message, mac }, call, kms);
+    if (!reply.valid) throw invalidMac();
+    if (DryRun === true) return throwDryRunSucceeded();
+    return { KeyId: use.keyArn, MacValid: true, MacAlgorithm };
+  },
+});

@@ -1,0 +1,26 @@
+import type { VerifyRequest, VerifyResponse } from '../../../core/shapes/kms.ts';
+import { invalidSignature } from '../errors.ts';
+import { onKey } from '../handler.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+import { signingInput } from '../rules/signing.ts';
+
+/** KMS API reference, "Verify". An invalid signature is an error, never `SignatureValid: false`. */
+export const verify = onKey<VerifyRequest, VerifyResponse, 'SIGN_VERIFY'>({
+  key: 'KeyId',
+  forms: 'any',
+  usage: 'SIGN_VERIFY',
+  state: 'enabled',
+  algorithm: 'SigningAlgorithm',
+  action: 'kms:Verify',
+  readOnly: true,
+  audit: ['KeyId', 'SigningAlgorithm', 'MessageType', 'DryRun'],
+  conditions: { 'kms:SigningAlgorithm': 'SigningAlgorithm', 'kms:MessageType': 'MessageType' },
+  async run(input, call, { value: key }, kms) {
+    const request = { use: 'verify', ...signingInput(key, input), signature: input.Signature } as const;
+    const { reply, use } = await useCurrentMaterial(key, request, call, kms);
+    if (!reply.valid) throw invalidSignature();
+    if (input.DryRun === true) return throwDryRunSucceeded();
+    const { SigningAlgorithm } = input;
+    return { KeyId: use.keyArn, SignatureValid: true, SigningAlgorithm, KeyOrigin: key.origin };
+  },
+});

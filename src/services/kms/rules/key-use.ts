@@ -1,0 +1,49 @@
+/** Code shared by the cryptographic operations. */
+import { canonicalContext, type EncryptionContext } from '../../../core/encryption-context.ts';
+import { EngineError } from '../../../engine/protocol/messages.ts';
+import type { KeyWith, UseName, UseReply, UseRequest } from '../backend.ts';
+import { dryRunSucceeded, invalidCiphertext, validationError } from '../errors.ts';
+import type { Kms, KmsCall } from '../kms.ts';
+
+/** Uses the key's current material, and records the use in the call's event. */
+export async function useCurrentMaterial<N extends UseName>(
+  key: KeyWith<N>,
+  request: UseRequest<N>,
+  call: KmsCall,
+  kms: Kms,
+): Promise<UseReply<N>> {
+  const material = await kms.materials.current(key);
+  const used = await kms.backend.use(material, request);
+  call.record.uses.push(used.use);
+  return used;
+}
+
+/** Two such contexts fit the limit on values in a request, so every new ciphertext can be decrypted and re-encrypted. */
+const MAX_CONTEXT_PAIRS = 4096;
+
+/**
+ * Encodes the context of a new ciphertext, and refuses empty values as AWS does. Decryption still accepts them, because
+ * existing ciphertexts may have them.
+ */
+export function encodeNewContext(context: EncryptionContext | undefined): Buffer {
+  const values = context === undefined ? [] : Object.values(context);
+  if (values.length > MAX_CONTEXT_PAIRS)
+    throw validationError(`An EncryptionContext can have at most ${MAX_CONTEXT_PAIRS} pairs.`);
+  if (values.includes('')) throw validationError('Invalid EncryptionContext');
+  return canonicalContext(context);
+}
+
+/** Ends a dry run that passed all checks, by throwing DryRunOperationException. */
+export function throwDryRunSucceeded(): never {
+  throw dryRunSucceeded();
+}
+
+/** Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. */
+export async function hideDecryptionCause<T>(work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof EngineError && error.code === 'invalid-ciphertext') throw invalidCiphertext();
+    throw error;
+  }
+}

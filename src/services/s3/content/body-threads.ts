@@ -1,0 +1,208 @@
+/**
+ * Writes large bodies on worker threads. MD5, checksums and AES are slower than the network, so a single thread would
+ * limit all uploads to the speed of one processor core.
+ */
+import { availableParallelism } from 'node:os';
+import { Worker } from 'node:worker_threads';
+import { programFile } from '../../../core/program-file.ts';
+import type { BodyDigests } from '../requests/digests.ts';
+import type { BodyWriter, BodyWriterOptions } from './body-writer.ts';
+
+/** A body reaches its thread through a ring of slots in shared memory. */
+const SLOTS = 4;
+const SLOT_SIZE = 256 * 1024;
+/** Each thread takes several MiB of memory. */
+const THREADS_MAX = 8;
+
+/** The requests for the body `id`, in the order in which they are sent. `write` refers to a range of `memory`. */
+export type BodyRequest = { readonly id: number } & (
+  | { readonly do: 'create'; readonly options: BodyWriterOptions; readonly memory: SharedArrayBuffer }
+  | { readonly do: 'write'; readonly start: number; readonly size: number }
+  | { readonly do: 'digests' }
+  | { readonly do: 'finish'; readonly sealedManifest: Uint8Array }
+  | { readonly do: 'abort' }
+);
+
+/** There is one reply to each request, in the same order. */
+export interface BodyReply {
+  readonly id: number;
+  readonly digests?: BodyDigests;
+  readonly failure?: BodyFailure;
+}
+
+/** A system error as plain data, because an Error loses its `code` when it is sent to another thread. */
+export interface BodyFailure {
+  readonly message: string;
+  readonly code: string | undefined;
+}
+
+/** A pool of worker threads, which are started on demand. */
+export class BodyThreads {
+  readonly #threads: BodyThread[] = [];
+  readonly #max = Math.min(availableParallelism(), THREADS_MAX);
+
+  /** Returns a writer on the least busy thread. Starts another thread if all are busy and the limit allows it. */
+  create(options: BodyWriterOptions): BodyWriter {
+    this.#threads.splice(0, Infinity, ...this.#threads.filter((thread) => !thread.ended));
+    let thread = this.#threads.toSorted((a, b) => a.bodies - b.bodies)[0];
+    if (thread === undefined || (thread.bodies > 0 && this.#threads.length < this.#max)) {
+      thread = new BodyThread();
+      this.#threads.push(thread);
+    }
+    return new ThreadBodyWriter(thread, options);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#threads.map((thread) => thread.close()));
+  }
+}
+
+interface Waiting {
+  readonly resolve: (reply: BodyReply) => void;
+  readonly reject: (error: Error) => void;
+}
+
+class BodyThread {
+  readonly #worker: Worker;
+  /** The requests of each body that have no reply yet. */
+  readonly #waiting = new Map<number, Waiting[]>();
+  readonly #memories: SharedArrayBuffer[] = [];
+  #lastId = 0;
+  ended = false;
+
+  constructor() {
+    this.#worker = new Worker(programFile('services/s3/content/body-worker'), {
+      execArgv: [],
+      env: {},
+      name: 'bodies',
+    });
+    this.#worker.unref();
+    this.#worker.on('message', (reply: BodyReply) => this.#settle(reply));
+    this.#worker.on('error', (error: Error) => this.#end(error));
+    this.#worker.on('exit', () => this.#end(new Error('the thread that writes bodies ended')));
+  }
+
+  get bodies(): number {
+    return this.#waiting.size;
+  }
+
+  open(): { readonly id: number; readonly memory: SharedArrayBuffer } {
+    this.#lastId += 1;
+    this.#waiting.set(this.#lastId, []);
+    return { id: this.#lastId, memory: this.#memories.pop() ?? new SharedArrayBuffer(SLOTS * SLOT_SIZE) };
+  }
+
+  call(request: BodyRequest): Promise<BodyReply> {
+    const waiting = this.#waiting.get(request.id);
+    if (waiting === undefined) return Promise.reject(new Error('the thread that writes bodies ended'));
+    this.#worker.postMessage(request);
+    return new Promise((resolve, reject) => waiting.push({ resolve, reject }));
+  }
+
+  release(id: number, memory: SharedArrayBuffer): void {
+    this.#waiting.delete(id);
+    this.#memories.push(memory);
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.terminate();
+  }
+
+  #settle(reply: BodyReply): void {
+    const waiting = this.#waiting.get(reply.id)?.shift();
+    if (reply.failure === undefined) waiting?.resolve(reply);
+    else waiting?.reject(Object.assign(new Error(reply.failure.message), { code: reply.failure.code }));
+  }
+
+  #end(error: Error): void {
+    this.ended = true;
+    const waiting = [...this.#waiting.values()].flat();
+    this.#waiting.clear();
+    for (const { reject } of waiting) reject(error);
+  }
+}
+
+class ThreadBodyWriter implements BodyWriter {
+  readonly #thread: BodyThread;
+  readonly #id: number;
+  readonly #memory: SharedArrayBuffer;
+  readonly #bytes: Uint8Array;
+  /** For each slot, the reply after which it can be reused. */
+  readonly #slots: Promise<unknown>[] = Array.from({ length: SLOTS }, () => Promise.resolve());
+  #slot = 0;
+  #size = 0;
+
+  constructor(thread: BodyThread, options: BodyWriterOptions) {
+    const { id, memory } = thread.open();
+    this.#thread = thread;
+    this.#id = id;
+    this.#memory = memory;
+    this.#bytes = new Uint8Array(memory);
+    this.#send({ do: 'create', options, memory, id });
+    // The thread has a copy of the key.
+    options.streamKey.fill(0);
+  }
+
+  write(piece: Buffer): Promise<void> | undefined {
+    const taken = this.#copy(piece);
+    return taken === piece.length && this.#size < SLOT_SIZE
+      ? undefined
+      : this.#flushAndWrite(piece.subarray(taken));
+  }
+
+  async digests(): Promise<BodyDigests> {
+    this.#flush();
+    const { digests } = await this.#thread.call({ do: 'digests', id: this.#id });
+    return digests as BodyDigests;
+  }
+
+  async finish(sealedManifest: Uint8Array): Promise<undefined> {
+    await this.#thread.call({ do: 'finish', sealedManifest, id: this.#id });
+    this.#thread.release(this.#id, this.#memory);
+  }
+
+  async abort(): Promise<void> {
+    try {
+      await this.#thread.call({ do: 'abort', id: this.#id });
+    } finally {
+      this.#thread.release(this.#id, this.#memory);
+    }
+  }
+
+  /** Copies as much as fits into the current slot, and returns the number of bytes. */
+  #copy(piece: Uint8Array): number {
+    const part = piece.subarray(0, SLOT_SIZE - this.#size);
+    this.#bytes.set(part, this.#slot * SLOT_SIZE + this.#size);
+    this.#size += part.length;
+    return part.length;
+  }
+
+  async #flushAndWrite(rest: Uint8Array): Promise<void> {
+    let left = rest;
+    do {
+      this.#flush();
+      await this.#slots[this.#slot];
+      left = left.subarray(this.#copy(left));
+    } while (this.#size === SLOT_SIZE);
+  }
+
+  /** Sends the current slot to the thread and advances. The caller MUST await the next slot before filling it. */
+  #flush(): void {
+    if (this.#size === 0) return;
+    this.#slots[this.#slot] = this.#send({
+      do: 'write',
+      start: this.#slot * SLOT_SIZE,
+      size: this.#size,
+      id: this.#id,
+    });
+    this.#slot = (this.#slot + 1) % SLOTS;
+    this.#size = 0;
+  }
+
+  /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */
+  #send(request: BodyRequest): Promise<unknown> {
+    const reply = this.#thread.call(request);
+    reply.catch(() => undefined);
+    return reply;
+  }
+}

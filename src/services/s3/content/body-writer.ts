@@ -1,0 +1,32 @@
+/** Writes the body of an object to its file, encrypted, and computes the digests of the plaintext on the way. */
+import { SealedFile, type SealedFileOptions } from '../envelope/sealed-file.ts';
+import { type BodyDigests, createBodyDigester, type WantedDigests } from '../requests/digests.ts';
+
+/** The options can be sent to another thread. */
+export interface BodyWriterOptions extends SealedFileOptions, WantedDigests {}
+
+export interface BodyWriter {
+  /** If it returns a promise, the caller MUST await it before reusing the piece or calling again. */
+  write(piece: Buffer): Promise<void> | undefined;
+  /** Returns the digests of the plaintext. It can be called only once, after the last `write`. */
+  digests(): BodyDigests | Promise<BodyDigests>;
+  /** See `SealedFile.finish`. */
+  finish(sealedManifest: Uint8Array): Promise<Buffer | undefined>;
+  /** Removes what was written. */
+  abort(): Promise<void>;
+}
+
+/** Creates a writer that hashes and encrypts on the current thread. */
+export function createBodyWriter({ md5, checksums, ...options }: BodyWriterOptions): BodyWriter {
+  const digester = createBodyDigester({ md5, checksums });
+  const file = new SealedFile(options);
+  return {
+    write(piece) {
+      digester.update(piece);
+      return file.write(piece);
+    },
+    digests: () => digester.digests(),
+    finish: (sealedManifest) => file.finish(sealedManifest),
+    abort: () => file.abort(),
+  };
+}

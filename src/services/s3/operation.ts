@@ -1,0 +1,100 @@
+/**
+ * An entry of the operation table: how requests select the operation, which headers and parameters it supports, and
+ * what it does. Unsupported ones are refused unless they are known to be harmless (requests/ignored-headers.ts).
+ */
+import type { ServiceError } from '../../core/errors.ts';
+import type { JsonObject } from '../../core/json.ts';
+import type { ReplyStream } from '../../platform/api/protocol.ts';
+import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
+import type { ObjectLock } from './lock.ts';
+import type { CopySource } from './requests/copy-source.ts';
+import type { S3Request } from './requests/request.ts';
+import type { StoredBucket } from './rows.ts';
+import type { S3, S3Call } from './s3.ts';
+import type { ObjectName } from './stored-object.ts';
+import type { Tags } from './tags.ts';
+
+/** Maps lowercase header names to their supported values, or to `any`. A name that ends in `-` is a prefix. */
+export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
+
+export interface S3Answer {
+  readonly status?: number;
+  readonly headers?: readonly string[];
+  /** Root element and its members. */
+  readonly xml?: readonly [root: string, members: XmlElement];
+  /** A document that is not XML. */
+  readonly json?: string;
+  readonly stream?: ReplyStream;
+}
+
+export interface S3Operation<Input = unknown> {
+  readonly name: string;
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  readonly on: 'service' | 'account' | 'bucket' | 'object';
+  /** The query parameter that selects the operation, and its value if that matters. */
+  readonly marker?: readonly [name: string, value?: string];
+  /** A second required parameter. Such an entry must precede the entry that has the same marker alone. */
+  readonly requires?: string;
+  /** Set if the operation is selected by the presence of `x-amz-copy-source`. */
+  readonly copies?: true;
+  readonly action: `s3:${string}`;
+  /** Replaces `action` if the request specifies a version. */
+  readonly versionAction?: `s3:${string}`;
+  /** Returns further actions for which the caller needs permission. */
+  alsoNeeds?(input: Input): readonly `s3:${string}`[];
+  readonly readOnly: boolean;
+  /** Set if the operation creates the bucket, which therefore need not exist. */
+  readonly createsBucket?: true;
+  /** Set if the request may be signed for a Region other than the bucket's. */
+  readonly anyRegion?: true;
+  /** The supported headers `x-amz-...`, in addition to those that every operation supports. */
+  readonly headers?: SupportedHeaders;
+  /** The supported query parameters. */
+  readonly query?: readonly string[];
+  readonly body?: 'document' | 'object' | 'form';
+  /** The size limit in bytes of a document that is read with `parseLongXml`. */
+  readonly bodyLimit?: number;
+  /**
+   * Set if the response may start before the operation ends. A later failure is then reported with status 200 (S3 API
+   * reference, "CopyObject").
+   */
+  readonly isLong?: true;
+  decode(request: S3Request): Input | Promise<Input>;
+  /** The source of a copy, which the caller needs permission to read. */
+  source?(input: Input): CopySource;
+  /** The objects of a batch operation. Each is authorised separately, instead of the bucket. */
+  objects?(input: Input): readonly ObjectName[];
+  /** The lock that the request sets. */
+  lock?(input: Input): ObjectLock | undefined;
+  /** The Region that the request asks for. */
+  location?(input: Input): string | undefined;
+  /** The encryption requested in the body, expressed as the equivalent upload headers. */
+  encryption?(input: Input): Readonly<Record<string, string>>;
+  /** The tags that the request puts on an object. */
+  tags?(input: Input): Tags | undefined;
+  /** The tags that the request puts on a bucket. */
+  bucketTags?(input: Input): Tags | undefined;
+  /** The keys of the tags that the request removes from a bucket. */
+  removedBucketTags?(input: Input): readonly string[];
+  /** Request parameters for the journal, in addition to bucket and key. */
+  audit?(input: Input): JsonObject;
+  /** `target.bucket` is defined unless the operation is on the service or an account, or creates the bucket. */
+  run(input: Input, target: S3Target, call: S3Call, s3: S3): Promise<S3Answer> | S3Answer;
+}
+
+export interface S3Target {
+  readonly name: string;
+  readonly key: string;
+  readonly bucket: StoredBucket | undefined;
+  /** The bucket that is copied from. */
+  readonly from?: StoredBucket | undefined;
+  /** For a batch operation, the objects for which the caller lacks permission. */
+  readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
+  /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
+  may(action: `s3:${string}`, object?: ObjectName): Promise<boolean>;
+  /** Like `may`, for the source of a copy. */
+  mayFrom?(action: `s3:${string}`): Promise<boolean>;
+}
+
+/** Type-checks an operation against its input type, then erases that type so that it fits into the table. */
+export const operation = <Input>(row: S3Operation<Input>): S3Operation => row as S3Operation;

@@ -1,0 +1,42 @@
+import { assertDefined } from '../../../core/ids.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { bucketNotEmpty } from '../errors.ts';
+import { dropParts, uploadTable } from '../multipart/uploads.ts';
+import { operation } from '../operation.ts';
+import { bucketByAccountRowId, bucketsByAccount, bucketTable } from '../rows.ts';
+import { contentTables, versionTable } from '../versions/version-rows.ts';
+
+/** S3 API reference, "DeleteBucket". Incomplete uploads are deleted with the bucket. */
+export const deleteBucket = operation({
+  name: 'DeleteBucket',
+  method: 'DELETE',
+  on: 'bucket',
+  action: 's3:DeleteBucket',
+  readOnly: false,
+  decode: () => null,
+  async run(_, { name, bucket: found }, call, { rows, keys, files, reclaimer }) {
+    const bucket = assertDefined(found, 'bucket');
+    const prefix = `${name}/`;
+    for (const table of contentTables) {
+      const [object] = await rows.scan(table, prefix, { limit: 1 });
+      if (object !== undefined) throw bucketNotEmpty(name, table === versionTable);
+    }
+    const uploads = await Array.fromAsync(scanAll(rows, uploadTable, prefix));
+    await call.commit(
+      joinChanges(
+        bucketsByAccount.deleteWith(
+          bucketTable.delete(bucket),
+          bucketByAccountRowId(bucket.value.account, name),
+        ),
+        uploads.map(uploadTable.delete),
+        [...contentTables, uploadTable].map((table) => table.expectEmpty({ prefix })),
+      ),
+    );
+    keys.release(bucket.value.key);
+    reclaimer.runInBackground(async () => {
+      for (const { id } of uploads) await dropParts(id, { rows, files });
+    });
+    return { status: 204 };
+  },
+});

@@ -1,0 +1,95 @@
+import { ServiceError } from '../../../core/errors.ts';
+import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import {
+  malformedXml,
+  parseLongXml,
+  type XmlElement,
+  type XmlNode,
+} from '../../../platform/api/rest-xml/xml.ts';
+import { accessDenied } from '../errors.ts';
+import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../lock.ts';
+import { operation } from '../operation.ts';
+import { checkDocument, checksumHeaders } from '../requests/checks.ts';
+import { conditionActions, parseSize, parseTime } from '../requests/conditions.ts';
+import { checkKey } from '../requests/names.ts';
+import { parseVersionId } from '../requests/object-read.ts';
+import { type Removal, removeObjects } from '../versions/remove.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly removals: readonly Removal[];
+  readonly quiet: boolean;
+}
+const MAX_OBJECTS = 1000;
+
+/** S3 API reference, "DeleteObjects". All deletions are committed together. */
+export const deleteObjects = operation<Input>({
+  name: 'DeleteObjects',
+  method: 'POST',
+  on: 'bucket',
+  marker: ['delete'],
+  action: 's3:DeleteObject',
+  versionAction: 's3:DeleteObjectVersion',
+  readOnly: false,
+  body: 'document',
+  // This fits 1,000 keys of 1,024 bytes. It is tight because the body is read before the signature is checked.
+  bodyLimit: 1.25 * 1024 ** 2,
+  headers: { ...checksumHeaders, ...bypassHeaders },
+  async decode({ head, body }) {
+    const document = (await parseLongXml(body, 'Delete')).only('Object', 'Quiet');
+    const objects = document.all('Object');
+    if (objects.length === 0 || objects.length > MAX_OBJECTS) throw malformedXml();
+    const removals = objects.map(removalOf);
+    return { head, body, removals, quiet: document.one('Quiet')?.token === 'true' };
+  },
+  objects: ({ removals }) => removals,
+  audit: ({ removals }) => ({ delete: { keys: removals.length } }),
+  async run({ head, body, removals, quiet }, { bucket, refused: undeletable, may }, call, s3) {
+    checkDocument(head, body, 'required');
+    const refused = new Map(undeletable);
+    const asked: Removal[] = [];
+    for (const removal of removals) {
+      await call.budget.nextItem();
+      for (const action of conditionActions(removal, removal.version))
+        if (!refused.has(removal) && !(await may(action, removal)))
+          refused.set(removal, accessDenied('Access Denied'));
+      if (refused.has(removal)) continue;
+      asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
+    }
+    const allowed = removals.filter((removal) => !refused.has(removal));
+    const removed = await removeObjects(assertDefined(bucket, 'bucket'), asked, call, s3);
+    const outcomes = new Map(allowed.map((removal, i) => [removal, removed[i]]));
+    const deleted: XmlElement[] = [];
+    const failed: XmlElement[] = [];
+    for (const removal of removals) {
+      const { key: Key, version } = removal;
+      const named = { Key, ...(version !== undefined && { VersionId: version }) };
+      const outcome = refused.get(removal) ?? outcomes.get(removal);
+      if (outcome instanceof ServiceError)
+        failed.push({ ...named, Code: outcome.code, Message: outcome.wireMessage ?? outcome.code });
+      else
+        deleted.push({
+          ...named,
+          ...(outcome?.marker && { DeleteMarker: 'true', DeleteMarkerVersionId: outcome.marker }),
+        });
+    }
+    return { xml: ['DeleteResult', { ...(!quiet && { Deleted: deleted }), Error: failed }] };
+  },
+});
+
+function removalOf(object: XmlNode): Removal {
+  object.only('Key', 'VersionId', 'ETag', 'LastModifiedTime', 'Size');
+  const key = object.one('Key')?.text ?? '';
+  if (key === '') throw malformedXml();
+  checkKey(key);
+  const version = object.one('VersionId')?.token ?? '';
+  return {
+    key,
+    version: version === '' ? undefined : parseVersionId(version, 'VersionId'),
+    ifMatch: object.one('ETag')?.token,
+    modified: parseTime(object.one('LastModifiedTime')?.token, 'LastModifiedTime'),
+    size: parseSize(object.one('Size')?.token, 'Size'),
+  };
+}

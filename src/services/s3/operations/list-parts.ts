@@ -1,0 +1,89 @@
+import { assertDefined } from '../../../core/ids.ts';
+import { openPartHead } from '../envelope/part-list.ts';
+import {
+  numberOf,
+  openPartHeadKey,
+  PARTS_MAX,
+  partRowId,
+  partTable,
+  requireUpload,
+} from '../multipart/uploads.ts';
+import { operation } from '../operation.ts';
+import { checksumKindXml, checksumXml } from '../requests/checks.ts';
+import { customerKeyHeaders } from '../requests/customer-key.ts';
+import { countParameter } from '../requests/request.ts';
+import { bindingOf } from '../rows.ts';
+
+interface Input {
+  readonly upload: string;
+  readonly max: number;
+  readonly marker: number;
+}
+const MAX_PAGE_SIZE = 1000;
+
+/** S3 API reference, "ListParts". Under SSE-KMS it needs the key, as on AWS. */
+export const listParts = operation<Input>({
+  name: 'ListParts',
+  method: 'GET',
+  on: 'object',
+  marker: ['uploadId'],
+  action: 's3:ListMultipartUploadParts',
+  readOnly: true,
+  headers: customerKeyHeaders,
+  query: ['max-parts', 'part-number-marker'],
+  decode: (request) => ({
+    upload: request.query.get('uploadId') ?? '',
+    max: countParameter(request, 'max-parts', MAX_PAGE_SIZE),
+    marker: request.query.has('part-number-marker')
+      ? countParameter(request, 'part-number-marker', PARTS_MAX)
+      : 0,
+  }),
+  audit: ({ upload }) => ({ uploadId: upload }),
+  async run({ upload: id, max, marker }, target, call, s3) {
+    const { name, key } = target;
+    const bucket = assertDefined(target.bucket, 'bucket');
+    const upload = await requireUpload(target, id, s3.rows);
+    const objectKey = await openPartHeadKey('list', bucket, key, upload, call, s3);
+    try {
+      const after = partRowId(upload.id, marker);
+      const found = await s3.rows.scan(partTable, `${upload.id}/`, { after, limit: max + 1 });
+      const shown = found.slice(0, max);
+      const last = shown.at(-1);
+      const owner = { ID: bucket.value.account };
+      const { checksum } = upload.value;
+      return {
+        xml: [
+          'ListPartsResult',
+          {
+            Bucket: name,
+            Key: key,
+            UploadId: id,
+            PartNumberMarker: String(marker),
+            NextPartNumberMarker: String(last ? numberOf(last) : marker),
+            MaxParts: String(max),
+            IsTruncated: String(max > 0 && found.length > max),
+            Part: shown.map((part) => {
+              const { generation, size, modified, head } = part.value;
+              const about = openPartHead(objectKey, bindingOf(name, key, generation), head);
+              const { ChecksumType: _, ...sum } =
+                checksum && about.checksum ? checksumXml(about.checksum) : {};
+              return {
+                PartNumber: String(numberOf(part)),
+                LastModified: new Date(modified).toISOString(),
+                ETag: `"${about.etag}"`,
+                Size: String(size),
+                ...sum,
+              };
+            }),
+            Initiator: owner,
+            Owner: owner,
+            StorageClass: 'STANDARD',
+            ...(checksum && checksumKindXml(checksum)),
+          },
+        ],
+      };
+    } finally {
+      objectKey.erase();
+    }
+  },
+});

@@ -1,0 +1,33 @@
+import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { type CorsRule, parseCors } from '../buckets/cors.ts';
+import { operation } from '../operation.ts';
+import { checkDocument, checksumHeaders } from '../requests/checks.ts';
+import { bucketTable } from '../rows.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly cors: readonly CorsRule[];
+}
+
+/** S3 API reference, "PutBucketCors". */
+export const putBucketCors = operation<Input>({
+  name: 'PutBucketCors',
+  method: 'PUT',
+  on: 'bucket',
+  marker: ['cors'],
+  action: 's3:PutBucketCORS',
+  readOnly: false,
+  body: 'document',
+  headers: checksumHeaders,
+  decode: ({ head, body }) => ({ head, body, cors: parseCors(parseXml(body, 'CORSConfiguration')) }),
+  audit: ({ cors }) => ({ corsConfiguration: { rules: cors.length } }),
+  async run({ head, body, cors }, { bucket }, call) {
+    checkDocument(head, body, 'required');
+    const stored = assertDefined(bucket, 'bucket');
+    await call.commit(bucketTable.update(stored, { ...stored.value, cors }));
+    return {};
+  },
+});

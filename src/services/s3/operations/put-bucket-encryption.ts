@@ -1,0 +1,36 @@
+import type { HttpHead } from '../../../core/http-head.ts';
+import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { changeBucket } from '../buckets/change-bucket.ts';
+import { parseBucketEncryption } from '../encryption.ts';
+import { operation } from '../operation.ts';
+import { checkDocument, checksumHeaders } from '../requests/checks.ts';
+import type { BucketEncryption } from '../rows.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly encryption: BucketEncryption;
+}
+
+/** S3 API reference, "PutBucketEncryption". */
+export const putBucketEncryption = operation<Input>({
+  name: 'PutBucketEncryption',
+  method: 'PUT',
+  on: 'bucket',
+  marker: ['encryption'],
+  action: 's3:PutEncryptionConfiguration',
+  readOnly: false,
+  body: 'document',
+  headers: checksumHeaders,
+  decode: ({ head, body }) => ({
+    head,
+    body,
+    encryption: parseBucketEncryption(parseXml(body, 'ServerSideEncryptionConfiguration')),
+  }),
+  audit: ({ encryption }) => ({ encryption: { ...encryption } }),
+  async run({ head, body, encryption }, target, call) {
+    checkDocument(head, body, 'required');
+    await changeBucket(target, { encryption, hasDefaultEncryption: false }, call);
+    return {};
+  },
+});

@@ -1,0 +1,35 @@
+import type { HttpHead } from '../../../core/http-head.ts';
+import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { isOwnership, type Ownership } from '../buckets/acl.ts';
+import { changeBucket } from '../buckets/change-bucket.ts';
+import { operation } from '../operation.ts';
+import { checkDocument, checksumHeaders } from '../requests/checks.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly ownership: Ownership;
+}
+
+/** S3 API reference, "PutBucketOwnershipControls". */
+export const putBucketOwnershipControls = operation<Input>({
+  name: 'PutBucketOwnershipControls',
+  method: 'PUT',
+  on: 'bucket',
+  marker: ['ownershipControls'],
+  action: 's3:PutBucketOwnershipControls',
+  readOnly: false,
+  body: 'document',
+  headers: checksumHeaders,
+  decode({ head, body }) {
+    const rule = parseXml(body, 'OwnershipControls').only('Rule').one('Rule')?.only('ObjectOwnership');
+    const ownership = rule?.one('ObjectOwnership')?.token;
+    if (!isOwnership(ownership)) throw malformedXml();
+    return { head, body, ownership };
+  },
+  async run({ head, body, ownership }, target, call) {
+    checkDocument(head, body, 'required');
+    await changeBucket(target, { ownership }, call);
+    return {};
+  },
+});

@@ -1,0 +1,47 @@
+import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { invalidBucketState } from '../errors.ts';
+import { type BucketLock, parseBucketLock } from '../lock.ts';
+import { operation } from '../operation.ts';
+import { checkDocument, checksumHeaders } from '../requests/checks.ts';
+import { bucketTable } from '../rows.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly lock: BucketLock;
+}
+
+/**
+ * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. The exclusive lock
+ * waits for writes that use the previous default retention.
+ */
+export const putObjectLockConfiguration = operation<Input>({
+  name: 'PutObjectLockConfiguration',
+  method: 'PUT',
+  on: 'bucket',
+  marker: ['object-lock'],
+  action: 's3:PutBucketObjectLockConfiguration',
+  readOnly: false,
+  body: 'document',
+  // AWS used to issue tokens for enabling Object Lock on existing buckets. The token is ignored.
+  headers: { ...checksumHeaders, 'x-amz-bucket-object-lock-token': 'any' },
+  decode: ({ head, body }) => ({
+    head,
+    body,
+    lock: parseBucketLock(parseXml(body, 'ObjectLockConfiguration')),
+  }),
+  audit: ({ lock }) => ({ objectLock: { ...lock.default } }),
+  async run({ head, body, lock }, target, call) {
+    checkDocument(head, body, 'required');
+    const bucket = assertDefined(target.bucket, 'bucket');
+    if (bucket.value.versioning !== 'Enabled')
+      throw invalidBucketState(
+        "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
+      );
+    const value = { ...bucket.value, lock };
+    await call.commit(bucketTable.update(bucket, value));
+    return {};
+  },
+});

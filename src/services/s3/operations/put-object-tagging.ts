@@ -1,0 +1,42 @@
+import type { HttpHead } from '../../../core/http-head.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { operation } from '../operation.ts';
+import { checkDocument, checksumHeaders } from '../requests/checks.ts';
+import { requestedVersion, versionReply } from '../requests/object-read.ts';
+import { objectTagLimit, parseTagging, type Tags } from '../tags.ts';
+import { changeHead } from '../versions/change-head.ts';
+
+interface Input {
+  readonly head: HttpHead;
+  readonly body: Buffer;
+  readonly version: string | undefined;
+  readonly tags: Tags;
+}
+
+/** S3 API reference, "PutObjectTagging". */
+export const putObjectTagging = operation<Input>({
+  name: 'PutObjectTagging',
+  method: 'PUT',
+  on: 'object',
+  marker: ['tagging'],
+  action: 's3:PutObjectTagging',
+  versionAction: 's3:PutObjectVersionTagging',
+  readOnly: false,
+  body: 'document',
+  headers: checksumHeaders,
+  query: ['versionId'],
+  decode: (request) => ({
+    head: request.head,
+    body: request.body,
+    version: requestedVersion(request),
+    tags: parseTagging(parseXml(request.body, 'Tagging'), objectTagLimit),
+  }),
+  tags: ({ tags }) => tags,
+  async run({ head, body, version, tags }, target, call, s3) {
+    checkDocument(head, body, 'required');
+    const bucket = assertDefined(target.bucket, 'bucket');
+    const row = await changeHead(bucket, { key: target.key, version }, { tags }, call, s3);
+    return { headers: versionReply(bucket, row) };
+  },
+});

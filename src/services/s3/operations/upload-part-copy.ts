@@ -1,0 +1,102 @@
+import { assertDefined } from '../../../core/ids.ts';
+import { encryptionReply } from '../encryption.ts';
+import type { Range } from '../envelope/content.ts';
+import { invalidArgument, invalidRequest } from '../errors.ts';
+import { putPart } from '../multipart/put-part.ts';
+import { openUpload, parsePartNumber, requireUpload } from '../multipart/uploads.ts';
+import { operation } from '../operation.ts';
+import { checksumXml } from '../requests/checks.ts';
+import {
+  bodyOf,
+  type CopySource,
+  copySource,
+  copySourceHeaders,
+  openSource,
+  sourceVersionReply,
+} from '../requests/copy-source.ts';
+import { customerKeyHeaders } from '../requests/customer-key.ts';
+
+interface Input {
+  readonly upload: string;
+  readonly number: number;
+  readonly source: CopySource;
+  readonly range: string | undefined;
+}
+
+const RANGE = 'x-amz-copy-source-range';
+const PART_MAX = 5 * 1024 ** 3;
+
+/** S3 API reference, "UploadPartCopy". */
+export const uploadPartCopy = operation<Input>({
+  name: 'UploadPartCopy',
+  method: 'PUT',
+  on: 'object',
+  marker: ['uploadId'],
+  copies: true,
+  action: 's3:PutObject',
+  readOnly: false,
+  isLong: true,
+  headers: { ...copySourceHeaders, ...customerKeyHeaders, [RANGE]: 'any' },
+  query: ['partNumber'],
+  decode: ({ head, query }) => ({
+    upload: query.get('uploadId') ?? '',
+    number: parsePartNumber(query.get('partNumber')),
+    source: copySource(head),
+    range: head.get(RANGE),
+  }),
+  source: ({ source }) => source,
+  audit: ({ source, upload, number }) => ({
+    'x-amz-copy-source': `${source.bucket}/${source.key}`,
+    uploadId: upload,
+    partNumber: number,
+  }),
+  async run({ upload: id, number, range, source: from }, target, call, s3) {
+    const upload = await requireUpload(target, id, s3.rows);
+    const { source, content } = await openSource(from, target.from, call, s3);
+    try {
+      const payload = bodyOf(content, parseSourceRange(range, source.row.value.size));
+      if (payload.length > PART_MAX)
+        throw invalidRequest(
+          `The specified copy source is larger than the maximum allowable size for a copy source: ${PART_MAX}`,
+        );
+      const objectKey = await openUpload(
+        assertDefined(target.bucket, 'bucket'),
+        target.key,
+        upload,
+        call,
+        s3,
+      );
+      try {
+        const part = { upload, number, payload, checks: {} };
+        const { etag, checksum } = await putPart(part, objectKey, target, call, s3);
+        const LastModified = new Date(call.time).toISOString();
+        const { ChecksumType: _, ...sum } = checksum ? checksumXml(checksum) : {};
+        return {
+          headers: [...encryptionReply(upload.value), ...sourceVersionReply(target.from, source.row.value)],
+          xml: ['CopyPartResult', { LastModified, ETag: `"${etag}"`, ...sum }],
+        };
+      } finally {
+        objectKey.erase();
+      }
+    } finally {
+      await content.close();
+    }
+  },
+});
+
+/** Unlike a GetObject range, this one must have both ends and lie entirely within the source. */
+function parseSourceRange(text: string | undefined, size: number): Range {
+  if (text === undefined) return { start: 0, end: size };
+  const [, first, last] = /^bytes=([0-9]{1,15})-([0-9]{1,15})$/.exec(text) ?? [];
+  if (first === undefined || Number(last) < Number(first))
+    throw invalidArgument(
+      'The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy',
+      RANGE,
+      text,
+    );
+  if (Number(first) >= size)
+    throw invalidRequest('The specified copy range is invalid for the source object size');
+  if (Number(last) >= size)
+    throw invalidArgument(`Range specified is not valid for source object of size: ${size}`, RANGE, text);
+  return { start: Number(first), end: Number(last) + 1 };
+}

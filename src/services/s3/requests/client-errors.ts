@@ -1,0 +1,33 @@
+/**
+ * Server faults that persist until the operator or client acts. SDKs retry after 500, 502, 503 and 504, so these faults
+ * get other status codes. The cause is logged.
+ */
+import type { ServiceError } from '../../../core/errors.ts';
+import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { isDiskFull } from '../../../platform/database/disk-space.ts';
+import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
+
+/** Maps damaged or missing content to status 422 and a full disk to 507. Other errors are returned unchanged. */
+export function clientErrorOf(error: ServiceError): ServiceError {
+  const { cause } = error;
+  if (cause instanceof AlteredObject)
+    return new RestXmlError(
+      422,
+      'ObjectAltered',
+      'The stored object was altered or damaged outside of S3, so it cannot be returned. ' +
+        'Put the object again, or have the operator restore it.',
+    );
+  if (cause instanceof MissingObject)
+    return new RestXmlError(
+      422,
+      'ObjectContentMissing',
+      'The object is listed, but its content is not in the data folder. Put the object again, or have the operator restore it.',
+    );
+  if (isDiskFull(error))
+    return new RestXmlError(
+      507,
+      'InsufficientStorage',
+      'The disk of the server is full. Delete objects or ask the operator to free disk space, then retry.',
+    );
+  return error;
+}

@@ -1,0 +1,139 @@
+/** Finds the operation for a request, and refuses headers and parameters that the operation does not support. */
+import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { isAclHeader } from '../buckets/acl-request.ts';
+import {
+  invalidArgument,
+  invalidRequest,
+  methodNotAllowed,
+  notImplemented,
+  uploadMethodNotAllowed,
+} from '../errors.ts';
+import type { S3Operation, SupportedHeaders } from '../operation.ts';
+import { isKeptHeader } from './headers.ts';
+import { isIgnored, isSupported, readParameters } from './ignored-headers.ts';
+import { PRESIGNED, type RequestTarget, type S3Request } from './request.ts';
+
+/** Headers that every operation supports. Signatures and bodies are checked elsewhere. */
+const commonHeaders: SupportedHeaders = {
+  'x-amz-date': 'any',
+  'x-amz-content-sha256': 'any',
+  'x-amz-security-token': 'any',
+  'x-amz-expected-bucket-owner': 'any',
+};
+/** A write must never ignore these headers. Object reads always evaluate them, and they do not apply to listings. */
+const CONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
+/** Client-defined parameters, which S3 ignores. The AWS SDKs send the operation's name as `x-id`. */
+const OWN = /^x-(?!amz-)/i;
+/**
+ * A presigned URL always signs UNSIGNED-PAYLOAD. A hash in its query is refused, because it would not be checked.
+ */
+const [QUERY_HASH, UNSIGNED] = ['x-amz-content-sha256', 'UNSIGNED-PAYLOAD'];
+
+/**
+ * Selects the operation by method, target and query. `copies` is true if the request has `x-amz-copy-source`. Throws
+ * ServiceError if there is no such operation or a parameter is unsupported.
+ */
+export function findOperation(
+  table: readonly S3Operation[],
+  method: string,
+  { on: given, bucket, encodedKey, query }: RequestTarget,
+  copies = false,
+): S3Operation {
+  const on = given ?? (bucket === '' ? 'service' : encodedKey === '' ? 'bucket' : 'object');
+  const copying = copies && on === 'object' && method === 'PUT';
+  if (on === 'object' && method === 'PUT') checkPart(query);
+  const candidates = table.filter(
+    (row) => row.on === on && row.method === method && (row.copies ?? false) === copying,
+  );
+  const marked = candidates.find(
+    ({ marker, requires }) =>
+      marker !== undefined &&
+      (requires === undefined || query.has(requires)) &&
+      query.has(marker[0]) &&
+      (marker[1] ?? query.get(marker[0])) === query.get(marker[0]),
+  );
+  const found = marked ?? candidates.find(({ marker }) => marker === undefined);
+  if (found === undefined && on === 'account') throw notImplemented([...query.keys()].join());
+  if (found === undefined) throw notAllowed(method);
+  for (const [name, value] of query) {
+    if (name === 'AWSAccessKeyId') throw oldSignature();
+    if (name.toLowerCase() === QUERY_HASH && value !== UNSIGNED) throw notImplemented(name);
+    if (!isKnown(found, name)) throw notImplemented(name);
+  }
+  return found;
+}
+
+/** Throws if only one of `partNumber` and `uploadId` is present. */
+function checkPart(query: RequestTarget['query']): void {
+  const [number, upload] = [query.get('partNumber'), query.get('uploadId')];
+  if (number !== undefined && (upload ?? '') === '')
+    throw invalidArgument(
+      'This operation does not accept partNumber without uploadId',
+      'partNumber',
+      'partNumber',
+    );
+  if (number === undefined && upload !== undefined) throw uploadMethodNotAllowed();
+}
+
+/** `x-amz-...` parameters pass here, because `checkSupported` checks them as headers. */
+function isKnown({ method, marker, query }: S3Operation, name: string): boolean {
+  if (name === marker?.[0] || query?.includes(name) || OWN.test(name)) return true;
+  if (PRESIGNED.test(name) || name.startsWith('x-amz-')) return true;
+  // Version 2 of the AWS SDK for JavaScript repeats standard headers in presigned URLs. Only the headers count.
+  if (isKeptHeader(name.toLowerCase()) || name === 'Content-MD5') return true;
+  return (method === 'GET' || method === 'HEAD') && !readParameters.has(name);
+}
+
+/** The error for a request signed with Signature Version 2. */
+export const oldSignature = (): RestXmlError =>
+  invalidRequest(
+    'The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.',
+  );
+
+const notAllowed = (method: string): RestXmlError =>
+  ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].includes(method) ? notImplemented(method) : methodNotAllowed();
+
+/**
+ * Throws for an unsupported `x-amz-...` header or write condition, unless it is known to be harmless. Ignoring one
+ * could change the meaning of the request.
+ */
+export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head'>): void {
+  const supported = { ...commonHeaders, ...row.headers };
+  for (const [i, name] of head.names.entries()) {
+    if (!name.startsWith('x-amz-') && (row.readOnly || !CONDITIONS.includes(name))) continue;
+    const value = head.values[i] ?? '';
+    if (isSupported(supported, name, value) || isIgnored(row, name, value)) continue;
+    if (row.method === 'PUT' && row.marker?.[0] === 'uploadId') refuseForPart(name, value);
+    // ACL headers are checked after authorisation, in buckets/acl.ts.
+    if (ACL in supported && isAclHeader(name)) continue;
+    if (!(ENCRYPTION in supported)) refuseEncryption(name, value);
+    throw notImplemented(name in supported ? `${name}: ${value}` : name);
+  }
+}
+
+const ACL = 'x-amz-acl';
+/** These headers describe the whole object, so they belong in CreateMultipartUpload and not on a part. */
+const objectHeaders: readonly string[] = [
+  ACL,
+  'x-amz-storage-class',
+  'x-amz-tagging',
+  'x-amz-metadata-directive',
+  'x-amz-tagging-directive',
+];
+
+function refuseForPart(name: string, value: string): void {
+  if (name.startsWith('x-amz-meta-'))
+    throw invalidArgument('Metadata cannot be specified in this context.', name, value);
+  if (objectHeaders.includes(name))
+    throw invalidArgument('The specified header is not valid in this context', name, value);
+}
+
+const ENCRYPTION = 'x-amz-server-side-encryption';
+
+/** Refuses encryption headers in a request that encrypts nothing. */
+function refuseEncryption(name: string, value: string): void {
+  if (!name.startsWith(ENCRYPTION)) return;
+  if (name.startsWith(`${ENCRYPTION}-customer-`))
+    throw invalidRequest('The encryption parameters are not applicable to this object.');
+  throw invalidArgument(`${name} header is not supported for this operation.`, name, value);
+}

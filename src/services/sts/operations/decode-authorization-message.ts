@@ -1,0 +1,64 @@
+import type { DecidingStatement } from '../../../core/call.ts';
+import type {
+  DecodeAuthorizationMessageRequest,
+  DecodeAuthorizationMessageResponse,
+} from '../../../core/shapes/sts.ts';
+import { type DecisionExplanation, explainDecision } from '../../../platform/audit/decision-explanation.ts';
+import { invalidAuthorizationMessage } from '../errors.ts';
+import type { StsRow } from '../operation-table.ts';
+
+/**
+ * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages, here or on
+ * AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the journal.
+ */
+export const decodeAuthorizationMessage: StsRow<
+  DecodeAuthorizationMessageRequest,
+  DecodeAuthorizationMessageResponse,
+  null
+> = {
+  resolve: (_input, { account }) => ({
+    resolved: null,
+    targets: [{ action: 'sts:DecodeAuthorizationMessage', resource: '*', account }],
+  }),
+  async run({ EncodedMessage }, { account }, _resolved, { refusals }) {
+    const entry = await refusals.find(account, EncodedMessage);
+    if (entry !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(entry))) };
+    throw invalidAuthorizationMessage(
+      "The message must be the id of a request that was refused since the server's start, among the account's last 100",
+    );
+  },
+  audit: ['EncodedMessage'],
+};
+
+/** Formats the explanation as AWS does. `failures` lists the Allow statements whose conditions were not met. */
+function decoded({
+  Principal = '',
+  PrincipalId = '',
+  Action,
+  Resource,
+  Missing,
+  Statements,
+}: DecisionExplanation) {
+  const isDenied = Missing === undefined;
+  const items = Statements.map(({ kind, policy, statement, text, unmet }: DecidingStatement) => ({
+    statementId: statement,
+    effect: isDenied ? 'DENY' : 'ALLOW',
+    policyType: kind,
+    policy,
+    statement: text === undefined ? undefined : JSON.parse(text),
+    unmetConditions: unmet,
+  }));
+  return {
+    allowed: false,
+    explicitDeny: isDenied,
+    missingPolicyType: Missing,
+    matchedStatements: { items: isDenied ? items : [] },
+    failures: { items: isDenied ? [] : items },
+    context: {
+      principal: { id: PrincipalId, name: Principal.slice(Principal.lastIndexOf('/') + 1), arn: Principal },
+      action: Action,
+      resource: Resource,
+      conditions: { items: [] },
+    },
+  };
+}

@@ -1,0 +1,20 @@
+/** The dependencies of STS operations, which `server/` provides. */
+
+import type { Call } from '../../core/call.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
+import type { Refusals } from '../../platform/audit/views/refusals.ts';
+import type { Directory } from '../../platform/auth/directory/directory.ts';
+import type { SessionKeys } from '../../platform/auth/session.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+
+export type StsCall = Call<RowsChange>;
+
+export interface Sts {
+  readonly rows: Rows;
+  readonly engine: Engine;
+  readonly sessionKeys: () => SessionKeys;
+  readonly directory: Directory;
+  readonly refusals: Pick<Refusals, 'find'>;
+  /** AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes roles. */
+  readonly rootMayAssumeRoles: boolean;
+}

@@ -1,0 +1,23 @@
+/** STS operations that are authenticated by their input instead of a signature. */
+import type { Authenticated } from '../../platform/auth/authenticator.ts';
+import { type WebIdentityParts, WebIdentityVerifier } from './web-identity.ts';
+
+/** A member of the request's form. */
+interface Form {
+  readonly value?: string;
+  readonly below: ReadonlyMap<string, Form>;
+}
+
+/** Returns the function that authenticates each such operation, by operation name. */
+export function unsignedOperations(
+  parts: WebIdentityParts,
+): ReadonlyMap<string, (form: Form) => Promise<Authenticated>> {
+  const verifier = new WebIdentityVerifier(parts);
+  const member = ({ below }: Form, name: string): string => below.get(name)?.value ?? '';
+  return new Map([
+    [
+      'AssumeRoleWithWebIdentity',
+      (form) => verifier.authenticate(member(form, 'WebIdentityToken'), member(form, 'RoleArn')),
+    ],
+  ]);
+}

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict';
+import { afterEach, beforeEach, describe, it } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
+import { defineTable } from '../../src/platform/database/table.ts';
+import { isLocked } from '../../src/services/s3/lock.ts';
+import { deleteRow, overwriteRow } from '../support/rows.ts';
+import { HmacAuthenticator } from './hmac-authenticator.ts';
+import { temporaryStore } from './temporary.ts';
+
+const START = Date.UTC(2026, 0, 1);
+const HOUR_MS = 3_600_000;
+
+describe('the last known time in the store', () => {
+  let opened: Awaited<ReturnType<typeof temporaryStore>>;
+  let rows: FrontRows;
+  beforeEach(async () => {
+    opened = await temporaryStore();
+    rows = await openRows(opened.store, new HmacAuthenticator());
+  });
+  afterEach(() => opened.destroy());
+
+  const guard = (lastTime = 0) => new ClockGuard({ rows, lastTime: () => lastTime });
+  const row = () => rows.get(defineTable<{ readonly known: number }>({ name: 'setting' }), 'clock-guard');
+
+  it('costs no more than one write an hour', async () => {
+    const which = guard();
+    for (let minute = 0; minute <= 120; minute += 1) await which.check(START + minute * 60_000);
+    assert.equal((await row())?.version, 3);
+  });
+
+  it("is used to check the clock if the journal's last time is earlier", async () => {
+    await guard().check(START);
+    for (const lastTime of [0, START - 30 * DAY_MS]) {
+      assert.equal(await guard(lastTime).check(START + DAY_MS), undefined);
+      await overwriteRow(rows, 'setting', 'clock-guard', mark(START));
+      const doubt = await guard(lastTime).check(START + DAY_MS + 1);
+      assert.deepEqual(doubt, { known: START, seen: START + DAY_MS + 1 });
+      await deleteRow(rows, 'setting', 'clock-guard');
+      await guard().check(START);
+    }
+  });
+
+  it('moves back when the clock is set back', async () => {
+    const which = guard();
+    await which.check(START + 20 * HOUR_MS);
+    await which.check(START);
+    assert.equal((await row())?.value.known, START);
+    assert.notEqual(await guard().check(START + DAY_MS + 1), undefined);
+  });
+});
+
+it('object retention does not expire while the clock is in doubt', async () => {
+  const { store, destroy } = await temporaryStore();
+  const rows = await openRows(store, new HmacAuthenticator());
+  const guard = new ClockGuard({ rows, lastTime: () => 0 });
+  await guard.check(START);
+  const retention = { mode: 'GOVERNANCE', until: START + 2 * HOUR_MS } as const;
+  const isLockedAt = (now: number) =>
+    isLocked({ lock: { retention } }, false, { trustedTime: () => guard.trustedTime(now) });
+  assert.equal(await isLockedAt(START + HOUR_MS), true);
+  assert.equal(await isLockedAt(START + 30 * DAY_MS), true);
+  assert.equal(await isLockedAt(START + 2 * HOUR_MS), false);
+  await destroy();
+});
+
+const mark = (known: number) => ({ doubt: null, known });

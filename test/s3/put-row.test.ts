@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { test } from 'node:test';
+import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import { Packs } from '../../src/services/s3/content/packs.ts';
+import { StorageReclaimer } from '../../src/services/s3/content/storage-reclaimer.ts';
+import { StorageLimits } from '../../src/services/s3/content/usage.ts';
+import type { S3, S3Call } from '../../src/services/s3/s3.ts';
+import { putRow } from '../../src/services/s3/versions/put-row.ts';
+import { temporaryFolder } from './object-file.ts';
+
+const MIB = 1024 * 1024;
+
+test('space written for small objects while the engine was unavailable is reclaimed', async () => {
+  await using folder = await temporaryFolder();
+  const packs = await Packs.open(folder.path('packs'));
+  const rows = {
+    peek: () => undefined,
+    get: async () => ({ value: { account: 'own' } }),
+    scan: async () => [],
+  };
+  const reclaimer = new StorageReclaimer({
+    rows,
+    packs,
+    failed: assert.ifError,
+  } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
+  const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
+  const limits = new StorageLimits(rows as unknown as Rows);
+  const s3 = { limits, packs, reclaimer, rows, keys } as unknown as S3;
+  const call = { account: 'own', commit: () => assert.fail('it has no key') } as unknown as S3Call;
+  const put = async (): Promise<string> => {
+    const packed = packs.add(randomBytes(MIB));
+    const wrap = Promise.reject(new Error('the engine is away'));
+    wrap.catch(() => undefined);
+    const written = { generation: '00'.repeat(16), manifest: { size: MIB }, checksums: [], wrap, packed };
+    const head = { etag: '', headers: {}, metadata: {} };
+    const target = { name: 'bucket', key: 'key', bucket: undefined };
+    await assert.rejects(putRow({ written, head, conditions: {} }, target, call, s3), /engine is away/);
+    await packed.durable;
+    return packs.path(packed.place);
+  };
+  const first = await put();
+  for (let i = 0; i < 32; i++) await put();
+  assert.ok(existsSync(first));
+  // As the next write does that finds the disk full.
+  reclaimer.compactPacks();
+  for (let tries = 0; existsSync(first) && tries < 200; tries++)
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  assert.ok(!existsSync(first));
+  await reclaimer.close();
+  await packs.close();
+});
