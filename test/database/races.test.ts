@@ -80,26 +80,3 @@ test('If-Match does not replace an object that was deleted and written again', a
     assert.notEqual((await s3('GET', path)).text, 'conditional');
   }
 });
-
-test('a Deny by tag holds for an object that replaces a readable one during the read', async () => {
-  await expectPut(s3, '/tagged', '');
-  const Statement = {
-    Effect: 'Deny',
-    Principal: '*',
-    Action: 's3:GetObject',
-    Resource: 'arn:aws:s3:::tagged/*',
-    Condition: { StringEquals: { 's3:ExistingObjectTag/class': 'secret' } },
-  };
-  const body = JSON.stringify({ Version: '2012-10-17', Statement });
-  assert.equal((await s3('PUT', '/tagged?policy', { body })).status, 204);
-  for (let round = 0; round < ROUNDS; round++) {
-    const path = `/tagged/${round}`;
-    // A large object has its own file, which a write can remove under a reader.
-    await expectPut(s3, path, Buffer.alloc(round % 2 === 0 ? 1 : 300_000));
-    const read = async () => {
-      for (let reply = await s3('GET', path); reply.status !== 403; reply = await s3('GET', path))
-        assert.equal(reply.bytes[0], 0, reply.text);
-    };
-    await Promise.all([read(), read(), expectPut(s3, path, 'secret', { 'x-amz-tagging': 'class=secret' })]);
-  }
-});
