@@ -17,16 +17,11 @@ export interface OpenStore {
   destroy(): Promise<void>;
 }
 
-export const row = (
-  id: string,
-  version = 1,
-  content = `${id} ${version}`,
-  table: TableName = 'key',
-): Row => ({
+export const row = (id: string, version = 1, text = `${id} ${version}`, table: TableName = 'key'): Row => ({
   table,
   id,
   version,
-  content: Buffer.from(content),
+  content: Buffer.from(text),
   mac: Buffer.from(`mac of ${id}`),
 });
 export const event = (id: string): OutboxRow => ({

@@ -197,10 +197,8 @@ describe('backups', () => {
     const state = async (name: (typeof names)[number]) =>
       (await again.kms.keys.get(key(name), key(name).id))?.value;
     assert.equal(await state('deleted'), undefined);
-    assert.equal(
-      (await again.rows.scan(materialTable, `${ACCOUNT}/`, { limit: 100 })).length,
-      names.length - 1,
-    );
+    const materials = await again.rows.scan(materialTable, `${ACCOUNT}/`, { limit: 100 });
+    assert.equal(materials.length, names.length - 1);
     await assert.rejects(decrypt(again, key('deleted'), ciphertext));
     assert.equal((await state('disabled'))?.state, 'Disabled');
     assert.equal((await state('waiting'))?.state, 'PendingDeletion');
