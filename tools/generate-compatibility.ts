@@ -15,9 +15,9 @@ import { operationTable as hsmTable } from '../src/services/cloudhsm/operation-t
 import { operationTable as iamTable } from '../src/services/iam/operation-table.ts';
 import { operationTable } from '../src/services/kms/operation-table.ts';
 import { wrappingAlgorithms, wrappingKeySpecs } from '../src/services/kms/rules/import.ts';
-import { refusedSettings } from '../src/services/s3/buckets/refused-settings.ts';
 import type { S3Operation } from '../src/services/s3/operation.ts';
 import { operationTable as s3Operations } from '../src/services/s3/operation-table.ts';
+import { refusedSettings } from '../src/services/s3/operations/refused-settings.ts';
 import { operationTable as stsTable } from '../src/services/sts/operation-table.ts';
 import { conditionKeyGaps } from './condition-key-gaps.ts';
 

@@ -5,7 +5,7 @@ import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
 import { defineTable } from '../../src/platform/database/table.ts';
-import { isLocked } from '../../src/services/s3/lock.ts';
+import { isLocked } from '../../src/services/s3/model/lock.ts';
 import { deleteRow, overwriteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { temporaryStore } from './temporary.ts';

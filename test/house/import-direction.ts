@@ -25,6 +25,12 @@ export const order = [
   'server',
 ] as const;
 
+/**
+ * The layers of services/s3/, as path prefixes. Each imports only itself and those before it. The last layer is the
+ * rest: requests/, and the files that assemble the service.
+ */
+const s3Layers = ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''] as const;
+
 interface Exception {
   readonly from: string;
   readonly to: string;
@@ -43,6 +49,8 @@ const within = (path: string, prefix: string): boolean => path.startsWith(prefix
 /** The folder of src/ that a path (from src/) is in, by its place in `order`. */
 const rank = (path: string): number => order.findIndex((folder) => within(path, `${folder}/`));
 
+const s3Rank = (path: string): number => s3Layers.findIndex((layer) => within(path, `services/s3/${layer}`));
+
 /** Why the file may not import the specifier, or undefined when it may. Paths are relative to src/. */
 export const forbiddenImport = (from: string, specifier: string): string | undefined => {
   if (!specifier.startsWith('.')) return undefined;
@@ -53,6 +61,7 @@ export const forbiddenImport = (from: string, specifier: string): string | undef
   if (fromRank === -1) return `${from} is in no folder of the layout`;
   if (toRank === -1) return `${from} imports ${to}, which is in no folder of the layout`;
   if (toRank > fromRank) return `${from} imports ${to}: ${order[toRank]}/ comes after ${order[fromRank]}/`;
+  if (fromRank === toRank && s3Rank(to) > s3Rank(from)) return `${from} imports ${to}, a higher layer of S3`;
   if (within(to, 'engine/') && fromRank !== toRank && !within(to, 'engine/protocol/')) {
     return `${from} imports ${to}: only engine/protocol/ may be imported from outside engine/`;
   }

@@ -68,6 +68,10 @@ test('the import order rule detects violations', () => {
     ['platform/database/x.ts', '../../services/kms/keys.ts'],
     ['cli/serve.ts', '../server/supervisor.ts'],
     ['services/kms/keys.ts', '../../../test/house/source.ts'],
+    ['services/s3/envelope/x.ts', '../content/x.ts'],
+    ['services/s3/content/x.ts', '../model/x.ts'],
+    ['services/s3/model/x.ts', '../operation.ts'],
+    ['services/s3/operations/x.ts', '../requests/x.ts'],
     ['unknown/x.ts', '../core/ids.ts'],
   ] as const;
   for (const [from, specifier] of refused)

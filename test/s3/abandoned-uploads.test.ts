@@ -6,15 +6,18 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { ObjectFiles } from '../../src/services/s3/content/files.ts';
-import { StorageReclaimer } from '../../src/services/s3/content/storage-reclaimer.ts';
-import { type AbandonedParts, startUploadExpiry } from '../../src/services/s3/multipart/abandoned-uploads.ts';
+import {
+  type AbandonedParts,
+  startUploadExpiry,
+} from '../../src/services/s3/model/multipart/abandoned-uploads.ts';
 import {
   newUploadId,
   partRowId,
   partTable,
   uploadRowId,
   uploadTable,
-} from '../../src/services/s3/multipart/uploads.ts';
+} from '../../src/services/s3/model/multipart/uploads.ts';
+import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
 import { startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { combineCrcs } from '../../src/services/s3/multipart/crc-combine.ts';
-import { type Algorithm, newDigest, sizes } from '../../src/services/s3/requests/digests.ts';
+import { type Algorithm, newDigest, sizes } from '../../src/services/s3/content/digests.ts';
+import { combineCrcs } from '../../src/services/s3/model/multipart/crc-combine.ts';
 import { pattern } from './object-file.ts';
 
 /** Check values over the ASCII digits 123456789: the catalogue of parametrised CRC algorithms, FIPS 180-4 by OpenSSL. */

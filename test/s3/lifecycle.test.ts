@@ -3,19 +3,19 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { StorageReclaimer } from '../../src/services/s3/content/storage-reclaimer.ts';
-import { StorageLimits } from '../../src/services/s3/content/usage.ts';
-import type { LifecycleRule } from '../../src/services/s3/lifecycle/lifecycle.ts';
+import type { LifecycleRule } from '../../src/services/s3/model/lifecycle/lifecycle.ts';
 import {
   type Ended,
   type LifecycleParts,
   runLifecycles,
-} from '../../src/services/s3/lifecycle/lifecycle-runner.ts';
-import { newUploadId, partRowId, uploadRowId } from '../../src/services/s3/multipart/uploads.ts';
-import { bucketTable, objectTable, type StoredBucket } from '../../src/services/s3/rows.ts';
-import type { S3 } from '../../src/services/s3/s3.ts';
-import { commitVersions, VersionChange } from '../../src/services/s3/versions/version-change.ts';
-import { versionTable } from '../../src/services/s3/versions/version-rows.ts';
+} from '../../src/services/s3/model/lifecycle/lifecycle-runner.ts';
+import { newUploadId, partRowId, uploadRowId } from '../../src/services/s3/model/multipart/uploads.ts';
+import { bucketTable, objectTable, type StoredBucket } from '../../src/services/s3/model/rows.ts';
+import type { S3 } from '../../src/services/s3/model/s3.ts';
+import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
+import { StorageLimits } from '../../src/services/s3/model/storage/usage.ts';
+import { commitVersions, VersionChange } from '../../src/services/s3/model/versions/version-change.ts';
+import { versionTable } from '../../src/services/s3/model/versions/version-rows.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 

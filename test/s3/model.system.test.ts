@@ -7,9 +7,9 @@ import { ServiceError } from '../../src/core/errors.ts';
 import { HttpHead } from '../../src/core/http-head.ts';
 import type { S3Operation } from '../../src/services/s3/operation.ts';
 import { operationTable } from '../../src/services/s3/operation-table.ts';
+import { parseRequestTarget } from '../../src/services/s3/operations/shared/request.ts';
 import { checkSupported, findOperation } from '../../src/services/s3/requests/find-operation.ts';
 import { readParameters } from '../../src/services/s3/requests/ignored-headers.ts';
-import { parseRequestTarget } from '../../src/services/s3/requests/request.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('python-clients');

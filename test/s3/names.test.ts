@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HttpHead } from '../../src/core/http-head.ts';
-import { decodeKey, isBucketName } from '../../src/services/s3/requests/names.ts';
-import { parseRange } from '../../src/services/s3/requests/ranges.ts';
-import { parseRequestTarget } from '../../src/services/s3/requests/request.ts';
+import { decodeKey, isBucketName } from '../../src/services/s3/model/names.ts';
+import { parseRange } from '../../src/services/s3/operations/shared/ranges.ts';
+import { parseRequestTarget } from '../../src/services/s3/operations/shared/request.ts';
 import { rounds, seeded } from '../support/random.ts';
 
 test('keys are percent-encoded UTF-8, and nothing else', () => {

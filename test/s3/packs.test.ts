@@ -5,8 +5,8 @@ import { test } from 'node:test';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { ObjectFiles } from '../../src/services/s3/content/files.ts';
 import { type Packed, Packs } from '../../src/services/s3/content/packs.ts';
-import { StorageReclaimer } from '../../src/services/s3/content/storage-reclaimer.ts';
 import { readSmallFile } from '../../src/services/s3/envelope/small-file.ts';
+import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;

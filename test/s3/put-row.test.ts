@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { Packs } from '../../src/services/s3/content/packs.ts';
-import { StorageReclaimer } from '../../src/services/s3/content/storage-reclaimer.ts';
-import { StorageLimits } from '../../src/services/s3/content/usage.ts';
-import type { S3, S3Call } from '../../src/services/s3/s3.ts';
-import { putRow } from '../../src/services/s3/versions/put-row.ts';
+import type { S3, S3Call } from '../../src/services/s3/model/s3.ts';
+import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
+import { StorageLimits } from '../../src/services/s3/model/storage/usage.ts';
+import { putRow } from '../../src/services/s3/model/versions/put-row.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;

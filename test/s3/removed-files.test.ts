@@ -7,8 +7,8 @@ import { test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { Packs } from '../../src/services/s3/content/packs.ts';
 import { RemovedFiles } from '../../src/services/s3/content/removed-files.ts';
-import { StorageReclaimer } from '../../src/services/s3/content/storage-reclaimer.ts';
 import { readSmallFile } from '../../src/services/s3/envelope/small-file.ts';
+import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { temporaryFolder } from './object-file.ts';
 

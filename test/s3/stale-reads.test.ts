@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict';
 import { after, beforeEach, test } from 'node:test';
 import { openRows } from '../../src/platform/database/rows.ts';
-import { ObjectReads } from '../../src/services/s3/object-reads.ts';
-import { bucketTable, type ObjectRow, type StoredBucket } from '../../src/services/s3/rows.ts';
-import type { S3 } from '../../src/services/s3/s3.ts';
-import { requireObject, tagsOf } from '../../src/services/s3/stored-object.ts';
-import { findVersion } from '../../src/services/s3/versions/find-version.ts';
-import { VersionChange } from '../../src/services/s3/versions/version-change.ts';
+import { ObjectReads } from '../../src/services/s3/model/object-reads.ts';
+import { bucketTable, type ObjectRow, type StoredBucket } from '../../src/services/s3/model/rows.ts';
+import type { S3 } from '../../src/services/s3/model/s3.ts';
+import { requireObject, tagsOf } from '../../src/services/s3/model/stored-object.ts';
+import { findVersion } from '../../src/services/s3/model/versions/find-version.ts';
+import { VersionChange } from '../../src/services/s3/model/versions/version-change.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { overwriteRow } from '../support/rows.ts';

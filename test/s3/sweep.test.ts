@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
-import { ContentRows } from '../../src/services/s3/content/content-rows.ts';
 import { ObjectFiles } from '../../src/services/s3/content/files.ts';
 import { Packs } from '../../src/services/s3/content/packs.ts';
-import { sweep } from '../../src/services/s3/content/sweep.ts';
-import { objectTable } from '../../src/services/s3/rows.ts';
+import { objectTable } from '../../src/services/s3/model/rows.ts';
+import { ContentRows } from '../../src/services/s3/model/storage/content-rows.ts';
+import { sweep } from '../../src/services/s3/model/storage/sweep.ts';
 import { temporaryFolder } from './object-file.ts';
 
 test('an object deleted and recreated during the index scan is not reported as missing', async () => {

@@ -4,14 +4,14 @@ import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../c
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { lineageOf } from '../../services/kms/lineage.ts';
-import { bucketTable, getBucket, getObject, type ObjectRow } from '../../services/s3/rows.ts';
+import { bucketTable, getBucket, getObject, type ObjectRow } from '../../services/s3/model/rows.ts';
 import {
   contentTables,
   isMarker,
   type StoredVersion,
   versionsOf,
   versionTable,
-} from '../../services/s3/versions/version-rows.ts';
+} from '../../services/s3/model/versions/version-rows.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import type { KeyName } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';

@@ -5,7 +5,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { clusterTable } from '../../services/cloudhsm/cluster.ts';
 import { aliasTable } from '../../services/kms/aliases.ts';
-import { bucketTable } from '../../services/s3/rows.ts';
+import { bucketTable } from '../../services/s3/model/rows.ts';
 import { joinWords } from './party-names.ts';
 
 const SHOWN = 5;

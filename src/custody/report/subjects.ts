@@ -14,8 +14,8 @@ import { aliasesByKey, aliasTable } from '../../services/kms/aliases.ts';
 import { keyTable } from '../../services/kms/key.ts';
 import { lineageIds } from '../../services/kms/lineage.ts';
 import { regionsOf } from '../../services/kms/related-keys.ts';
-import { isBucketName, isKey } from '../../services/s3/requests/names.ts';
-import { bucketTable } from '../../services/s3/rows.ts';
+import { isBucketName, isKey } from '../../services/s3/model/names.ts';
+import { bucketTable } from '../../services/s3/model/rows.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import {
   customerKeyHistory,

@@ -6,6 +6,7 @@
 import type { JsonObject } from '../../core/json.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
 import {
   blockOf,
   blockOfBucket,
@@ -13,10 +14,9 @@ import {
   type PublicAccessBlock,
   policyReach,
   stricterBlock,
-} from '../../services/s3/buckets/public-access.ts';
-import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
-import { type BucketLock, parseMode } from '../../services/s3/lock.ts';
-import type { BucketRow, StoredBucket } from '../../services/s3/rows.ts';
+} from '../../services/s3/model/buckets/public-access.ts';
+import { type BucketLock, parseMode } from '../../services/s3/model/lock.ts';
+import type { BucketRow, StoredBucket } from '../../services/s3/model/rows.ts';
 
 /** A way in which a restored bucket differs from what its owner set last. */
 export type BucketWarning = 'LifecycleDisabled' | 'PublicAccessBlocked' | 'PolicyNotReplayed';

@@ -6,7 +6,7 @@
 import { scanAll } from '../../platform/database/scan-all.ts';
 import type { UnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
 import { type KeyRecord, keyRowId, keyTable } from '../../services/kms/key.ts';
-import { contentTables, isMarker } from '../../services/s3/versions/version-rows.ts';
+import { contentTables, isMarker } from '../../services/s3/model/versions/version-rows.ts';
 import { keyName } from './replay-key.ts';
 import type { ReplayState } from './replay-state.ts';
 

@@ -5,9 +5,9 @@ import {
   accountBlockTable,
   type PublicAccessBlock,
   stricterBlock,
-} from '../../services/s3/buckets/public-access.ts';
-import { bucketArn } from '../../services/s3/requests/names.ts';
-import { bucketTable, getBucket } from '../../services/s3/rows.ts';
+} from '../../services/s3/model/buckets/public-access.ts';
+import { bucketArn } from '../../services/s3/model/names.ts';
+import { bucketTable, getBucket } from '../../services/s3/model/rows.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { planBuckets } from './bucket-plan.ts';
 import { commitReplayed, type ReplayParts } from './replay-key.ts';

@@ -10,12 +10,12 @@ import { type Body, parseBody, parseEnvelope } from '../../platform/audit/entry.
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
-import { type ObjectLock, parseMode } from '../../services/s3/lock.ts';
-import { objectArn } from '../../services/s3/requests/names.ts';
-import { getBucket } from '../../services/s3/rows.ts';
-import { findVersion } from '../../services/s3/versions/find-version.ts';
-import { tableOfRow } from '../../services/s3/versions/version-change.ts';
-import { isObject, NULL_VERSION } from '../../services/s3/versions/version-rows.ts';
+import { type ObjectLock, parseMode } from '../../services/s3/model/lock.ts';
+import { objectArn } from '../../services/s3/model/names.ts';
+import { getBucket } from '../../services/s3/model/rows.ts';
+import { findVersion } from '../../services/s3/model/versions/find-version.ts';
+import { tableOfRow } from '../../services/s3/model/versions/version-change.ts';
+import { isObject, NULL_VERSION } from '../../services/s3/model/versions/version-rows.ts';
 import { encodeServerEvent } from '../server-event.ts';
 import { commitReplayed, type ReplayParts } from './replay-key.ts';
 

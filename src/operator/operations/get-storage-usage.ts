@@ -2,7 +2,7 @@ import type { Operation } from '../../core/call.ts';
 import { parseAccountId } from '../../core/ids.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { bucketsOf, bytesOf, measureBucket, type Usage } from '../../services/s3/content/usage.ts';
+import { bucketsOf, bytesOf, measureBucket, type Usage } from '../../services/s3/model/storage/usage.ts';
 import { operatorOperation } from '../operation.ts';
 import { accountId, count, listOf, structure, text, type ValueOf } from '../shapes.ts';
 import { noSuchAccount } from './not-found.ts';

@@ -1,6 +1,6 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
-import type { StorageCheck } from '../../services/s3/content/storage-check.ts';
+import type { StorageCheck } from '../../services/s3/model/storage/storage-check.ts';
 import { operatorOperation } from '../operation.ts';
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../shapes.ts';
 

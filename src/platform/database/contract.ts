@@ -44,7 +44,7 @@ export const tables = [
   'public-access-block',
   /** The current version of each object: `<bucket>/<key>`. */
   'object',
-  /** Their older versions, and delete markers: services/s3/versions/version-rows.ts. */
+  /** Their older versions, and delete markers: services/s3/model/versions/version-rows.ts. */
   'object-version',
   /** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
   'upload',

@@ -43,7 +43,7 @@ import { DiskSpaceMonitor, freeSpace } from '../../platform/database/disk-space.
 import { cloudHsmService } from '../../services/cloudhsm/service.ts';
 import { iamService } from '../../services/iam/service.ts';
 import { kmsService } from '../../services/kms/service.ts';
-import type { StorageCheck } from '../../services/s3/content/storage-check.ts';
+import type { StorageCheck } from '../../services/s3/model/storage/storage-check.ts';
 import { stsService, stsSignatures } from '../../services/sts/service.ts';
 import { unsignedOperations } from '../../services/sts/unsigned-operations.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';

@@ -1,8 +1,8 @@
 /** The implemented S3 operations. Every other request fails with NotImplemented. */
-import { unchangedSettings } from './buckets/bucket-settings.ts';
-import { refusedSettings } from './buckets/refused-settings.ts';
+
 import type { S3Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/abort-multipart-upload.ts';
+import { unchangedSettings } from './operations/bucket-settings.ts';
 import { completeMultipartUpload } from './operations/complete-multipart-upload.ts';
 import { copyObject } from './operations/copy-object.ts';
 import { createBucket } from './operations/create-bucket.ts';
@@ -63,6 +63,7 @@ import { putObjectLockConfiguration } from './operations/put-object-lock-configu
 import { putObjectRetention } from './operations/put-object-retention.ts';
 import { putObjectTagging } from './operations/put-object-tagging.ts';
 import { putPublicAccessBlock } from './operations/put-public-access-block.ts';
+import { refusedSettings } from './operations/refused-settings.ts';
 import { updateObjectEncryption } from './operations/update-object-encryption.ts';
 import { uploadPart } from './operations/upload-part.ts';
 import { uploadPartCopy } from './operations/upload-part-copy.ts';

@@ -1,21 +1,12 @@
-/**
- * An entry of the operation table: how requests select the operation, which headers and parameters it supports, and
- * what it does. Unsupported ones are refused unless they are known to be harmless (requests/ignored-headers.ts).
- */
-import type { ServiceError } from '../../core/errors.ts';
 import type { JsonObject } from '../../core/json.ts';
 import type { ReplyStream } from '../../platform/api/protocol.ts';
 import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
-import type { ObjectLock } from './lock.ts';
-import type { CopySource } from './requests/copy-source.ts';
-import type { S3Request } from './requests/request.ts';
-import type { StoredBucket } from './rows.ts';
-import type { S3, S3Call } from './s3.ts';
-import type { ObjectName } from './stored-object.ts';
-import type { Tags } from './tags.ts';
-
-/** Maps lowercase header names to their supported values, or to `any`. A name that ends in `-` is a prefix. */
-export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
+import type { ObjectLock } from './model/lock.ts';
+import type { S3, S3Call, S3Target, SupportedHeaders } from './model/s3.ts';
+import type { ObjectName } from './model/stored-object.ts';
+import type { Tags } from './model/tags.ts';
+import type { CopySource } from './operations/shared/copy-source.ts';
+import type { S3Request } from './operations/shared/request.ts';
 
 export interface S3Answer {
   readonly status?: number;
@@ -80,20 +71,6 @@ export interface S3Operation<Input = unknown> {
   audit?(input: Input): JsonObject;
   /** `target.bucket` is defined unless the operation is on the service or an account, or creates the bucket. */
   run(input: Input, target: S3Target, call: S3Call, s3: S3): Promise<S3Answer> | S3Answer;
-}
-
-export interface S3Target {
-  readonly name: string;
-  readonly key: string;
-  readonly bucket: StoredBucket | undefined;
-  /** The bucket that is copied from. */
-  readonly from?: StoredBucket | undefined;
-  /** For a batch operation, the objects for which the caller lacks permission. */
-  readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
-  /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
-  may(action: `s3:${string}`, object?: ObjectName): Promise<boolean>;
-  /** Like `may`, for the source of a copy. */
-  mayFrom?(action: `s3:${string}`): Promise<boolean>;
 }
 
 /** Type-checks an operation against its input type, then erases that type so that it fits into the table. */

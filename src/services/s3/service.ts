@@ -3,24 +3,24 @@
 import type { Caller, Operation, Service, Target } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { StructureShape } from '../../core/shape.ts';
-import { ACCOUNT_ID } from './buckets/account-operation.ts';
-import { checkAcl } from './buckets/acl.ts';
-import { isBlocked, policyReach } from './buckets/public-access.ts';
-import { encryptionReply } from './encryption.ts';
 import { S3_PRINCIPAL } from './envelope/kms-keys.ts';
 import { accessDenied, methodNotAllowed, noSuchBucket, wrongRegion } from './errors.ts';
-import { findUpload } from './multipart/uploads.ts';
-import { ObjectReads } from './object-reads.ts';
-import type { S3Answer, S3Operation, S3Target } from './operation.ts';
+import { checkAcl } from './model/buckets/acl.ts';
+import { isBlocked, policyReach } from './model/buckets/public-access.ts';
+import { type CustomerKeys, customerKeyReply } from './model/customer-key.ts';
+import { encryptionReply } from './model/encryption.ts';
+import { findUpload } from './model/multipart/uploads.ts';
+import { bucketArn, objectArn } from './model/names.ts';
+import { ObjectReads } from './model/object-reads.ts';
+import { getBucket, type StoredBucket } from './model/rows.ts';
+import type { S3, S3Call, S3Target } from './model/s3.ts';
+import { type ObjectName, requireObject, tagsOf } from './model/stored-object.ts';
+import type { S3Answer, S3Operation } from './operation.ts';
 import { operationTable } from './operation-table.ts';
 import { changeBucketTags } from './operations/change-bucket-tags.ts';
+import { ACCOUNT_ID } from './operations/shared/account-operation.ts';
+import type { S3Request } from './operations/shared/request.ts';
 import { conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
-import { type CustomerKeys, customerKeyReply } from './requests/customer-key.ts';
-import { bucketArn, objectArn } from './requests/names.ts';
-import type { S3Request } from './requests/request.ts';
-import { getBucket, type StoredBucket } from './rows.ts';
-import type { S3, S3Call } from './s3.ts';
-import { type ObjectName, requireObject, tagsOf } from './stored-object.ts';
 
 /** A request as decoded by protocol.ts. */
 export interface S3Input {

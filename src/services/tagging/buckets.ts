@@ -3,9 +3,9 @@
 import type { Call } from '../../core/call.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import { bucketArn } from '../s3/model/names.ts';
+import { bucketsByAccount, getBucket, type StoredBucket } from '../s3/model/rows.ts';
 import type { TagChange } from '../s3/operations/change-bucket-tags.ts';
-import { bucketArn } from '../s3/requests/names.ts';
-import { bucketsByAccount, getBucket, type StoredBucket } from '../s3/rows.ts';
 import type { ResourceSource } from './tagging.ts';
 
 /** Changes the tags of a bucket as the caller. Rejects with ServiceError. */

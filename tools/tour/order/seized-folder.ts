@@ -30,8 +30,8 @@ import { type MaterialRow, materialRowId } from '../../../src/services/kms/mater
 import { ObjectKey } from '../../../src/services/s3/envelope/object-key.ts';
 import { ObjectReader } from '../../../src/services/s3/envelope/reader.ts';
 import { type S3Root, s3RootBinding } from '../../../src/services/s3/envelope/s3-root.ts';
-import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/services/s3/requests/names.ts';
-import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/services/s3/rows.ts';
+import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/services/s3/model/names.ts';
+import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/services/s3/model/rows.ts';
 import { BUCKET } from '../arrangement.ts';
 import { copyFolder } from './copy-folder.ts';
 

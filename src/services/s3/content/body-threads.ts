@@ -5,8 +5,8 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';
-import type { BodyDigests } from '../requests/digests.ts';
 import type { BodyWriter, BodyWriterOptions } from './body-writer.ts';
+import type { BodyDigests } from './digests.ts';
 
 /** A body reaches its thread through a ring of slots in shared memory. */
 const SLOTS = 4;

@@ -1,6 +1,6 @@
 /** Writes the body of an object to its file, encrypted, and computes the digests of the plaintext on the way. */
 import { SealedFile, type SealedFileOptions } from '../envelope/sealed-file.ts';
-import { type BodyDigests, createBodyDigester, type WantedDigests } from '../requests/digests.ts';
+import { type BodyDigests, createBodyDigester, type WantedDigests } from './digests.ts';
 
 /** The options can be sent to another thread. */
 export interface BodyWriterOptions extends SealedFileOptions, WantedDigests {}

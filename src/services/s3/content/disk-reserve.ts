@@ -1,7 +1,6 @@
 /** Keeps uploads from filling the disk, which database and journal need for every call, even to delete an object. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type FreeSpace, freeSpace } from '../../../platform/database/disk-space.ts';
-import type { Reservation } from './usage.ts';
 
 const MIB = 1024 * 1024;
 const RESERVED_FILES = 256;
@@ -113,3 +112,9 @@ const waitBriefly = (work: Promise<void>): Promise<void> =>
 
 const reserveReached = (): Error =>
   Object.assign(new Error('the rest of the disk is reserved for database and journal'), { code: 'full' });
+
+/** The space that one upload holds. It grows as the body arrives, so a stalled client holds only what it has sent. */
+export interface Reservation extends Disposable {
+  /** Adds bytes that have arrived. The caller MUST await a returned promise, which rejects if they do not fit. */
+  grow(bytes: number): Promise<void> | undefined;
+}

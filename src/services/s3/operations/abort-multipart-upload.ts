@@ -1,4 +1,4 @@
-import { dropParts, requireUpload, uploadTable } from '../multipart/uploads.ts';
+import { dropParts, requireUpload, uploadTable } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has arrived. */

@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { bucketTable } from '../model/rows.ts';
+import { bucketTagLimit, checkTags, type Tags } from '../model/tags.ts';
 import { operation } from '../operation.ts';
-import { bucketTable } from '../rows.ts';
-import { bucketTagLimit, checkTags, type Tags } from '../tags.ts';
 
 export interface TagChange {
   readonly put: Tags;

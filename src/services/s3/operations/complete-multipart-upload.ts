@@ -2,11 +2,15 @@ import { assertDefined } from '../../../core/ids.ts';
 import { TimeSlice } from '../../../core/time-slice.ts';
 import { malformedXml, parseLongXml, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
-import { encryptionReply } from '../encryption.ts';
+import { algorithms } from '../content/digests.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
-import { expirationReply } from '../lifecycle/expiry.ts';
-import { etagOfParts, joinParts, type NamedPart } from '../multipart/join-parts.ts';
+import { checksumHeaders, checksumXml, givenChecksum } from '../model/checks.ts';
+import { conditionActions, parseSize, type WriteConditions, writeConditions } from '../model/conditions.ts';
+import { customerKeyHeaders } from '../model/customer-key.ts';
+import { encryptionReply } from '../model/encryption.ts';
+import { expirationReply } from '../model/lifecycle/expiry.ts';
+import { etagOfParts, joinParts, type NamedPart } from '../model/multipart/join-parts.ts';
 import {
   dropParts,
   findUpload,
@@ -14,23 +18,14 @@ import {
   PARTS_MAX,
   parsePartNumber,
   uploadHead,
-} from '../multipart/uploads.ts';
-import { operation, type S3Answer, type S3Target } from '../operation.ts';
-import { checksumHeaders, checksumXml, givenChecksum } from '../requests/checks.ts';
-import {
-  conditionActions,
-  parseSize,
-  type WriteConditions,
-  writeConditions,
-} from '../requests/conditions.ts';
-import { customerKeyHeaders } from '../requests/customer-key.ts';
-import { algorithms } from '../requests/digests.ts';
-import { putVersionReply } from '../requests/object-read.ts';
-import { getObject, type ObjectRow } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
-import { readStoredChecksums } from '../stored-checksums.ts';
-import { openHead } from '../stored-object.ts';
-import { putRow } from '../versions/put-row.ts';
+} from '../model/multipart/uploads.ts';
+import { getObject, type ObjectRow } from '../model/rows.ts';
+import type { S3, S3Call, S3Target } from '../model/s3.ts';
+import { readStoredChecksums } from '../model/stored-checksums.ts';
+import { openHead } from '../model/stored-object.ts';
+import { putRow } from '../model/versions/put-row.ts';
+import { operation, type S3Answer } from '../operation.ts';
+import { putVersionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly upload: string;

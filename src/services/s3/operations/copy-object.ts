@@ -1,5 +1,8 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { etagOf, writeObject } from '../content/write.ts';
+import { type Algorithm, isAlgorithm } from '../content/digests.ts';
+import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
+import { checksumXml } from '../model/checks.ts';
+import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import {
   chooseEncryption,
   contextReply,
@@ -7,13 +10,15 @@ import {
   encryptionReply,
   type RequestedEncryption,
   requestedEncryption,
-} from '../encryption.ts';
-import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
-import { expirationReply } from '../lifecycle/expiry.ts';
-import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../lock.ts';
-import { operation, type S3Target } from '../operation.ts';
-import { checksumXml } from '../requests/checks.ts';
-import { conditionActions, type WriteConditions, writeConditions } from '../requests/conditions.ts';
+} from '../model/encryption.ts';
+import { expirationReply } from '../model/lifecycle/expiry.ts';
+import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../model/lock.ts';
+import type { S3Target } from '../model/s3.ts';
+import { etagOf, writeObject } from '../model/storage/write.ts';
+import type { ObjectWithHead } from '../model/stored-object.ts';
+import { parseTagHeader, TAGGING, type Tags, tagActions } from '../model/tags.ts';
+import { existsBefore, putRow } from '../model/versions/put-row.ts';
+import { operation } from '../operation.ts';
 import {
   bodyOf,
   type CopySource,
@@ -21,13 +26,9 @@ import {
   copySourceHeaders,
   openSource,
   sourceVersionReply,
-} from '../requests/copy-source.ts';
-import { type Algorithm, isAlgorithm } from '../requests/digests.ts';
-import { type KeptHeaders, keptHeaders } from '../requests/headers.ts';
-import { putVersionReply } from '../requests/object-read.ts';
-import type { ObjectWithHead } from '../stored-object.ts';
-import { parseTagHeader, TAGGING, type Tags, tagActions } from '../tags.ts';
-import { existsBefore, putRow } from '../versions/put-row.ts';
+} from './shared/copy-source.ts';
+import { type KeptHeaders, keptHeaders } from './shared/headers.ts';
+import { putVersionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly source: CopySource;

@@ -2,13 +2,19 @@ import { parseRegion, type Region } from '../../../core/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { DEFAULT_OWNERSHIP, isOwnership, OWNERSHIP, type Ownership } from '../buckets/acl.ts';
 import { bucketExists, bucketIsYours, invalidArgument, invalidBucketName } from '../errors.ts';
+import { DEFAULT_OWNERSHIP, isOwnership, OWNERSHIP, type Ownership } from '../model/buckets/acl.ts';
+import { bucketArn, CONTEXT_KEY, isBucketName, PLACEHOLDER_REGIONS } from '../model/names.ts';
+import {
+  type BucketRow,
+  bucketByAccountRowId,
+  bucketsByAccount,
+  bucketTable,
+  getBucket,
+} from '../model/rows.ts';
+import type { S3Call } from '../model/s3.ts';
+import { bucketTagLimit, parseTagList, type Tags } from '../model/tags.ts';
 import { operation, type S3Answer } from '../operation.ts';
-import { bucketArn, CONTEXT_KEY, isBucketName, PLACEHOLDER_REGIONS } from '../requests/names.ts';
-import { type BucketRow, bucketByAccountRowId, bucketsByAccount, bucketTable, getBucket } from '../rows.ts';
-import type { S3Call } from '../s3.ts';
-import { bucketTagLimit, parseTagList, type Tags } from '../tags.ts';
 
 interface Input {
   readonly location: string | undefined;

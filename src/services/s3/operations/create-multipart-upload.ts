@@ -1,7 +1,8 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { createObjectKey } from '../content/write.ts';
+import { isAlgorithm } from '../content/digests.ts';
+import { invalidRequest } from '../errors.ts';
 import {
   chooseEncryption,
   contextReply,
@@ -9,24 +10,23 @@ import {
   encryptionReply,
   type RequestedEncryption,
   requestedEncryption,
-} from '../encryption.ts';
-import { invalidRequest } from '../errors.ts';
-import { abortReply } from '../lifecycle/expiry.ts';
-import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../lock.ts';
-import { canCombine } from '../multipart/crc-combine.ts';
+} from '../model/encryption.ts';
+import { abortReply } from '../model/lifecycle/expiry.ts';
+import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../model/lock.ts';
+import { canCombine } from '../model/multipart/crc-combine.ts';
 import {
   newUploadId,
   type UploadChecksum,
   type UploadRow,
   uploadRowId,
   uploadTable,
-} from '../multipart/uploads.ts';
+} from '../model/multipart/uploads.ts';
+import { bindingOf, bucketTable, getObject } from '../model/rows.ts';
+import { createObjectKey } from '../model/storage/write.ts';
+import { bucketKeyOf } from '../model/stored-object.ts';
+import { TAGGING, tagActions } from '../model/tags.ts';
 import { operation } from '../operation.ts';
-import { isAlgorithm } from '../requests/digests.ts';
-import { type KeptHeaders, keptHeaders } from '../requests/headers.ts';
-import { bindingOf, bucketTable, getObject } from '../rows.ts';
-import { bucketKeyOf } from '../stored-object.ts';
-import { TAGGING, tagActions } from '../tags.ts';
+import { type KeptHeaders, keptHeaders } from './shared/headers.ts';
 
 interface Input {
   readonly asked: RequestedEncryption;

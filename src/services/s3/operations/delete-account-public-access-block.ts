@@ -1,6 +1,6 @@
-import { accountOperation, PUBLIC_ACCESS_BLOCK } from '../buckets/account-operation.ts';
-import { changeAccountBlock } from '../buckets/public-access.ts';
+import { changeAccountBlock } from '../model/buckets/public-access.ts';
 import { operation } from '../operation.ts';
+import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
 /** S3 Control API reference, "DeletePublicAccessBlock". */
 export const deleteAccountPublicAccessBlock = operation({

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { bucketTable } from '../rows.ts';
 
 /** S3 API reference, "DeleteBucketCors". */
 export const deleteBucketCors = operation({

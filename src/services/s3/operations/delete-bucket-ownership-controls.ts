@@ -1,4 +1,4 @@
-import { changeBucket } from '../buckets/change-bucket.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketOwnershipControls". The bucket is then treated as one with `ObjectWriter`. */

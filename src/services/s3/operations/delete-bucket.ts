@@ -2,10 +2,10 @@ import { assertDefined } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { bucketNotEmpty } from '../errors.ts';
-import { dropParts, uploadTable } from '../multipart/uploads.ts';
+import { dropParts, uploadTable } from '../model/multipart/uploads.ts';
+import { bucketByAccountRowId, bucketsByAccount, bucketTable } from '../model/rows.ts';
+import { contentTables, versionTable } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
-import { bucketByAccountRowId, bucketsByAccount, bucketTable } from '../rows.ts';
-import { contentTables, versionTable } from '../versions/version-rows.ts';
 
 /** S3 API reference, "DeleteBucket". Incomplete uploads are deleted with the bucket. */
 export const deleteBucket = operation({

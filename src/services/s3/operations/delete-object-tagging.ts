@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { changeHead } from '../model/versions/change-head.ts';
 import { operation } from '../operation.ts';
-import { requestedVersion, versionReply } from '../requests/object-read.ts';
-import { changeHead } from '../versions/change-head.ts';
+import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 /** S3 API reference, "DeleteObjectTagging". */
 export const deleteObjectTagging = operation<string | undefined>({

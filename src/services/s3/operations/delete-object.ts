@@ -1,10 +1,10 @@
 import { ServiceError } from '../../../core/errors.ts';
 import { assertDefined } from '../../../core/ids.ts';
-import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../lock.ts';
+import { conditionActions, deleteConditionHeaders, deleteConditions } from '../model/conditions.ts';
+import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../model/lock.ts';
+import { type Removal, removeObjects } from '../model/versions/remove.ts';
 import { operation } from '../operation.ts';
-import { conditionActions, deleteConditionHeaders, deleteConditions } from '../requests/conditions.ts';
-import { requestedVersion } from '../requests/object-read.ts';
-import { type Removal, removeObjects } from '../versions/remove.ts';
+import { requestedVersion } from './shared/object-read.ts';
 
 /** S3 API reference, "DeleteObject". An unconditional delete succeeds even if the object does not exist. */
 export const deleteObject = operation<Omit<Removal, 'key'>>({

@@ -8,13 +8,13 @@ import {
   type XmlNode,
 } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied } from '../errors.ts';
-import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../lock.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
+import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../model/lock.ts';
+import { checkKey } from '../model/names.ts';
+import { type Removal, removeObjects } from '../model/versions/remove.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { conditionActions, parseSize, parseTime } from '../requests/conditions.ts';
-import { checkKey } from '../requests/names.ts';
-import { parseVersionId } from '../requests/object-read.ts';
-import { type Removal, removeObjects } from '../versions/remove.ts';
+import { parseVersionId } from './shared/object-read.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -1,4 +1,4 @@
-import { changeBucket } from '../buckets/change-bucket.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeletePublicAccessBlock": the settings of the account remain. */

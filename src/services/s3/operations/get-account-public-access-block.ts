@@ -1,7 +1,7 @@
-import { accountOperation, PUBLIC_ACCESS_BLOCK } from '../buckets/account-operation.ts';
-import { accountBlockTable, publicAccessBlockXml } from '../buckets/public-access.ts';
 import { noSuchPublicAccessBlock } from '../errors.ts';
+import { accountBlockTable, publicAccessBlockXml } from '../model/buckets/public-access.ts';
 import { operation } from '../operation.ts';
+import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
 /** S3 Control API reference, "GetPublicAccessBlock". */
 export const getAccountPublicAccessBlock = operation({

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { ownersAcl } from '../buckets/acl.ts';
+import { ownersAcl } from '../model/buckets/acl.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketAcl". */

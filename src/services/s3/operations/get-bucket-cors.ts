@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { corsXml } from '../buckets/cors.ts';
 import { noSuchCors } from '../errors.ts';
+import { corsXml } from '../model/buckets/cors.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketCors". */

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { bucketEncryptionXml } from '../encryption.ts';
+import { bucketEncryptionXml } from '../model/encryption.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketEncryption". Every bucket has an encryption configuration. */

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { noSuchLifecycle } from '../errors.ts';
-import { lifecycleXml, MINIMUM_SIZE } from '../lifecycle/lifecycle.ts';
+import { lifecycleXml, MINIMUM_SIZE } from '../model/lifecycle/lifecycle.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketLifecycleConfiguration". */

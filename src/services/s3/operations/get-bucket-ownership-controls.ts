@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { DEFAULT_OWNERSHIP } from '../buckets/acl.ts';
 import { noSuchOwnershipControls } from '../errors.ts';
+import { DEFAULT_OWNERSHIP } from '../model/buckets/acl.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketOwnershipControls". */

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { policyReach } from '../buckets/public-access.ts';
 import { noSuchBucketPolicy } from '../errors.ts';
+import { policyReach } from '../model/buckets/public-access.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketPolicyStatus". */

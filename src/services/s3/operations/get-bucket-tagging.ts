@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { noSuchTagSet } from '../errors.ts';
+import { taggingXml } from '../model/tags.ts';
 import { operation } from '../operation.ts';
-import { taggingXml } from '../tags.ts';
 
 /** S3 API reference, "GetBucketTagging". */
 export const getBucketTagging = operation({

@@ -1,8 +1,8 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { ownersAcl } from '../buckets/acl.ts';
+import { ownersAcl } from '../model/buckets/acl.ts';
+import { useObject } from '../model/stored-object.ts';
 import { operation } from '../operation.ts';
-import { requestedVersion, versionReply } from '../requests/object-read.ts';
-import { useObject } from '../stored-object.ts';
+import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly version: string | undefined;

@@ -1,9 +1,9 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { noSuchObjectLock } from '../errors.ts';
-import { missingLockConfiguration } from '../lock.ts';
+import { missingLockConfiguration } from '../model/lock.ts';
+import { requireObject } from '../model/stored-object.ts';
 import { operation } from '../operation.ts';
-import { requestedVersion } from '../requests/object-read.ts';
-import { requireObject } from '../stored-object.ts';
+import { requestedVersion } from './shared/object-read.ts';
 
 /** S3 API reference, "GetObjectLegalHold". */
 export const getObjectLegalHold = operation<string | undefined>({

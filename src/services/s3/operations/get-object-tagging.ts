@@ -1,8 +1,8 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { useObject } from '../model/stored-object.ts';
+import { taggingXml } from '../model/tags.ts';
 import { operation } from '../operation.ts';
-import { requestedVersion, versionReply } from '../requests/object-read.ts';
-import { useObject } from '../stored-object.ts';
-import { taggingXml } from '../tags.ts';
+import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 /** S3 API reference, "GetObjectTagging". */
 export const getObjectTagging = operation<string | undefined>({

@@ -2,13 +2,13 @@ import type { Content, Range } from '../envelope/content.ts';
 import { countDownload } from '../envelope/read-buffers.ts';
 import { release } from '../envelope/release.ts';
 import { operation } from '../operation.ts';
-import { answerObjectRead } from '../requests/answer-object-read.ts';
+import { answerObjectRead } from './shared/answer-object-read.ts';
 import {
   type ObjectReadRequest,
   objectReadHeaders,
   objectReadParameters,
   parseObjectRead,
-} from '../requests/object-read.ts';
+} from './shared/object-read.ts';
 
 /** S3 API reference, "GetObject". */
 export const getObject = operation<ObjectReadRequest>({

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { blockOfBucket, publicAccessBlockXml } from '../buckets/public-access.ts';
 import { noSuchPublicAccessBlock } from '../errors.ts';
+import { blockOfBucket, publicAccessBlockXml } from '../model/buckets/public-access.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetPublicAccessBlock". */

@@ -1,11 +1,11 @@
 import { operation } from '../operation.ts';
-import { answerObjectRead } from '../requests/answer-object-read.ts';
+import { answerObjectRead } from './shared/answer-object-read.ts';
 import {
   type ObjectReadRequest,
   objectReadHeaders,
   objectReadParameters,
   parseObjectRead,
-} from '../requests/object-read.ts';
+} from './shared/object-read.ts';
 
 /** S3 API reference, "HeadObject". Except under SSE-C, the object key is needed only to return the checksum. */
 export const headObject = operation<ObjectReadRequest>({

@@ -1,8 +1,8 @@
 import type { Region } from '../../../core/ids.ts';
 import { invalidArgument } from '../errors.ts';
+import { bucketsByAccount } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { countParameter } from '../requests/request.ts';
-import { bucketsByAccount } from '../rows.ts';
+import { countParameter } from './shared/request.ts';
 
 interface Input {
   readonly prefix: string;

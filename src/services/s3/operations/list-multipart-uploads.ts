@@ -1,10 +1,10 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
-import { commonPrefix, LAST, listRows } from '../listing.ts';
-import { parseUploadName, uploadRowId, uploadTable } from '../multipart/uploads.ts';
+import { checksumKindXml } from '../model/checks.ts';
+import { commonPrefix, LAST, listRows } from '../model/listing.ts';
+import { parseUploadName, uploadRowId, uploadTable } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
-import { checksumKindXml } from '../requests/checks.ts';
-import { encoderOf, type ListParameters, parseList, textParameter } from '../requests/list-reply.ts';
+import { encoderOf, type ListParameters, parseList, textParameter } from './shared/list-reply.ts';
 
 interface Input extends ListParameters {
   readonly keyMarker: string;

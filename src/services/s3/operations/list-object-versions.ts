@@ -1,22 +1,13 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../errors.ts';
-import { commonPrefix } from '../listing.ts';
-import { operation } from '../operation.ts';
-import { checksumKindXml } from '../requests/checks.ts';
-import {
-  encoderOf,
-  type ListParameters,
-  listParameters,
-  parseList,
-  textParameter,
-} from '../requests/list-reply.ts';
-import { parseVersionId } from '../requests/object-read.ts';
-import type { StoredBucket } from '../rows.ts';
-import type { S3 } from '../s3.ts';
-import { openHead } from '../stored-object.ts';
-import { findVersion } from '../versions/find-version.ts';
-import { type ReadVersion, VersionReader } from '../versions/version-reader.ts';
+import { checksumKindXml } from '../model/checks.ts';
+import { commonPrefix } from '../model/listing.ts';
+import type { StoredBucket } from '../model/rows.ts';
+import type { S3 } from '../model/s3.ts';
+import { openHead } from '../model/stored-object.ts';
+import { findVersion } from '../model/versions/find-version.ts';
+import { type ReadVersion, VersionReader } from '../model/versions/version-reader.ts';
 import {
   isObject,
   LAST_ORDER,
@@ -24,7 +15,16 @@ import {
   orderOf,
   orderOfId,
   versionIdOf,
-} from '../versions/version-rows.ts';
+} from '../model/versions/version-rows.ts';
+import { operation } from '../operation.ts';
+import {
+  encoderOf,
+  type ListParameters,
+  listParameters,
+  parseList,
+  textParameter,
+} from './shared/list-reply.ts';
+import { parseVersionId } from './shared/object-read.ts';
 
 interface Input extends ListParameters {
   readonly keyMarker: string;

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { invalidArgument } from '../errors.ts';
-import { listObjects } from '../listing.ts';
+import { listObjects } from '../model/listing.ts';
 import { operation } from '../operation.ts';
 import {
   encoderOf,
@@ -9,7 +9,7 @@ import {
   listReply,
   parseList,
   textParameter,
-} from '../requests/list-reply.ts';
+} from './shared/list-reply.ts';
 
 interface Input extends ListParameters {
   readonly startAfter: string;

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { commonPrefix, listObjects as list } from '../listing.ts';
+import { commonPrefix, listObjects as list } from '../model/listing.ts';
 import { operation } from '../operation.ts';
 import {
   encoderOf,
@@ -8,7 +8,7 @@ import {
   listReply,
   parseList,
   textParameter,
-} from '../requests/list-reply.ts';
+} from './shared/list-reply.ts';
 
 interface Input extends ListParameters {
   readonly marker: string;

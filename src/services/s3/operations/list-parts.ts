@@ -1,5 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { openPartHead } from '../envelope/part-list.ts';
+import { checksumKindXml, checksumXml } from '../model/checks.ts';
+import { customerKeyHeaders } from '../model/customer-key.ts';
 import {
   numberOf,
   openPartHeadKey,
@@ -7,12 +9,10 @@ import {
   partRowId,
   partTable,
   requireUpload,
-} from '../multipart/uploads.ts';
+} from '../model/multipart/uploads.ts';
+import { bindingOf } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { checksumKindXml, checksumXml } from '../requests/checks.ts';
-import { customerKeyHeaders } from '../requests/customer-key.ts';
-import { countParameter } from '../requests/request.ts';
-import { bindingOf } from '../rows.ts';
+import { countParameter } from './shared/request.ts';
 
 interface Input {
   readonly upload: string;

@@ -1,10 +1,10 @@
-import { accountOperation, PUBLIC_ACCESS_BLOCK } from '../buckets/account-operation.ts';
 import {
   changeAccountBlock,
   type PublicAccessBlock,
   parsePublicAccessBlock,
-} from '../buckets/public-access.ts';
+} from '../model/buckets/public-access.ts';
 import { operation } from '../operation.ts';
+import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
 /** S3 Control API reference, "PutPublicAccessBlock". Clients send no checksum. */
 export const putAccountPublicAccessBlock = operation<PublicAccessBlock>({

@@ -1,6 +1,6 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { checkPutAcl } from '../buckets/acl.ts';
-import { type RequestedAcl, requestedAcl } from '../buckets/acl-request.ts';
+import { checkPutAcl } from '../model/buckets/acl.ts';
+import { type RequestedAcl, requestedAcl } from '../model/buckets/acl-request.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "PutBucketAcl". It changes nothing, because it accepts only the ACL that every bucket has. */

@@ -1,10 +1,10 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { type CorsRule, parseCors } from '../buckets/cors.ts';
+import { type CorsRule, parseCors } from '../model/buckets/cors.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;

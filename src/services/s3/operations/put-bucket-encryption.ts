@@ -1,10 +1,10 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { changeBucket } from '../buckets/change-bucket.ts';
-import { parseBucketEncryption } from '../encryption.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { parseBucketEncryption } from '../model/encryption.ts';
+import type { BucketEncryption } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import type { BucketEncryption } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;

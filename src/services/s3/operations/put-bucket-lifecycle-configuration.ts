@@ -1,16 +1,16 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { parseLongXml } from '../../../platform/api/rest-xml/xml.ts';
-import { changeBucket } from '../buckets/change-bucket.ts';
 import { invalidRequest } from '../errors.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import {
   type LifecycleRule,
   MINIMUM_SIZE,
   type MinimumSize,
   minimumSizes,
   parseLifecycle,
-} from '../lifecycle/lifecycle.ts';
+} from '../model/lifecycle/lifecycle.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
 
 interface Input {
   readonly head: HttpHead;

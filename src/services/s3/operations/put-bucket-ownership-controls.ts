@@ -1,9 +1,9 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { isOwnership, type Ownership } from '../buckets/acl.ts';
-import { changeBucket } from '../buckets/change-bucket.ts';
+import { isOwnership, type Ownership } from '../model/buckets/acl.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -1,9 +1,9 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
-import { validateBucketPolicy } from '../buckets/bucket-policy.ts';
+import { validateBucketPolicy } from '../model/buckets/bucket-policy.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -3,9 +3,9 @@ import { assertDefined } from '../../../core/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidBucketState, notImplemented } from '../errors.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { type BucketRow, bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { type BucketRow, bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;

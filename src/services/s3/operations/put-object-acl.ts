@@ -1,9 +1,9 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { checkPutAcl } from '../buckets/acl.ts';
-import { type RequestedAcl, requestedAcl } from '../buckets/acl-request.ts';
+import { checkPutAcl } from '../model/buckets/acl.ts';
+import { type RequestedAcl, requestedAcl } from '../model/buckets/acl-request.ts';
+import { requireObject } from '../model/stored-object.ts';
 import { operation } from '../operation.ts';
-import { requestedVersion, versionReply } from '../requests/object-read.ts';
-import { requireObject } from '../stored-object.ts';
+import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly asked: RequestedAcl;

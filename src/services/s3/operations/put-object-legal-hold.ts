@@ -1,12 +1,12 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { lockFacts, missingLockConfiguration } from '../lock.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { lockFacts, missingLockConfiguration } from '../model/lock.ts';
+import { changeObject } from '../model/versions/version-change.ts';
+import { versionIdOf } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { requestedVersion } from '../requests/object-read.ts';
-import { changeObject } from '../versions/version-change.ts';
-import { versionIdOf } from '../versions/version-rows.ts';
+import { requestedVersion } from './shared/object-read.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -2,10 +2,10 @@ import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidBucketState } from '../errors.ts';
-import { type BucketLock, parseBucketLock } from '../lock.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { type BucketLock, parseBucketLock } from '../model/lock.ts';
+import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { bucketTable } from '../rows.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -1,6 +1,7 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import {
   BYPASS_ACTION,
   bypassHeaders,
@@ -12,12 +13,11 @@ import {
   parseMode,
   type Retention,
   wantsBypass,
-} from '../lock.ts';
+} from '../model/lock.ts';
+import { changeObject } from '../model/versions/version-change.ts';
+import { versionIdOf } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { requestedVersion } from '../requests/object-read.ts';
-import { changeObject } from '../versions/version-change.ts';
-import { versionIdOf } from '../versions/version-rows.ts';
+import { requestedVersion } from './shared/object-read.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -1,11 +1,11 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { objectTagLimit, parseTagging, type Tags } from '../model/tags.ts';
+import { changeHead } from '../model/versions/change-head.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { requestedVersion, versionReply } from '../requests/object-read.ts';
-import { objectTagLimit, parseTagging, type Tags } from '../tags.ts';
-import { changeHead } from '../versions/change-head.ts';
+import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly head: HttpHead;

@@ -1,6 +1,7 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
-import { etagOf, writeObject } from '../content/write.ts';
+import { type BodyChecks, bodyChecks, checksumHeaders, checksumReply } from '../model/checks.ts';
+import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import {
   chooseEncryption,
   contextReply,
@@ -8,8 +9,8 @@ import {
   encryptionReply,
   type RequestedEncryption,
   requestedEncryption,
-} from '../encryption.ts';
-import { expirationReply } from '../lifecycle/expiry.ts';
+} from '../model/encryption.ts';
+import { expirationReply } from '../model/lifecycle/expiry.ts';
 import {
   checkLockable,
   lockActions,
@@ -17,14 +18,13 @@ import {
   type ObjectLock,
   requestedLock,
   requireDigest,
-} from '../lock.ts';
+} from '../model/lock.ts';
+import { etagOf, writeObject } from '../model/storage/write.ts';
+import { TAGGING, tagActions } from '../model/tags.ts';
+import { existsBefore, putRow } from '../model/versions/put-row.ts';
 import { operation } from '../operation.ts';
-import { type BodyChecks, bodyChecks, checksumHeaders, checksumReply } from '../requests/checks.ts';
-import { conditionActions, type WriteConditions, writeConditions } from '../requests/conditions.ts';
-import { type KeptHeaders, keptHeaders } from '../requests/headers.ts';
-import { putVersionReply } from '../requests/object-read.ts';
-import { TAGGING, tagActions } from '../tags.ts';
-import { existsBefore, putRow } from '../versions/put-row.ts';
+import { type KeptHeaders, keptHeaders } from './shared/headers.ts';
+import { putVersionReply } from './shared/object-read.ts';
 
 interface Input {
   readonly payload: Payload;

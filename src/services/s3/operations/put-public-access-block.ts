@@ -1,8 +1,8 @@
 import type { HttpHead } from '../../../core/http-head.ts';
-import { changeBucket } from '../buckets/change-bucket.ts';
-import { type PublicAccessBlock, parsePublicAccessBlock } from '../buckets/public-access.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
+import { type PublicAccessBlock, parsePublicAccessBlock } from '../model/buckets/public-access.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
 
 interface Input {
   readonly head: HttpHead;

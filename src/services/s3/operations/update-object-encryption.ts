@@ -1,16 +1,16 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined, parseKmsArn } from '../../../core/ids.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import { wrapUnderKms } from '../content/write.ts';
 import { accessDenied, invalidRequest } from '../errors.ts';
-import { isLocked } from '../lock.ts';
+import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { isLocked } from '../model/lock.ts';
+import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
+import type { S3 } from '../model/s3.ts';
+import { wrapUnderKms } from '../model/storage/write.ts';
+import { openHead, openObjectKey } from '../model/stored-object.ts';
+import { changeObject } from '../model/versions/version-change.ts';
 import { operation } from '../operation.ts';
-import { checkDocument, checksumHeaders } from '../requests/checks.ts';
-import { requestedVersion } from '../requests/object-read.ts';
-import type { ObjectRow, StoredBucket, StoredObject } from '../rows.ts';
-import type { S3 } from '../s3.ts';
-import { openHead, openObjectKey } from '../stored-object.ts';
-import { changeObject } from '../versions/version-change.ts';
+import { requestedVersion } from './shared/object-read.ts';
 
 interface Input {
   readonly head: HttpHead;

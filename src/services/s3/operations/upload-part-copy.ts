@@ -1,11 +1,12 @@
 import { assertDefined } from '../../../core/ids.ts';
-import { encryptionReply } from '../encryption.ts';
 import type { Range } from '../envelope/content.ts';
 import { invalidArgument, invalidRequest } from '../errors.ts';
-import { putPart } from '../multipart/put-part.ts';
-import { openUpload, parsePartNumber, requireUpload } from '../multipart/uploads.ts';
+import { checksumXml } from '../model/checks.ts';
+import { customerKeyHeaders } from '../model/customer-key.ts';
+import { encryptionReply } from '../model/encryption.ts';
+import { putPart } from '../model/multipart/put-part.ts';
+import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
-import { checksumXml } from '../requests/checks.ts';
 import {
   bodyOf,
   type CopySource,
@@ -13,8 +14,7 @@ import {
   copySourceHeaders,
   openSource,
   sourceVersionReply,
-} from '../requests/copy-source.ts';
-import { customerKeyHeaders } from '../requests/customer-key.ts';
+} from './shared/copy-source.ts';
 
 interface Input {
   readonly upload: string;

@@ -1,13 +1,13 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
-import { encryptionReply } from '../encryption.ts';
 import { invalidRequest } from '../errors.ts';
-import { requireDigest } from '../lock.ts';
-import { putPart } from '../multipart/put-part.ts';
-import { openUpload, parsePartNumber, requireUpload, type StoredUpload } from '../multipart/uploads.ts';
+import { type BodyChecks, bodyChecks, checksumHeader, checksumHeaders } from '../model/checks.ts';
+import { customerKeyHeaders } from '../model/customer-key.ts';
+import { encryptionReply } from '../model/encryption.ts';
+import { requireDigest } from '../model/lock.ts';
+import { putPart } from '../model/multipart/put-part.ts';
+import { openUpload, parsePartNumber, requireUpload, type StoredUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
-import { type BodyChecks, bodyChecks, checksumHeader, checksumHeaders } from '../requests/checks.ts';
-import { customerKeyHeaders } from '../requests/customer-key.ts';
 
 interface Input {
   readonly upload: string;

@@ -2,10 +2,10 @@
 import type { ConditionValues } from '../../../core/call.ts';
 import { DAY_MS } from '../../../core/clock.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
-import type { ObjectLock } from '../lock.ts';
-import type { Tags } from '../tags.ts';
-import { COPY_SOURCE, copySource } from './copy-source.ts';
-import type { S3Request } from './request.ts';
+import type { ObjectLock } from '../model/lock.ts';
+import type { Tags } from '../model/tags.ts';
+import { COPY_SOURCE, copySource } from '../operations/shared/copy-source.ts';
+import type { S3Request } from '../operations/shared/request.ts';
 
 export type ConditionsOf = (key: string) => ConditionValues | Promise<ConditionValues>;
 

@@ -1,6 +1,5 @@
 /** Finds the operation for a request, and refuses headers and parameters that the operation does not support. */
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
-import { isAclHeader } from '../buckets/acl-request.ts';
 import {
   invalidArgument,
   invalidRequest,
@@ -8,10 +7,12 @@ import {
   notImplemented,
   uploadMethodNotAllowed,
 } from '../errors.ts';
-import type { S3Operation, SupportedHeaders } from '../operation.ts';
-import { isKeptHeader } from './headers.ts';
+import { isAclHeader } from '../model/buckets/acl-request.ts';
+import type { SupportedHeaders } from '../model/s3.ts';
+import type { S3Operation } from '../operation.ts';
+import { isKeptHeader } from '../operations/shared/headers.ts';
+import { PRESIGNED, type RequestTarget, type S3Request } from '../operations/shared/request.ts';
 import { isIgnored, isSupported, readParameters } from './ignored-headers.ts';
-import { PRESIGNED, type RequestTarget, type S3Request } from './request.ts';
 
 /** Headers that every operation supports. Signatures and bodies are checked elsewhere. */
 const commonHeaders: SupportedHeaders = {
@@ -104,7 +105,7 @@ export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head
     const value = head.values[i] ?? '';
     if (isSupported(supported, name, value) || isIgnored(row, name, value)) continue;
     if (row.method === 'PUT' && row.marker?.[0] === 'uploadId') refuseForPart(name, value);
-    // ACL headers are checked after authorisation, in buckets/acl.ts.
+    // ACL headers are checked after authorisation, in model/buckets/acl.ts.
     if (ACL in supported && isAclHeader(name)) continue;
     if (!(ENCRYPTION in supported)) refuseEncryption(name, value);
     throw notImplemented(name in supported ? `${name}: ${value}` : name);

@@ -2,7 +2,9 @@
  * Headers that clients send but that have no effect on S3. The list comes from the service model and from captured
  * requests, which test/s3/clients.test.ts replays. All other unsupported headers are refused.
  */
-import type { S3Operation, SupportedHeaders } from '../operation.ts';
+
+import type { SupportedHeaders } from '../model/s3.ts';
+import type { S3Operation } from '../operation.ts';
 
 interface IgnoredHeaders {
   /** The methods for which the headers are ignored. Defaults to all. */

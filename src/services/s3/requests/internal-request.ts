@@ -4,9 +4,9 @@ import { HttpHead } from '../../../core/http-head.ts';
 import { openPayload } from '../../../platform/api/rest-xml/payload.ts';
 import type { S3Answer } from '../operation.ts';
 import { operationTable } from '../operation-table.ts';
+import { createRequest, parseRequestTarget } from '../operations/shared/request.ts';
 import type { S3Input } from '../service.ts';
 import { findOperation } from './find-operation.ts';
-import { createRequest, parseRequestTarget } from './request.ts';
 
 /** The body of a response, if it has one. */
 export type S3Document = Pick<S3Answer, 'xml' | 'json'>;

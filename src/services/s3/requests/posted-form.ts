@@ -5,13 +5,13 @@ import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import type { SignedForm } from '../../../platform/auth/authenticator.ts';
 import { fileTooLarge, fileTooSmall, invalidArgument, tooManyFields } from '../errors.ts';
-import { objectTagLimit, parseTagging, TAGGING } from '../tags.ts';
+import { checkKey } from '../model/names.ts';
+import { objectTagLimit, parseTagging, TAGGING } from '../model/tags.ts';
+import { isKeptHeader } from '../operations/shared/headers.ts';
+import { headerLine, type RequestTarget, type S3Request } from '../operations/shared/request.ts';
 import { oldSignature } from './find-operation.ts';
 import { FormReader, MAX_FIELDS_SIZE } from './form-reader.ts';
-import { isKeptHeader } from './headers.ts';
-import { checkKey } from './names.ts';
 import { checkPostPolicy, type Fields, type SizeRange } from './post-policy.ts';
-import { headerLine, type RequestTarget, type S3Request } from './request.ts';
 
 const BOUNDARY = /^multipart\/form-data\s*;(?:[^;]*;)*\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i;
 /** The names are capitalised as in the error for a missing field. */

@@ -21,26 +21,26 @@ import type {
 import { isPresigned } from '../../../platform/auth/sigv4/presigned.ts';
 import { UnservedRegion } from '../../../platform/auth/sigv4/verifier.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
-import { accountRequest } from '../buckets/account-operation.ts';
-import { AnonymousAccess } from '../buckets/anonymous-access.ts';
-import { BucketCors } from '../buckets/bucket-cors.ts';
 import { invalidBucketOwner, invalidRequest, notImplemented, wrongRegion } from '../errors.ts';
+import { customerKeysOf } from '../model/customer-key.ts';
+import { isAccessPoint } from '../model/names.ts';
 import type { S3Answer, S3Operation } from '../operation.ts';
 import { operationTable } from '../operation-table.ts';
-import type { S3Input } from '../service.ts';
-import { clientErrorOf } from './client-errors.ts';
-import { COPY_SOURCE } from './copy-source.ts';
-import { customerKeysOf } from './customer-key.ts';
-import { checkSupported, findOperation, oldSignature } from './find-operation.ts';
-import { isAccessPoint } from './names.ts';
-import { PostedForm } from './posted-form.ts';
+import { accountRequest } from '../operations/shared/account-operation.ts';
+import { COPY_SOURCE } from '../operations/shared/copy-source.ts';
 import {
   createRequest,
   isS3Path,
   parseRequestTarget,
   type RequestTarget,
   type S3Request,
-} from './request.ts';
+} from '../operations/shared/request.ts';
+import type { S3Input } from '../service.ts';
+import { AnonymousAccess } from './anonymous-access.ts';
+import { BucketCors } from './bucket-cors.ts';
+import { clientErrorOf } from './client-errors.ts';
+import { checkSupported, findOperation, oldSignature } from './find-operation.ts';
+import { PostedForm } from './posted-form.ts';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
 const REQUEST_ID = 'x-amz-request-id';

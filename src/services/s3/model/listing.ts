@@ -1,0 +1,88 @@
+/**
+ * Lists keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one common prefix, and the
+ * scan skips the rest of them.
+ */
+
+import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import type { Table } from '../../../platform/database/table.ts';
+import { type ObjectRow, objectTable } from './rows.ts';
+
+export interface ListRequest {
+  readonly prefix: string;
+  /** Empty for none. */
+  readonly delimiter: string;
+  /** The listing starts after this key or common prefix, or at the beginning if it is empty. */
+  readonly after: string;
+  /** The maximum number of keys and common prefixes together. */
+  readonly max: number;
+}
+
+export interface Listed<Row> {
+  readonly key: string;
+  /** Undefined for a common prefix. */
+  readonly row: Stored<Row> | undefined;
+}
+
+export interface Listing<Row = ObjectRow> {
+  readonly entries: readonly Listed<Row>[];
+  readonly truncated: boolean;
+}
+
+/** The maximum number of rows per read. It is lower with a delimiter, because many rows may be skipped. */
+const PAGE = 1000;
+const PAGE_OF_PREFIXES = 50;
+/** The highest code point. `prefix + LAST` sorts after all keys with that prefix, unless they continue with LAST. */
+export const LAST = '\u{10ffff}';
+
+/** Returns one page of the current objects of a bucket. */
+export const listObjects = (rows: Rows, bucket: string, question: ListRequest): Promise<Listing> =>
+  listRows(rows, { table: objectTable, bucket, keyOf: (name) => name }, question);
+
+/** The rows of a bucket in one table. `keyOf` extracts the key from the part of a row id after `<bucket>/`. */
+interface Listable<Row> {
+  readonly table: Table<Row>;
+  readonly bucket: string;
+  keyOf(name: string): string;
+}
+
+/** Returns one page of rows and common prefixes. The `key` of a row's entry is its id without `<bucket>/`. */
+export async function listRows<Row>(
+  rows: Rows,
+  { table, bucket, keyOf }: Listable<Row>,
+  question: ListRequest,
+): Promise<Listing<Row>> {
+  const { prefix, delimiter, max } = question;
+  if (max === 0) return { entries: [], truncated: false };
+  const start = `${bucket}/`;
+  const entries: Listed<Row>[] = [];
+  let after = startAfter(question);
+  for (;;) {
+    const limit = Math.min(PAGE, delimiter === '' ? max - entries.length + 1 : PAGE_OF_PREFIXES);
+    const options = { limit, ...(after !== '' && { after: start + after }) };
+    const page = await rows.scan(table, start + prefix, options);
+    for (const row of page) {
+      const key = row.id.slice(start.length);
+      const common = commonPrefix(keyOf(key), prefix, delimiter);
+      after = common === undefined ? key : common + LAST;
+      const isShown = common !== undefined && (entries.at(-1)?.key === common || common === question.after);
+      if (isShown) continue;
+      if (entries.length === max) return { entries, truncated: true };
+      entries.push(common === undefined ? { key, row } : { key: common, row: undefined });
+      // Skip the rest of the page if all of it has the same common prefix.
+      if (common !== undefined && page.at(-1)?.id.startsWith(start + common)) break;
+    }
+    if (page.length < limit) return { entries, truncated: false };
+  }
+}
+
+/** A common prefix that was listed is not listed again. */
+function startAfter({ after, prefix, delimiter }: ListRequest): string {
+  return commonPrefix(after, prefix, delimiter) === after && after !== '' ? after + LAST : after;
+}
+
+/** Returns the key up to and including the first delimiter after `prefix`, or undefined if there is none. */
+export function commonPrefix(key: string, prefix: string, delimiter: string): string | undefined {
+  if (delimiter === '' || !key.startsWith(prefix)) return undefined;
+  const end = key.indexOf(delimiter, prefix.length);
+  return end === -1 ? undefined : key.slice(0, end + delimiter.length);
+}

@@ -1,0 +1,92 @@
+/** Encrypts and stores one part of an upload, for UploadPart and UploadPartCopy. */
+
+import { assertDefined } from '../../../../core/ids.ts';
+import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
+import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import { joinChanges } from '../../../../platform/database/table.ts';
+import type { Algorithm } from '../../content/digests.ts';
+import type { ObjectKey } from '../../envelope/object-key.ts';
+import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
+import { type BodyChecks, digestsFor } from '../checks.ts';
+import { bindingOf } from '../rows.ts';
+import type { S3, S3Call, S3Target } from '../s3.ts';
+import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
+import {
+  hasOwnHeadKey,
+  keptAlgorithm,
+  ownHeadKey,
+  type PartRow,
+  partRowId,
+  partTable,
+  requireUpload,
+  type StoredUpload,
+  uploadTable,
+} from './uploads.ts';
+
+export interface PartToPut {
+  readonly upload: StoredUpload;
+  readonly number: number;
+  readonly payload: Body;
+  readonly checks: BodyChecks;
+}
+
+/** Resolves with the ETag and checksum for the response once the part is durable. The caller erases `objectKey`. */
+export async function putPart(
+  { upload, number, payload, checks }: PartToPut,
+  objectKey: ObjectKey,
+  { name, key, bucket }: S3Target,
+  call: S3Call,
+  s3: S3,
+): Promise<PartHead> {
+  const { wrap, checksum: asked } = upload.value;
+  using reservation = await reserveSpace(assertDefined(bucket, 'bucket'), payload.length, s3);
+  const hasMd5Etag = wrap.by === 's3-root';
+  const generation = s3.files.newName();
+  const binding = bindingOf(name, key, generation);
+  const kept = keptAlgorithm(upload);
+  const digests = digestsFor(checks, hasMd5Etag, kept);
+  const body = { payload, checks, digests, generation, binding, reservation, ownFile: true };
+  const { manifest, checksums } = await writeSealed(body, objectKey, s3);
+  const etag = etagOf(hasMd5Etag ? 'AES256' : 'aws:kms', manifest);
+  const withChecksum = (algorithm: Algorithm | undefined): PartHead => {
+    const checksum = checksums.find((each) => each.algorithm === algorithm);
+    return { ...(checksum && { checksum }), etag };
+  };
+  const headKey = hasOwnHeadKey(upload)
+    ? await ownHeadKey(assertDefined(bucket, 'bucket'), key, upload, s3)
+    : objectKey;
+  const value: PartRow = {
+    generation,
+    head: sealPartHead(headKey, binding, withChecksum(kept)),
+    modified: call.time,
+    size: manifest.size,
+  };
+  try {
+    await replacePart(value, upload, number, { name, key }, call, s3);
+  } catch (error) {
+    // After any other error the commit may have succeeded, so the file is left to the sweep at the next start.
+    if (error instanceof RestXmlError || isConflict(error)) s3.files.remove([generation]);
+    throw error;
+  }
+  return withChecksum(asked?.algorithm ?? checks.checksum?.algorithm);
+}
+
+/** Rejects with NoSuchUpload when the upload was completed or aborted meanwhile. */
+async function replacePart(
+  value: PartRow,
+  upload: StoredUpload,
+  number: number,
+  target: Pick<S3Target, 'name' | 'key'>,
+  call: S3Call,
+  s3: S3,
+): Promise<void> {
+  const id = partRowId(upload.id, number);
+  const old = await retryConflicts(async () => {
+    const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
+    const stored = await s3.rows.get(partTable, id);
+    await call.commit(joinChanges(uploadTable.expect(open), partTable.upsert(id, stored, value)));
+    return stored;
+  });
+  s3.limits.changed(target.name, value.size - (old?.value.size ?? 0));
+  if (old !== undefined) s3.files.remove([old.value.generation]);
+}

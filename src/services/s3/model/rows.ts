@@ -1,0 +1,114 @@
+/** The rows of buckets and objects (docs/formats/stored-object.md, "Row"). */
+
+import type { AccountId, Region } from '../../../core/ids.ts';
+import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import { defineIndex, defineTable } from '../../../platform/database/table.ts';
+import type { ObjectBinding } from '../envelope/binding.ts';
+import type { Wrap } from '../envelope/object-keys.ts';
+import type { PackLocation } from '../envelope/pack-location.ts';
+import type { Ownership } from './buckets/acl.ts';
+import type { CorsRule } from './buckets/cors.ts';
+import type { PublicAccessBlock } from './buckets/public-access.ts';
+import type { Lifecycle } from './lifecycle/lifecycle.ts';
+import type { BucketLock, ObjectLock } from './lock.ts';
+import type { Tags } from './tags.ts';
+
+export type BucketEncryption = (
+  | { readonly algorithm: 'AES256' }
+  /** `key` defaults to the AWS managed key `aws/s3`. */
+  | { readonly algorithm: 'aws:kms' | 'aws:kms:dsse'; readonly key?: string }
+) & {
+  /** Whether KMS data keys are bound to the bucket's ARN instead of the object's. */
+  readonly bucketKey?: boolean;
+  /** Whether objects may be written under customer-provided keys (SSE-C). */
+  readonly allowsCustomerKeys?: true;
+};
+
+export interface BucketRow {
+  readonly account: AccountId;
+  readonly region: Region;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  /** The wrapped bucket key, base64. */
+  readonly key: string;
+  readonly encryption: BucketEncryption;
+  /**
+   * Whether `encryption` is the default rather than set explicitly. Absent, and unknown, in rows of earlier releases.
+   */
+  readonly hasDefaultEncryption?: boolean;
+  /** The bucket policy, with users and roles by their unique ids. */
+  readonly policy?: string;
+  readonly cors?: readonly CorsRule[];
+  readonly tags?: Tags;
+  readonly lifecycle?: Lifecycle;
+  /** Absent if versioning was never enabled. Overwritten and deleted objects are then not kept. */
+  readonly versioning?: 'Enabled' | 'Suspended';
+  /** Absent if it was never set, which means that all settings are on; null once it was deleted. */
+  readonly publicAccessBlock?: PublicAccessBlock | null;
+  /** Absent if it was never set, which means `BucketOwnerEnforced`; null once it was deleted. */
+  readonly ownership?: Ownership | null;
+  /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
+  readonly lock?: BucketLock;
+}
+export const bucketTable = defineTable<BucketRow>({ name: 'bucket' });
+
+export interface ObjectParts {
+  readonly count: number;
+  /** The size of the part list in bytes. */
+  readonly list: number;
+  /** The upload id, which the wrapped object key is bound to instead of the generation. */
+  readonly upload: string;
+}
+
+export interface ObjectRow {
+  /** Identifies the stored content, or the part list of a multipart object. */
+  readonly generation: string;
+  readonly size: number;
+  readonly modified: number;
+  readonly wrap: Wrap;
+  readonly head: string;
+  /** Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its binding. */
+  readonly headId?: string;
+  readonly lock?: ObjectLock;
+  /** The id of this version; absent for the version `null`. */
+  readonly version?: string;
+  /** The position of a `null` version written while versioning was suspended. See `orderOf` in version-rows.ts. */
+  readonly order?: number;
+  /** The location in a pack. Absent if the object has its own file. */
+  readonly place?: PackLocation;
+  /** Present for an object from a multipart upload. */
+  readonly parts?: ObjectParts;
+}
+export const objectTable = defineTable<ObjectRow>({ name: 'object' });
+
+export type StoredBucket = Stored<BucketRow>;
+export type StoredObject = Stored<ObjectRow>;
+
+export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
+  name: 'bucket-by-account',
+});
+
+export const bucketByAccountRowId = (account: AccountId, bucket: string): string => `${account}/${bucket}`;
+export const objectRowId = (bucket: string, key: string): string => `${bucket}/${key}`;
+
+/** Returns the row of a bucket, synchronously if it is cached. */
+export const getBucket = (rows: Rows, bucket: string): StoredBucket | Promise<StoredBucket | undefined> =>
+  rows.peek(bucketTable, bucket) ?? rows.get(bucketTable, bucket);
+
+/** Returns the row of an object's current version, synchronously if it is cached. */
+export function getObject(
+  rows: Rows,
+  bucket: string,
+  key: string,
+): StoredObject | Promise<StoredObject | undefined> {
+  const rowId = objectRowId(bucket, key);
+  return rows.peek(objectTable, rowId) ?? rows.get(objectTable, rowId);
+}
+
+/** Returns the binding for a hexadecimal generation. It does not depend on the object's version id. */
+export const bindingOf = (bucket: string, key: string, generation: string): ObjectBinding => ({
+  bucket,
+  key,
+  version: 'null',
+  generation: Buffer.from(generation, 'hex'),
+});

@@ -1,0 +1,68 @@
+/** The call, the target and the dependencies that an S3 operation receives. */
+
+import type { Call } from '../../../core/call.ts';
+import type { ServiceError } from '../../../core/errors.ts';
+import type { LruCache } from '../../../core/lru-cache.ts';
+import type { Authorizer } from '../../../platform/auth/authorizer.ts';
+import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
+import type { BodyThreads } from '../content/body-threads.ts';
+import type { DiskReserve } from '../content/disk-reserve.ts';
+import type { ObjectFiles } from '../content/files.ts';
+import type { Packs } from '../content/packs.ts';
+import type { ObjectKeys } from '../envelope/object-keys.ts';
+import type { PartList } from '../envelope/part-list.ts';
+import type { CustomerKeys } from './customer-key.ts';
+import type { ObjectReads } from './object-reads.ts';
+import type { StoredBucket } from './rows.ts';
+import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
+import type { StorageLimits } from './storage/usage.ts';
+import type { ObjectName } from './stored-object.ts';
+
+export type S3Call = Call<RowsChange> & CustomerKeys;
+
+export interface S3 {
+  readonly rows: Rows;
+  readonly authorizer: Authorizer;
+  /** Replace users and roles in a policy by their unique ids, and back. */
+  readonly principals: {
+    /** Rejects with ServiceError for a user or role that does not exist. */
+    toIds(policy: string): Promise<string>;
+    toArns(policy: string): Promise<string>;
+  };
+  readonly keys: ObjectKeys;
+  /** Files of objects that are too large for a pack. */
+  readonly files: ObjectFiles;
+  readonly packs: Packs;
+  /** Recently read part lists, by bucket, key and generation. */
+  readonly partLists: LruCache<PartList>;
+  readonly bodyThreads: BodyThreads;
+  readonly reclaimer: StorageReclaimer;
+  readonly limits: StorageLimits;
+  /** Present in the copy that one call receives. */
+  readonly objectReads?: ObjectReads;
+  readonly disk: DiskReserve;
+  /**
+   * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be
+   * wrong, this is the last trusted time (platform/database/clock-guard.ts).
+   */
+  readonly trustedTime: () => Promise<number>;
+  /** The URL scheme with which clients reach the server. */
+  readonly scheme: 'http' | 'https';
+}
+
+/** Maps lowercase header names to their supported values, or to `any`. A name that ends in `-` is a prefix. */
+export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
+
+export interface S3Target {
+  readonly name: string;
+  readonly key: string;
+  readonly bucket: StoredBucket | undefined;
+  /** The bucket that is copied from. */
+  readonly from?: StoredBucket | undefined;
+  /** For a batch operation, the objects for which the caller lacks permission. */
+  readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
+  /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
+  may(action: `s3:${string}`, object?: ObjectName): Promise<boolean>;
+  /** Like `may`, for the source of a copy. */
+  mayFrom?(action: `s3:${string}`): Promise<boolean>;
+}

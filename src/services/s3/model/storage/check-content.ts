@@ -1,0 +1,98 @@
+/** Verifies the content of an object as far as possible without KMS or a customer-provided key. */
+import { open } from 'node:fs/promises';
+import type { Call } from '../../../../core/call.ts';
+import type { Content } from '../../envelope/content.ts';
+import { HEADER_SIZE, manifestOffset, parseHeader } from '../../envelope/layout.ts';
+import { altered, missing } from '../../envelope/object-errors.ts';
+import type { ObjectKey } from '../../envelope/object-key.ts';
+import { ObjectReader, type ObjectToRead } from '../../envelope/reader.ts';
+import { READ_ONLY } from '../../envelope/small-file.ts';
+import { innerSize } from '../../envelope/two-layers.ts';
+import { bucketArn, CONTEXT_KEY } from '../names.ts';
+import { bindingOf, type StoredBucket, type StoredObject } from '../rows.ts';
+import type { S3 } from '../s3.ts';
+import { openHead, openObject, readPartList } from '../stored-object.ts';
+import type { NamedContent } from './content-rows.ts';
+
+/** Receives the number of bytes just read. It may delay in order to throttle the check. */
+export type Progress = (bytes: number) => Promise<void>;
+
+/**
+ * Rejects if the object is damaged or missing. Resolves with true if every byte was verified, and with false under
+ * SSE-KMS and SSE-C, where only names, minimum sizes and headers can be checked.
+ */
+export async function checkContent(
+  { key, value }: NamedContent,
+  bucket: StoredBucket,
+  call: Pick<Call, 'caller' | 'region'>,
+  s3: S3,
+  progress: Progress,
+): Promise<boolean> {
+  const row: StoredObject = { id: `${bucket.id}/${key}`, version: 0, mac: '', value };
+  const described = await openHead(bucket, key, row, s3);
+  const { wrap, size, parts, generation } = value;
+  if (wrap.by === 's3-root') {
+    await readAll(await openObject(bucket, key, described, call, s3), size, progress);
+    return true;
+  }
+  const files = await filesOf(bucket, key, row, s3);
+  if (wrap.by === 'customer' || wrap.outer === undefined) {
+    for (const file of files) await checkForm(file);
+    await progress(size);
+    return false;
+  }
+  const binding = bindingOf(bucket.id, key, parts?.upload ?? generation);
+  const context = { [CONTEXT_KEY]: bucketArn(bucket.id) };
+  const outer = await s3.keys.open(binding, bucket.value.account, wrap.outer, context, call);
+  try {
+    for (const file of files) await readOuter(file, outer, progress);
+  } finally {
+    outer.erase();
+  }
+  return true;
+}
+
+async function filesOf(
+  bucket: StoredBucket,
+  key: string,
+  row: StoredObject,
+  s3: S3,
+): Promise<readonly ObjectToRead[]> {
+  const { generation, size, place, parts } = row.value;
+  if (parts === undefined) {
+    const path = place === undefined ? s3.files.path(generation) : s3.packs.path(place);
+    return [{ path, binding: bindingOf(bucket.id, key, generation), size, place }];
+  }
+  const list = await readPartList(bucket, key, row, s3);
+  return list.parts.map((part) => ({
+    path: s3.files.path(part.generation),
+    binding: bindingOf(bucket.id, key, part.generation),
+    size: part.size,
+  }));
+}
+
+async function readAll(content: Content, size: number, progress: Progress): Promise<void> {
+  const all = { start: 0, end: size };
+  if (content.bytes(all) !== undefined) {
+    await progress(size);
+    return;
+  }
+  for await (const pieces of content.read(all))
+    await progress(pieces.reduce((sum, { length }) => sum + length, 0));
+}
+
+async function readOuter(file: ObjectToRead, key: ObjectKey, progress: Progress): Promise<void> {
+  const sealed = innerSize(file.size);
+  await readAll(await ObjectReader.open({ ...file, size: sealed }, key), sealed, () => progress(0));
+  await progress(file.size);
+}
+
+async function checkForm({ path, binding, size, place }: ObjectToRead): Promise<void> {
+  await using file = await open(path, READ_ONLY);
+  const start = Buffer.alloc(HEADER_SIZE);
+  await file.read(start, 0, HEADER_SIZE, place?.at ?? 0);
+  if (place !== undefined && start.every((byte) => byte === 0)) throw missing(binding.generation);
+  if (parseHeader(start) === undefined) throw altered(binding.generation, 'it has no valid object header');
+  const length = place?.size ?? (await file.stat()).size;
+  if (length <= manifestOffset(size)) throw altered(binding.generation, 'it ends too early');
+}

@@ -1,0 +1,191 @@
+/** Reclaims the disk space of objects that no row refers to any more. */
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import type { ObjectFiles } from '../../content/files.ts';
+import { PACK_BYTES, type Packs } from '../../content/packs.ts';
+import type { RemovedFiles } from '../../content/removed-files.ts';
+import type { PackLocation } from '../../envelope/pack-location.ts';
+import type { ObjectRow } from '../rows.ts';
+import { ContentRows } from './content-rows.ts';
+
+/** The minimum number of unreferenced bytes in packs that triggers a compaction. */
+const MIN_THRESHOLD = 32 * 1024 * 1024;
+/** Compaction scans all rows, so its threshold grows by this many bytes per row scanned. */
+const THRESHOLD_PER_ROW = 256;
+/** The number of packs whose object locations are held in memory at a time. */
+const PACKS_PER_SCAN = 256;
+
+/** The location of an object's content. */
+export interface Contents extends Pick<ObjectRow, 'generation' | 'place'> {
+  /** The files of its parts. */
+  readonly partFiles?: readonly string[];
+}
+
+export interface StorageReclaimerParts {
+  readonly rows: Rows;
+  readonly files: ObjectFiles;
+  readonly packs: Packs;
+  readonly aside?: RemovedFiles;
+  /** Is called when compaction or other background work fails. */
+  readonly failed: (error: unknown) => void;
+}
+
+interface InUse {
+  readonly found: ReadonlyMap<string, readonly PackLocation[]>;
+  /** The number of rows scanned. */
+  readonly rows: number;
+}
+
+/** Removes object files at once, and compacts packs when enough garbage has accumulated. */
+export class StorageReclaimer {
+  readonly #parts: StorageReclaimerParts;
+  readonly content: ContentRows;
+  /** Unreferenced bytes in packs. */
+  #garbage = 0;
+  #threshold = MIN_THRESHOLD;
+  #work: Promise<void> | undefined;
+  #freeing: Promise<void> | undefined;
+  /** Whether the open pack may contain garbage, which an ordinary compaction skips. */
+  #hasOpenGarbage = false;
+  #closed = false;
+  /** Multipart objects that are being read, by generation. `gone` lists the files to remove after the last reader. */
+  readonly #reading = new Map<string, { readers: number; gone: readonly string[] }>();
+  readonly #background = new Set<Promise<void>>();
+
+  constructor(parts: StorageReclaimerParts) {
+    this.#parts = parts;
+    this.content = new ContentRows(parts.rows);
+  }
+
+  /** Frees the content of objects that were deleted or overwritten. */
+  reclaim(objects: readonly Contents[]): void {
+    for (const { generation, partFiles: parts = [] } of objects) {
+      if (parts.length === 0) continue;
+      const reading = this.#reading.get(generation);
+      if (reading === undefined) this.#parts.files.retire(parts);
+      else reading.gone = parts;
+    }
+    const own = objects.filter(({ place }) => place === undefined);
+    if (own.length > 0) this.#parts.files.retire(own.map(({ generation }) => generation));
+    this.addGarbage(objects.reduce((sum, { place }) => sum + (place?.size ?? 0), 0));
+  }
+
+  /** Keeps the part files of an object, even if it is deleted, until the returned function is called. */
+  retain(generation: string): () => void {
+    const reading = this.#reading.get(generation) ?? { readers: 0, gone: [] };
+    this.#reading.set(generation, reading);
+    reading.readers += 1;
+    let held = true;
+    return () => {
+      if (held) reading.readers -= 1;
+      held = false;
+      if (reading.readers > 0 || this.#reading.get(generation) !== reading) return;
+      this.#reading.delete(generation);
+      if (reading.gone.length > 0) this.#parts.files.retire(reading.gone);
+    };
+  }
+
+  /** Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished at the next start. */
+  runInBackground(work: () => Promise<void>): void {
+    if (this.#closed) return;
+    const running = work().catch((error: unknown) => {
+      if (!this.#closed) this.#parts.failed(error);
+    });
+    this.#background.add(running);
+    void running.finally(() => this.#background.delete(running));
+  }
+
+  /** Throws if the server is stopping. Long-running work MUST call it regularly. */
+  checkOpen(): void {
+    if (this.#closed) throw new Error('the server is stopping');
+  }
+
+  /** Counts unreferenced bytes in packs, and starts a compaction if they reach the threshold. */
+  addGarbage(bytes: number): void {
+    this.#garbage += bytes;
+    this.#hasOpenGarbage ||= bytes > 0;
+    if (this.#garbage >= this.#threshold) this.compactPacks();
+  }
+
+  /**
+   * Frees as much disk space as possible, and never rejects. If that cannot make up for a `shortfall` in bytes, it does
+   * nothing, because older backups need the set-aside files.
+   */
+  async freeDiskSpace(shortfall = 0): Promise<void> {
+    const { files, aside } = this.#parts;
+    await files.finishRemovals();
+    if (shortfall > (aside?.bytes ?? 0) + this.#garbage + PACK_BYTES) return;
+    this.#freeing ??= this.#freeDiskSpace().finally(() => {
+      this.#freeing = undefined;
+    });
+    return this.#freeing;
+  }
+
+  async #freeDiskSpace(): Promise<void> {
+    const { packs, aside } = this.#parts;
+    await aside?.freeDiskSpace();
+    await this.#work;
+    if (this.#hasOpenGarbage) {
+      this.#hasOpenGarbage = !packs.closeOpenPack();
+      this.#garbage ||= 1;
+    }
+    this.compactPacks();
+    await this.#work;
+    await aside?.freeDiskSpace();
+  }
+
+  /** Starts a compaction if there is any garbage, even below the threshold. */
+  compactPacks(): void {
+    if (this.#garbage === 0 || this.#closed) return;
+    this.#work ??= this.#compactPacks()
+      .catch((error) => {
+        // The next write that finds the disk full tries again.
+        this.#garbage = Math.max(this.#garbage, 1);
+        this.#parts.failed(error);
+      })
+      .finally(() => {
+        this.#work = undefined;
+      });
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    await this.#work;
+    await Promise.all(this.#background);
+  }
+
+  async #compactPacks(): Promise<void> {
+    const { packs, aside } = this.#parts;
+    this.#garbage = 0;
+    const closed = await packs.closed();
+    const failures: unknown[] = [];
+    let threshold = 0;
+    for (let at = 0; at < closed.length && !this.#closed; at += PACKS_PER_SCAN) {
+      const { found, rows } = await this.#placesIn(closed.slice(at, at + PACKS_PER_SCAN));
+      threshold += rows * THRESHOLD_PER_ROW;
+      // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the others.
+      for (const [pack, places] of [...found].sort(([, a], [, b]) => a.length - b.length)) {
+        if (this.#closed) return;
+        await packs.keepOnly(pack, places).catch((error) => failures.push(error));
+        // The old pack was set aside, so without this the copies of many packs could fill the disk.
+        await aside?.trim();
+        for (const { size } of places) threshold += size / 2;
+      }
+    }
+    this.#threshold = Math.max(MIN_THRESHOLD, threshold);
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /**
+   * Returns the locations in use in each pack, or no packs if the server is stopping. Rejects if a row is unreadable.
+   */
+  async #placesIn(packs: readonly string[]): Promise<InUse> {
+    const found = new Map(packs.map((pack): [string, PackLocation[]] => [pack, []]));
+    let rows = 0;
+    for await (const { value } of this.content.all()) {
+      if (this.#closed) return { found: new Map(), rows };
+      rows += 1;
+      if (value.place !== undefined) found.get(value.place.pack)?.push(value.place);
+    }
+    return { found, rows };
+  }
+}

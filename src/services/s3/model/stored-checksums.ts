@@ -1,0 +1,41 @@
+/** The checksums of a stored object and of its parts. */
+import type { Checksum } from '../envelope/manifest.ts';
+import { openPartSums, type PartList } from '../envelope/part-list.ts';
+import { bindingOf, type StoredBucket } from './rows.ts';
+import type { S3, S3Call, S3Target } from './s3.ts';
+import { type ObjectWithHead, openObject, openObjectKey, partListOf } from './stored-object.ts';
+
+export interface StoredChecksums {
+  readonly checksum?: Checksum | undefined;
+  readonly parts?: readonly string[];
+  readonly list?: PartList;
+}
+
+/** Decrypts the checksums. Under SSE-KMS the caller needs permission to use the key, as on AWS. */
+export async function readStoredChecksums(
+  described: ObjectWithHead,
+  bucket: StoredBucket,
+  { key }: S3Target,
+  call: S3Call,
+  s3: S3,
+): Promise<StoredChecksums> {
+  const { row } = described;
+  if (row.value.parts === undefined) {
+    const content = await openObject(bucket, key, described, call, s3);
+    await content.close();
+    return { checksum: content.manifest.checksum };
+  }
+  const list = await partListOf(bucket, key, row, s3);
+  if (list.sums === undefined) return { list };
+  const objectKey = await openObjectKey(bucket, key, described, call, s3);
+  try {
+    const { parts, ...checksum } = openPartSums(
+      objectKey,
+      bindingOf(bucket.id, key, row.value.generation),
+      list.sums,
+    );
+    return { list, parts, checksum };
+  } finally {
+    objectKey.erase();
+  }
+}

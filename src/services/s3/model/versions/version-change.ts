@@ -1,0 +1,261 @@
+/** Changes the versions of an object. Any two concurrent changes to the newest version of a key conflict. */
+
+import type { Rows, RowsChange } from '../../../../platform/database/rows-contract.ts';
+import { joinChanges, type Table } from '../../../../platform/database/table.ts';
+import { isLocked, lockedObject } from '../lock.ts';
+import {
+  bucketTable,
+  getObject,
+  type ObjectRow,
+  objectRowId,
+  objectTable,
+  type StoredBucket,
+  type StoredObject,
+} from '../rows.ts';
+import type { S3, S3Call } from '../s3.ts';
+import type { NamedContent } from '../storage/content-rows.ts';
+import { contentsOf, type ObjectName, requireObject } from '../stored-object.ts';
+import { newestVersion } from './find-version.ts';
+import {
+  isMarker,
+  type MarkerRow,
+  newVersionId,
+  nullVersion,
+  orderOf,
+  placeOfVersion,
+  type StoredVersion,
+  type VersionRow,
+  versionsOf,
+  versionTable,
+} from './version-rows.ts';
+
+/** The row members that identify a new version. */
+export type VersionName = Pick<ObjectRow, 'order' | 'version'>;
+
+/** A row that the change writes or depends on. */
+interface TrackedRow {
+  /** Undefined if the row did not exist. */
+  readonly read: StoredVersion | undefined;
+  /** Undefined if the row does not exist after the change. */
+  value: VersionRow | undefined;
+  isChanged: boolean;
+}
+
+/** Collects the changes to one key in memory, for `commitVersions`. Removals MUST precede `put` and `putMarker`. */
+export class VersionChange {
+  readonly #bucket: StoredBucket;
+  readonly #key: string;
+  readonly #rows: Rows;
+  /** The current object before the change. */
+  readonly #read: StoredObject | undefined;
+  #current: ObjectRow | undefined;
+  /** Keyed by row id. */
+  readonly #older = new Map<string, TrackedRow>();
+  /** The condition that no other call has added a newer version, once the change depends on it. */
+  #noNewerVersion: RowsChange = {};
+  /** The order of the newest version in `object-version`, once it is known. */
+  #order: number | undefined;
+  /** Content that no row refers to after the change. */
+  readonly gone: NamedContent[] = [];
+  /** The removed versions whose GOVERNANCE retention the caller bypasses. */
+  readonly #bypassed = new Set<VersionRow>();
+  /** Older versions that become current. */
+  readonly moved: NamedContent[] = [];
+
+  private constructor(bucket: StoredBucket, key: string, rows: Rows, current: StoredObject | undefined) {
+    this.#bucket = bucket;
+    this.#key = key;
+    this.#rows = rows;
+    this.#read = current;
+    this.#current = current?.value;
+  }
+
+  static async begin(bucket: StoredBucket, key: string, rows: Rows): Promise<VersionChange> {
+    return new VersionChange(bucket, key, rows, await getObject(rows, bucket.id, key));
+  }
+
+  /** The current object as it was read. */
+  get current(): StoredObject | undefined {
+    return this.#read;
+  }
+
+  /**
+   * Removes versions permanently. The newest remaining version becomes current. `bypasses` means that the caller
+   * requested a bypass of GOVERNANCE retention and is permitted it.
+   */
+  async remove(versions: readonly StoredVersion[], bypasses = false): Promise<void> {
+    for (const row of versions) {
+      const { value } = row;
+      if (bypasses) this.#bypassed.add(value);
+      if (!isMarker(value)) this.gone.push(this.#named(value));
+      // If the current object was replaced between the caller's read and ours, the MACs differ and the commit conflicts.
+      if (row.mac === this.#read?.mac) this.#current = undefined;
+      else this.#delete(row);
+    }
+    if (this.#current !== undefined || this.#bucket.value.versioning === undefined) return;
+    const newest = await this.#findNewest();
+    if (newest === undefined || isMarker(newest.value)) return;
+    this.#delete(newest);
+    this.moved.push(this.#named(newest.value));
+    this.#current = newest.value;
+  }
+
+  /** Throws AccessDenied if the change removes a locked version. */
+  async checkLocks(s3: Pick<S3, 'trustedTime'>): Promise<void> {
+    for (const { value } of this.gone)
+      if (await isLocked(value, this.#bypassed.has(value), s3)) throw lockedObject();
+  }
+
+  /** Returns the id or order of the next version. It MUST be called once before `put` or `putMarker`. */
+  async nextName(): Promise<VersionName> {
+    const { versioning } = this.#bucket.value;
+    if (versioning === undefined) return {};
+    if (this.#current === undefined && this.#order === undefined) await this.#findNewest();
+    const order = Math.max(this.#current ? orderOf(this.#current) : 0, this.#order ?? 0) + 1;
+    if (versioning === 'Enabled') return { version: newVersionId(order) };
+    if (this.#current?.version !== undefined) await this.#readNull();
+    return { order };
+  }
+
+  /** Makes `object` the current version. */
+  put(object: ObjectRow): void {
+    this.#displaceCurrent(object);
+    this.#current = object;
+  }
+
+  /** Adds a delete marker as the newest version. */
+  putMarker(marker: MarkerRow): void {
+    this.#displaceCurrent(marker);
+    this.#putOlder(marker);
+    this.#current = undefined;
+  }
+
+  /** The rows of the commit. Empty if there is nothing to write. */
+  get change(): RowsChange {
+    const current = {
+      read: this.#read,
+      value: this.#current,
+      isChanged: this.#current !== this.#read?.value,
+    };
+    const older = [...this.#older];
+    if (!current.isChanged && !older.some(([, row]) => row.isChanged)) return {};
+    return joinChanges(
+      changeOf(objectTable, objectRowId(this.#bucket.id, this.#key), current),
+      older.map(([id, row]) => changeOf(versionTable, id, row)),
+      this.#noNewerVersion,
+    );
+  }
+
+  /** Turns the current object into an older version. A new `null` version replaces any existing `null` version. */
+  #displaceCurrent({ version }: VersionName): void {
+    const replaced =
+      version === undefined ? this.#older.get(nullVersion(this.#bucket.id, this.#key)) : undefined;
+    if (replaced?.value !== undefined) {
+      if (!isMarker(replaced.value)) this.gone.push(this.#named(replaced.value));
+      replaced.value = undefined;
+      replaced.isChanged = true;
+    }
+    const old = this.#current;
+    if (old === undefined) return;
+    if (old.version === version) {
+      this.gone.push(this.#named(old));
+      return;
+    }
+    this.#putOlder(old);
+  }
+
+  #named(value: ObjectRow): NamedContent {
+    return { bucket: this.#bucket.id, key: this.#key, value };
+  }
+
+  async #findNewest(): Promise<StoredVersion | undefined> {
+    const { id } = this.#bucket;
+    const found = await newestVersion(
+      id,
+      this.#key,
+      this.#rows,
+      (row) => this.#older.get(row.id)?.isChanged !== true,
+    );
+    this.#order = found.order;
+    // Make the commit conflict if another call adds a newer version, or changes one that may be the newest.
+    const { newestWithId } = found;
+    const nullId = nullVersion(id, this.#key);
+    this.#noNewerVersion = versionTable.expectEmpty({
+      prefix: versionsOf(id, this.#key),
+      after: nullId,
+      before: newestWithId?.id,
+    });
+    if (newestWithId !== undefined) this.#expect(newestWithId.id, newestWithId);
+    this.#expect(nullId, found.nullVersion);
+    return found.newest;
+  }
+
+  async #readNull(): Promise<void> {
+    const id = nullVersion(this.#bucket.id, this.#key);
+    this.#expect(id, await this.#rows.get(versionTable, id));
+  }
+
+  #expect(id: string, read: StoredVersion | undefined): void {
+    if (!this.#older.has(id)) this.#older.set(id, { read, value: read?.value, isChanged: false });
+  }
+
+  #delete(read: StoredVersion): void {
+    this.#older.set(read.id, { read, value: undefined, isChanged: true });
+  }
+
+  #putOlder(value: VersionRow): void {
+    const id = placeOfVersion(this.#bucket.id, this.#key, value);
+    this.#older.set(id, { read: this.#older.get(id)?.read, value, isChanged: true });
+  }
+}
+
+function changeOf(table: Table<VersionRow>, id: string, { read, value, isChanged }: TrackedRow): RowsChange {
+  if (isChanged && value !== undefined) return table.upsert(id, read, value);
+  if (read === undefined) return table.expectAbsent(id);
+  return isChanged ? table.delete(read) : table.expect(read);
+}
+
+/**
+ * Commits the changes and `more` atomically, then reclaims the content that is no longer referenced. Throws
+ * AccessDenied if a change removes a locked version. The commit conflicts if `bucket` was changed or deleted.
+ */
+export async function commitVersions(
+  changes: readonly VersionChange[],
+  more: RowsChange,
+  bucket: StoredBucket,
+  call: Pick<S3Call, 'commit'>,
+  s3: S3,
+): Promise<void> {
+  const all = joinChanges(
+    bucketTable.expect(bucket),
+    changes.map(({ change }) => change),
+    more,
+  );
+  for (const each of changes) await each.checkLocks(s3);
+  const gone = changes.flatMap((each) => each.gone);
+  // Read the part lists while their rows still exist.
+  const contents = await Promise.all(gone.map(({ key, value }) => contentsOf(bucket, key, { value }, s3)));
+  s3.reclaimer.content.recordMoves(changes.flatMap(({ moved }) => moved));
+  await call.commit({ ...all, ...(more.after && { after: more.after }) });
+  s3.limits.changed(bucket.id, -gone.reduce((sum, { value }) => sum + value.size, 0));
+  s3.reclaimer.reclaim(contents);
+}
+
+/** Returns the table from which a version's row was read. */
+export const tableOfRow = (bucket: string, key: string, { id }: StoredVersion): Table<VersionRow> =>
+  id === objectRowId(bucket, key) ? objectTable : versionTable;
+
+/** Updates the row of a version in place, without touching its content. Throws like `requireObject`. */
+export async function changeObject(
+  bucket: StoredBucket,
+  name: ObjectName,
+  change: (object: StoredObject) => Promise<ObjectRow>,
+  call: Pick<S3Call, 'commit'>,
+  s3: S3,
+): Promise<ObjectRow> {
+  const found = await requireObject(bucket, name, s3);
+  const value = await change(found);
+  const table = tableOfRow(bucket.id, name.key, found);
+  await call.commit(joinChanges(bucketTable.expect(bucket), table.update(found, value)));
+  return value;
+}

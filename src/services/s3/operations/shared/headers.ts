@@ -1,0 +1,88 @@
+/** Headers that are stored with an object and returned when it is read (S3 user guide, "Object metadata"). */
+import type { HttpHead } from '../../../../core/http-head.ts';
+import type { ObjectHead } from '../../envelope/bucket-key.ts';
+import { invalidArgument, metadataTooLarge } from '../../errors.ts';
+import { parseTagHeader, TAGGING } from '../../model/tags.ts';
+import { decodeWords, encodeWords } from './encoded-words.ts';
+import type { S3Request } from './request.ts';
+
+/** The names are capitalised as in responses. */
+const kept = [
+  'Content-Type',
+  'Cache-Control',
+  'Content-Disposition',
+  'Content-Encoding',
+  'Content-Language',
+  'Expires',
+] as const;
+/** Whether the lowercase name is a standard HTTP header that is stored with the object. */
+export const isKeptHeader = (name: string): boolean => kept.some((each) => each.toLowerCase() === name);
+const META = 'x-amz-meta-';
+const METADATA_BYTES = 2048;
+const DEFAULT_TYPE = 'binary/octet-stream';
+
+export type KeptHeaders = Pick<ObjectHead, 'headers' | 'metadata' | 'tags'>;
+
+/**
+ * Extracts the headers, user metadata and tags to store. Throws ServiceError for oversized metadata or invalid tags.
+ */
+export function keptHeaders(head: HttpHead): KeptHeaders {
+  const headers: Record<string, string> = {};
+  for (const name of kept.map((each) => each.toLowerCase())) {
+    const value = head.get(name);
+    const clean = name === 'content-encoding' && value !== undefined ? withoutChunked(value) : value;
+    if (clean !== undefined && clean !== '') headers[name] = clean;
+  }
+  headers['content-type'] ??= DEFAULT_TYPE;
+  const tags = parseTagHeader(head.get(TAGGING));
+  return { headers, metadata: metadataOf(head), ...(tags && { tags }) };
+}
+
+/** `aws-chunked` describes only the transfer, so it is not stored. */
+const withoutChunked = (encoding: string): string =>
+  CHUNKED.test(encoding)
+    ? encoding
+        .split(',')
+        .map((each) => each.trim())
+        .filter((each) => !CHUNKED.test(each))
+        .join(', ')
+    : encoding;
+const CHUNKED = /\baws-chunked\b/i;
+
+/** Repeated headers are joined with commas, as in HTTP. */
+function metadataOf(head: HttpHead): Record<string, string> {
+  const metadata: Record<string, string> = {};
+  let size = 0;
+  for (const [i, name] of head.names.entries()) {
+    if (!name.startsWith(META)) continue;
+    const [own, value] = [name.slice(META.length), decodeWords((head.values[i] ?? '').trim())];
+    metadata[own] = Object.hasOwn(metadata, own) ? `${metadata[own]},${value}` : value;
+    size += own.length + value.length;
+  }
+  if (size > METADATA_BYTES) throw metadataTooLarge();
+  return metadata;
+}
+
+/** Returns the `x-amz-meta-...` response headers, as alternating names and values. */
+export const metadataReply = ({ metadata }: KeptHeaders): readonly string[] =>
+  Object.entries(metadata).flatMap(([name, value]) => [META + name, encodeWords(value)]);
+
+const overrides = kept.map((name) => [name, `response-${name.toLowerCase()}`] as const);
+export const overrideParameters = overrides.map(([, parameter]) => parameter);
+
+/** Whether a value from the query can be a header value. */
+export const isHeaderValue = (value: string): boolean => /^[\t\x20-\x7e\x80-\xff]*$/.test(value);
+
+/** Returns the stored headers, overridden by any `response-...` parameters. Throws InvalidArgument. */
+export function contentReply(
+  { headers }: KeptHeaders,
+  { query }: Pick<S3Request, 'query'>,
+): readonly string[] {
+  return overrides.flatMap(([name, parameter]) => {
+    const wanted = query.get(parameter);
+    if (wanted !== undefined && !isHeaderValue(wanted))
+      throw invalidArgument('Header value cannot be represented using ISO-8859-1.', parameter, wanted);
+    const value = wanted ?? headers[name.toLowerCase()];
+    return value === undefined ? [] : [name, value];
+  });
+}

@@ -1,0 +1,110 @@
+/** Parses an S3 request into bucket, key and query. */
+import { HttpHead } from '../../../../core/http-head.ts';
+import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
+import { invalidArgument } from '../../errors.ts';
+import { decodeKey } from '../../model/names.ts';
+import { isHeaderValue } from './headers.ts';
+
+export interface RequestTarget {
+  /** Set for S3 Control requests. */
+  readonly on?: 'account';
+  /** Empty if the request has no bucket. */
+  readonly bucket: string;
+  /** The key, still percent-encoded. Empty if the request has no key. */
+  readonly encodedKey: string;
+  readonly query: ReadonlyMap<string, string>;
+}
+
+export interface S3Request extends RequestTarget {
+  readonly head: HttpHead;
+  readonly key: string;
+  /** The buffered body, at most a few MiB. Empty if the operation takes no document. */
+  readonly body: Buffer;
+  /** The streamed body. Undefined unless the operation uploads content. */
+  readonly payload: Payload | undefined;
+  /** The fields of a form that was posted, by name in lower case. */
+  readonly form?: ReadonlyMap<string, string>;
+}
+
+const OWN_PATHS = /^\/(?:healthz|_lockholm)(?:\/|$)/;
+/** False for paths that the server itself answers. */
+export const isS3Path = (path: string): boolean => path.startsWith('/') && !OWN_PATHS.test(path);
+
+/** Takes the bucket from a subdomain of `domain`, or else from the path ("Virtual hosting of buckets"). */
+export function parseRequestTarget(head: HttpHead, domain: string | null = null): RequestTarget {
+  const query = parseQuery(head.query);
+  const inHost = domain === null ? undefined : bucketInHost(head.get('host') ?? '', domain);
+  if (inHost !== undefined) return { bucket: inHost, encodedKey: head.path.slice(1), query };
+  const [, bucket = '', ...rest] = head.path.split('/');
+  return { bucket, encodedKey: rest.join('/'), query };
+}
+
+function bucketInHost(host: string, domain: string): string | undefined {
+  const name = host.replace(/:[0-9]+$/, '').toLowerCase();
+  return name.endsWith(`.${domain}`) ? name.slice(0, -domain.length - 1) : undefined;
+}
+
+/** The parameters that hold the signature of a presigned URL. */
+export const PRESIGNED =
+  /^X-Amz-(?:Algorithm|Credential|Date|Expires|SignedHeaders|Signature|Security-Token|Content-Sha256)$/;
+
+/** Returns the first value of each parameter. Invalid percent escapes are kept, and `+` is a space. */
+function parseQuery(query: string): ReadonlyMap<string, string> {
+  const found = new Map<string, string>();
+  if (query === '') return found;
+  for (const [sent, value] of new URLSearchParams(query)) {
+    // These parameters stand for headers, whose names are case-insensitive. The AWS SDK for Go capitalises them.
+    const name = /^x-amz-/i.test(sent) && !PRESIGNED.test(sent) ? sent.toLowerCase() : sent;
+    if (!found.has(name)) found.set(name, value);
+  }
+  return found;
+}
+
+/** Decodes the key and turns `x-amz-...` parameters into headers. Throws ServiceError if either is invalid. */
+export const createRequest = (
+  head: HttpHead,
+  named: RequestTarget,
+  { body = Buffer.alloc(0), payload }: { readonly body?: Buffer; readonly payload?: Payload },
+): S3Request => ({
+  ...named,
+  head: withQueryHeaders(head, named.query),
+  key: decodeKey(named.encodedKey),
+  body,
+  payload,
+});
+
+/** These parameters are ignored: SDKs presign URLs with the checksum of an empty body, whatever is uploaded later. */
+const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk-checksum-algorithm$)/;
+
+/** Adds the `x-amz-...` parameters as headers, because a presigned URL may carry headers in its query. */
+function withQueryHeaders(head: HttpHead, query: RequestTarget['query']): HttpHead {
+  const moved = [...query].filter(
+    ([name]) => name.startsWith('x-amz-') && !EMPTY_BODY_CHECKSUM.test(name) && head.get(name) === undefined,
+  );
+  if (moved.length === 0) return head;
+  const lines = head.names.flatMap((name, i) => [name, head.values[i] ?? '']);
+  const target = `${head.path}?${head.query}`;
+  return new HttpHead(head.method, target, [...lines, ...moved.flatMap(headerLine)], head.sourceIp);
+}
+
+/**
+ * Converts a parameter or form field into a header. Throws InvalidArgument for characters that a header cannot contain,
+ * which prevents header injection when metadata is returned.
+ */
+export function headerLine([name, value]: readonly [string, string]): readonly [string, string] {
+  const bytes = Buffer.from(value).toString('latin1');
+  if (!HEADER_NAME.test(name) || !isHeaderValue(bytes))
+    throw invalidArgument('The parameter has characters that a header cannot have.', name, value);
+  return [name, bytes];
+}
+
+const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/i;
+
+/** Parses a count, which defaults to `max` and is capped at it. Throws InvalidArgument outside 0 to 2^31 - 1. */
+export function countParameter(request: RequestTarget, name: string, max: number): number {
+  const text = request.query.get(name);
+  if (text === undefined || text === '') return max;
+  if (!/^[0-9]{1,10}$/.test(text) || Number(text) > 2 ** 31 - 1)
+    throw invalidArgument(`Argument ${name} must be an integer between 0 and 2147483647`, name, text);
+  return Math.min(Number(text), max);
+}
