@@ -5,7 +5,11 @@
 
 import type { Caller, SessionClaims } from '../../core/call.ts';
 import { cacheKeyOf, LruCache, MIB } from '../../core/lru-cache.ts';
+import { TimeSlice } from '../../core/time-slice.ts';
+import { retryConflicts } from '../database/conflict.ts';
+import { StoreError } from '../database/contract.ts';
 import type { Rows } from '../database/rows-contract.ts';
+import type { Table } from '../database/table.ts';
 import {
   type EntityKind,
   entityArn,
@@ -36,8 +40,8 @@ const sizeOf = (policies: readonly CompiledPolicy[]): number =>
 /** The root of an account needs no policy for its own resources. */
 const ROOT_PERMISSIONS: Permissions = { tags: NO_TAGS };
 
-/** Thrown if a required row is still not in the cache after it was loaded. */
-class NotCached extends Error {}
+/** Returns a row's value, null if it is known to be deleted, or undefined if it must be loaded first. */
+type Lookup = <Row extends Entity | ManagedPolicy>(table: Table<Row>, id: string) => Row | null | undefined;
 
 /** Looks up a caller's permissions, synchronously if all its rows are cached. A deleted user or role has none. */
 export class CallerPermissions {
@@ -55,124 +59,138 @@ export class CallerPermissions {
   }
 
   get(caller: Caller): Permissions | Promise<Permissions> {
-    if (caller.type === 'Root') return this.#rootPermissions(caller);
+    if (caller.type === 'Root' && caller.session === undefined) return ROOT_PERMISSIONS;
     if (['WebIdentityUser', 'AWSService', 'Anonymous'].includes(caller.type)) return { tags: NO_TAGS };
-    if (caller.session?.source === '') return this.#rootFederatedPermissions(caller.session);
-    const source = caller.session?.source ?? caller.principalId;
-    const cached = this.#collect(source, caller.session);
-    return cached ?? this.#load(source, caller.session);
+    return this.#collect(caller, this.#peekCompiled) ?? retryConflicts(() => this.#load(caller));
   }
 
-  /** A federated session that a root user created has only the permissions in its session policies. */
-  async #rootFederatedPermissions(session: SessionClaims): Promise<Permissions> {
-    const stored = (session.managed ?? []).filter((reference) => !reference.startsWith('arn:'));
-    await Promise.all(stored.map((id) => this.#rows.get(managedPolicyTable, id)));
-    const allowed = this.#sessionPolicies(session) ?? [];
-    return { identity: allowed, session: allowed, tags: tagMap(session.tags ?? []) };
-  }
+  /** Leaves compilation to `#load`, because a caller can have over a hundred policies. */
+  readonly #peekCompiled: Lookup = (table, id) => {
+    const row = this.#rows.peek(table, id)?.value;
+    return row && this.#compiledOf(row) && row;
+  };
 
-  #rootPermissions({ session }: Caller): Permissions {
-    const limits = session && this.#sessionPolicies(session);
-    return limits === undefined ? ROOT_PERMISSIONS : { ...ROOT_PERMISSIONS, session: limits };
-  }
-
-  /** Returns undefined if a required row is not cached. With `isLoaded`, a missing session policy counts as deleted. */
-  #collect(source: string, session: SessionClaims | undefined, isLoaded = false): Permissions | undefined {
-    const entity = this.#rows.peek(userOrRoleTable, source)?.value;
+  /** Returns undefined if a required row is missing. It does not yield, so it sees the cache at one moment. */
+  #collect(caller: Caller, lookup: Lookup): Permissions | undefined {
+    const { session } = caller;
+    const limits = session === undefined ? {} : this.#sessionPolicies(session, lookup);
+    if (limits === undefined) return undefined;
+    if (caller.type === 'Root') return { ...ROOT_PERMISSIONS, ...limits };
+    if (session?.source === '') {
+      // A federated session that a root user created has only the permissions in its session policies.
+      const allowed = limits.session ?? [];
+      return { identity: allowed, session: allowed, tags: tagMap(session.tags ?? []) };
+    }
+    const entity = lookup(userOrRoleTable, sourceOf(caller));
     if (entity === undefined) return undefined;
-    const identity = this.#policiesOf(entity);
-    const boundary = entity.boundary === null ? undefined : this.#policy(entity.boundary);
-    if (identity === undefined || (entity.boundary !== null && boundary === undefined)) return undefined;
-    const isMissing = (reference: string): boolean => this.#policy(reference) === undefined;
-    if (!isLoaded && session?.managed?.some(isMissing)) return undefined;
-    const limits = session && this.#sessionPolicies(session);
+    if (entity === null) return { identity: [], tags: NO_TAGS };
+    const identity = this.#policiesOf(entity, lookup);
+    const boundary = entity.boundary === null ? undefined : this.#policy(entity.boundary, lookup);
+    if (identity === undefined || (entity.boundary !== null && !boundary)) return undefined;
     return {
       identity,
-      ...(boundary !== undefined && { boundary: [boundary] }),
-      ...(limits !== undefined && { session: limits }),
+      ...(boundary && { boundary: [boundary] }),
+      ...limits,
       tags: this.#tagsOf(entity, session),
     };
   }
 
-  /** Loads all rows that the caller's permissions depend on. */
-  async #load(source: string, session: SessionClaims | undefined): Promise<Permissions> {
-    const entity = (await this.#rows.get(userOrRoleTable, source))?.value;
-    if (entity === undefined) return { identity: [], tags: NO_TAGS };
+  /**
+   * Loads and compiles all rows that the caller's permissions depend on. It keeps them itself, because a row that is
+   * being changed can stay out of the cache. Rejects with StoreError `conflict` if the caller needs other rows by then.
+   */
+  async #load(caller: Caller): Promise<Permissions> {
+    const loaded = new Map<string, Entity | ManagedPolicy | null>();
+    const load = async <Row extends Entity | ManagedPolicy>(table: Table<Row>, id: string) => {
+      const row = (await this.#rows.get(table, id))?.value;
+      loaded.set(`${table.name}/${id}`, row ?? null);
+      return row;
+    };
+    const source = sourceOf(caller);
+    const entity = source === '' ? undefined : await load(userOrRoleTable, source);
     const groups = await Promise.all(
-      ('groups' in entity ? entity.groups : []).map((id) => this.#rows.get(groupTable, id)),
+      (entity && 'groups' in entity ? entity.groups : []).map((id) => load(groupTable, id)),
     );
-    const holders = [entity, ...groups.flatMap((group) => (group === undefined ? [] : [group.value]))];
     const references = [
-      ...holders.flatMap(({ attached }) => attached),
-      ...(session?.managed ?? []),
-      entity.boundary ?? '',
+      ...[entity, ...groups].flatMap((holder) => holder?.attached ?? []),
+      ...(caller.session?.managed ?? []),
+      entity?.boundary ?? '',
     ];
-    const stored = references.filter((reference) => reference !== '' && !reference.startsWith('arn:'));
-    await Promise.all(stored.map((id) => this.#rows.get(managedPolicyTable, id)));
-    const found = this.#collect(source, session, true);
-    if (found === undefined) throw new NotCached(`the permissions of ${source} could not be loaded`);
+    const stored = references.filter((reference) => reference !== '' && !awsPolicies.has(reference));
+    await Promise.all(stored.map((id) => load(managedPolicyTable, id)));
+    const slice = new TimeSlice();
+    for (const row of loaded.values()) {
+      if (row !== null) this.#compileOnce(row);
+      await slice.yieldIfDue();
+    }
+    const found = this.#collect(
+      caller,
+      <Row>(table: Table<Row>, id: string) =>
+        this.#rows.peek(table, id)?.value ?? (loaded.get(`${table.name}/${id}`) as Row | null | undefined),
+    );
+    if (found === undefined)
+      throw new StoreError('conflict', `the permissions of ${source} could not be loaded`);
     return found;
   }
 
-  #policiesOf(entity: Entity): readonly CompiledPolicy[] | undefined {
-    const policies = [...this.#inlineOf(entity)];
+  #policiesOf(entity: Entity, lookup: Lookup): readonly CompiledPolicy[] | undefined {
+    const policies = [...this.#compileOnce(entity)];
     for (const reference of entity.attached) {
-      const policy = this.#policy(reference);
-      if (policy === undefined) return undefined;
+      const policy = this.#policy(reference, lookup);
+      if (!policy) return undefined;
       policies.push(policy);
     }
     for (const id of 'groups' in entity ? entity.groups : []) {
-      const group = this.#rows.peek(groupTable, id)?.value;
-      const inherited = group && this.#policiesOf(group);
-      if (inherited === undefined) return undefined;
+      const group = lookup(groupTable, id);
+      const inherited = group && this.#policiesOf(group, lookup);
+      if (!inherited) return undefined;
       policies.push(...inherited);
     }
     return policies;
   }
 
-  #inlineOf(entity: Entity): readonly CompiledPolicy[] {
-    return this.#compileOnce(entity, () =>
-      Object.entries(entity.inline).map(([name, document]) =>
-        compile(document, `${name} of ${kindOf(entity)}/${entity.name}`),
-      ),
-    );
+  #compiledOf(row: Entity | ManagedPolicy): readonly CompiledPolicy[] | undefined {
+    return this.#compiled.get(cacheKeyOf(row)) ?? this.#uncollected.get(row)?.deref();
   }
 
-  #compileOnce(
-    row: Entity | ManagedPolicy,
-    create: () => readonly CompiledPolicy[],
-  ): readonly CompiledPolicy[] {
-    const key = cacheKeyOf(row);
-    const known = this.#compiled.get(key) ?? this.#uncollected.get(row)?.deref();
+  /** Returns the inline policies of an entity, or the default version of a managed policy. */
+  #compileOnce(row: Entity | ManagedPolicy): readonly CompiledPolicy[] {
+    const known = this.#compiledOf(row);
     if (known !== undefined) return known;
-    const policies = create();
-    this.#compiled.set(key, policies);
+    const policies =
+      'inline' in row
+        ? Object.entries(row.inline).map(([name, text]) =>
+            compile(text, `${name} of ${kindOf(row)}/${row.name}`),
+          )
+        : [compile(defaultDocument(row), entityArn('policy', row))];
+    this.#compiled.set(cacheKeyOf(row), policies);
     this.#uncollected.set(row, new WeakRef(policies));
     return policies;
   }
 
-  #policy(reference: string): CompiledPolicy | undefined {
+  #policy(reference: string, lookup: Lookup): CompiledPolicy | null | undefined {
     const aws = awsPolicies.get(reference);
     if (aws !== undefined) {
       const known = this.#aws.get(reference) ?? compile(aws.document, aws.arn);
       this.#aws.set(reference, known);
       return known;
     }
-    const row = this.#rows.peek(managedPolicyTable, reference)?.value;
-    if (row === undefined) return undefined;
-    return this.#compileOnce(row, () => [compile(defaultDocument(row), entityArn('policy', row))])[0];
+    const row = lookup(managedPolicyTable, reference);
+    return row && this.#compileOnce(row)[0];
   }
 
-  /** Returns the session policies, or undefined if the session is unrestricted. A deleted policy allows nothing. */
-  #sessionPolicies({ accessKeyId, policies, managed }: SessionClaims): readonly CompiledPolicy[] | undefined {
-    if (policies === undefined && managed === undefined) return undefined;
-    let inline = this.#sessions.get(accessKeyId);
-    if (inline === undefined) {
-      inline = (policies ?? []).map((document, index) => compile(document, `session policy ${index + 1}`));
-      this.#sessions.set(accessKeyId, inline);
-    }
-    const attached = (managed ?? []).map((reference) => this.#policy(reference));
-    return [...inline, ...attached.filter((policy) => policy !== undefined)];
+  /** Returns undefined if a policy must be loaded first. A deleted policy allows nothing. */
+  #sessionPolicies(
+    { accessKeyId, policies, managed }: SessionClaims,
+    lookup: Lookup,
+  ): Pick<Permissions, 'session'> | undefined {
+    if (policies === undefined && managed === undefined) return {};
+    const inline = this.#sessions.getOrCreate(accessKeyId, () =>
+      (policies ?? []).map((document, index) => compile(document, `session policy ${index + 1}`)),
+    );
+    const attached = (managed ?? []).map((reference) => this.#policy(reference, lookup));
+    if (attached.includes(undefined)) return undefined;
+    return { session: [...inline, ...attached.flatMap((policy) => policy ?? [])] };
   }
 
   #tagsOf(entity: User | Role, session: SessionClaims | undefined): ReadonlyMap<string, string> {
@@ -181,6 +199,9 @@ export class CallerPermissions {
     return session?.tags === undefined ? known : new Map([...known, ...tagMap(session.tags)]);
   }
 }
+
+/** Returns the id of the caller's user or role, or the empty string for a session of a root user. */
+const sourceOf = ({ session, principalId }: Caller): string => session?.source ?? principalId;
 
 const kindOf = (entity: Entity): EntityKind =>
   'trust' in entity ? 'role' : 'members' in entity ? 'group' : 'user';

@@ -1,0 +1,129 @@
+/** The authorizer when rows are not cached, change during a call, or are expensive. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Call, Target } from '../../src/core/call.ts';
+import { BudgetExceeded, StepBudget } from '../../src/core/step-budget.ts';
+import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
+import type { Rows } from '../../src/platform/database/rows-contract.ts';
+
+const account = '111122223333';
+const target = { action: 's3:DeleteObject', resource: 'arn:aws:s3:::b/a', account } as Target;
+const text = (Effect: string, more = {}) =>
+  JSON.stringify({ Statement: { Effect, Action: '*', Resource: '*', ...more } });
+const policy = (Effect: string) => ({
+  account,
+  path: '/',
+  name: Effect,
+  defaultVersion: 'v1',
+  versions: [{ id: 'v1', document: text(Effect) }],
+});
+const user = (...attached: string[]) => ({
+  name: 'u',
+  inline: {},
+  attached,
+  groups: [],
+  boundary: null,
+  tags: [],
+});
+
+/** The row `DENY` never enters the cache, as if a commit overlapped with each read. */
+function setUp(attached: string[], session?: object, onRead = (_id: string): void => undefined) {
+  const values: Record<string, object> = {
+    USER: user(...attached),
+    ALLOW: policy('Allow'),
+    DENY: policy('Deny'),
+  };
+  const cached = new Set<string>();
+  const find = (id: string) => values[id] && { id, value: values[id] };
+  const rows = {
+    peek: (_: unknown, id: string) => (cached.has(id) ? find(id) : undefined),
+    async get(_: unknown, id: string) {
+      onRead(id);
+      if (id !== 'DENY') cached.add(id);
+      return find(id);
+    },
+  } as unknown as Rows;
+  const caller = {
+    type: 'IAMUser',
+    account,
+    arn: `arn:aws:iam::${account}:user/u`,
+    principalId: 'USER',
+    session,
+  };
+  const call = {
+    caller,
+    account,
+    budget: new StepBudget(),
+    record: { allowedBy: [] },
+  } as unknown as Call<never>;
+  const authorizer = new PolicyAuthorizer({ rows, bindsRoot: () => true });
+  return { values, call, authorize: async (asked = target) => authorizer.authorize(call, asked) };
+}
+
+test('the Deny of a session policy applies although its row is not cached', async () => {
+  for (const source of ['USER', ''])
+    await assert.rejects(
+      setUp(['ALLOW'], { accessKeyId: 'A', source, managed: ['ALLOW', 'DENY'] }).authorize(),
+      /explicit deny/,
+    );
+});
+
+test('a deleted session policy allows nothing, and the others still apply', async () => {
+  const authorize = (...managed: string[]) =>
+    setUp(['ALLOW'], { accessKeyId: 'A', source: 'USER', managed }).authorize();
+  await authorize('ALLOW', 'DELETED');
+  await assert.rejects(authorize('DELETED'), { code: 'AccessDeniedException' });
+});
+
+test('a policy that is attached while the others load applies', async () => {
+  const { values, authorize } = setUp(['ALLOW'], undefined, (id) => {
+    if (id === 'ALLOW') values.USER = user('ALLOW', 'DENY');
+  });
+  await assert.rejects(authorize(), /explicit deny/);
+});
+
+test('compiling the policies of a caller yields to the event loop', async (t) => {
+  let [now, hasYielded] = [0, false];
+  t.mock.method(performance, 'now', () => 10 * now++);
+  setImmediate(() => {
+    hasYielded = true;
+  });
+  await setUp(['ALLOW']).authorize();
+  assert.ok(hasYielded);
+});
+
+test("a user with AWS's largest policies can delete 1,000 objects, with three decisions for each", async () => {
+  const { call, authorize } = setUp([
+    ...['ReadOnlyAccess', 'SecurityAudit'].map((name) => `arn:aws:iam::aws:policy/${name}`),
+    'ALLOW',
+  ]);
+  for (let i = 0; i < 3000; i++) {
+    await call.budget.nextItem();
+    await authorize();
+  }
+});
+
+test("a spent budget does not reveal that another account's key exists", async () => {
+  const key = {
+    action: 'kms:Encrypt',
+    resource: 'arn:aws:kms:us-east-1:444455556666:key/k',
+    account: '444455556666',
+    policyIsRequired: true,
+  } as Target;
+  const expensive = {
+    policy: text('Deny', {
+      Principal: '*',
+      Condition: { StringEquals: { 'kms:EncryptionContext:a': Array(200).fill('x') } },
+    }),
+    conditions: () => ['y'.repeat(60_000)],
+  };
+  const refusal = (more: Partial<Target>) =>
+    setUp(['ALLOW'])
+      .authorize({ ...key, ...more })
+      .catch((error: unknown) => error);
+  assert.ok((await refusal(expensive)) instanceof BudgetExceeded);
+  assert.deepEqual(
+    await refusal({ ...expensive, unnamed: 'this resource' }),
+    await refusal({ unnamed: 'this resource' }),
+  );
+});
