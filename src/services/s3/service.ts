@@ -20,7 +20,7 @@ import { operationTable } from './operation-table.ts';
 import { changeBucketTags } from './operations/change-bucket-tags.ts';
 import { ACCOUNT_ID } from './operations/shared/account-operation.ts';
 import type { S3Request } from './operations/shared/request.ts';
-import { conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
+import { type ConditionsOf, conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
 
 /** A request as decoded by protocol.ts. */
 export interface S3Input {
@@ -102,7 +102,7 @@ function build(row: S3Operation, shared: S3): Operation<S3Input, unknown, Resolv
       const version = input.request.query.get('versionId');
       const asked: ObjectName = { key, version };
       const objectConditions = (name: string, object = asked) =>
-        withObject(conditions, name, object.version, async () => found && tagsOf(found, object, s3));
+        withObject(conditions, name, object, async () => found && tagsOf(found, object, s3));
       const target: Target = { action, resource, account, conditions: objectConditions(action), ...policy };
       const may: S3Target['may'] = (wanted, object = asked) =>
         isAllowed(
@@ -122,7 +122,7 @@ function build(row: S3Operation, shared: S3): Operation<S3Input, unknown, Resolv
       }));
       const objects = row.objects?.(input.input);
       if (objects !== undefined) {
-        const refused = await refusedObjects(row, objects, target, call as S3Call, s3);
+        const refused = await refusedObjects(row, objects, target, objectConditions, call as S3Call, s3);
         const allowed: Target = { ...target, needsNoPermission: true };
         return { resolved: { s3, bucket: found, from: undefined, refused, may }, targets: [allowed] };
       }
@@ -140,7 +140,7 @@ function build(row: S3Operation, shared: S3): Operation<S3Input, unknown, Resolv
         action: reads,
         resource: read,
         account: from.value.account,
-        conditions: withObject(conditions, reads, source.version, () => tagsOf(from, source, s3)),
+        conditions: withObject(conditions, reads, source, () => tagsOf(from, source, s3)),
         ...(await policyFor(row, from, call.caller, s3)),
       };
       return {
@@ -262,6 +262,7 @@ async function refusedObjects(
   { action, versionAction = action }: S3Operation,
   objects: readonly ObjectName[],
   bucket: Target,
+  conditionsFor: (action: string, object: ObjectName) => ConditionsOf,
   call: S3Call,
   { authorizer }: S3,
 ): Promise<ReadonlyMap<ObjectName, ServiceError>> {
@@ -270,15 +271,10 @@ async function refusedObjects(
     await call.budget.nextItem();
     const { key, version } = object;
     const resource = `${bucket.resource}/${key}`;
-    const ofVersion: Partial<Target> =
-      version === undefined
-        ? {}
-        : {
-            action: versionAction,
-            conditions: (name) => (name === 's3:versionid' ? [version] : bucket.conditions?.(name)),
-          };
+    const wanted = version === undefined ? action : versionAction;
+    const conditions = conditionsFor(wanted, object);
     try {
-      await authorizer.authorize(call, { ...bucket, ...ofVersion, resource });
+      await authorizer.authorize(call, { ...bucket, action: wanted, resource, conditions });
     } catch (error) {
       if (!isRefusal(error)) throw error;
       refused.set(object, accessDenied(error.message));

@@ -50,14 +50,13 @@ export const MANAGED_KEY = 'alias/aws/s3';
 export function requestedEncryption(head: HttpHead): RequestedEncryption {
   const [algorithm, key, context] = [head.get(SSE), head.get(KEY_ID), head.get(CONTEXT)];
   const bucketKey = parseBucketKey(head.get(BUCKET_KEY));
-  if (hasCustomerKey(head)) {
-    if (algorithm !== undefined) throw incompatible(algorithm);
-    return { encryption: { algorithm: 'SSE-C' } };
-  }
+  if (hasCustomerKey(head) && algorithm !== undefined) throw incompatible(algorithm);
   if (algorithm !== 'aws:kms' && algorithm !== DSSE) {
     if (algorithm !== undefined && algorithm !== 'AES256') throw unknownAlgorithm(algorithm);
     const [name, value] = key !== undefined ? [KEY_ID, key] : [CONTEXT, context];
+    // An ignored key id would satisfy a policy that requires that key.
     if (value !== undefined) throw needsKms(name, value);
+    if (hasCustomerKey(head)) return { encryption: { algorithm: 'SSE-C' } };
     return algorithm === undefined ? bucketKey : { ...bucketKey, encryption: { algorithm } };
   }
   const encryption = { algorithm, ...(key !== undefined && { key }) } as const;

@@ -34,6 +34,26 @@ const PAGE_OF_PREFIXES = 50;
 /** The highest code point. `prefix + LAST` sorts after all keys with that prefix, unless they continue with LAST. */
 export const LAST = '\u{10ffff}';
 
+/** The characters that are slow to escape in XML or in a URL. */
+const ESCAPED = /[^ #$%+-;=?-\ufffd]/g;
+const MAX_ESCAPED = 50_000;
+
+/** Ends a page early if encoding it would hold the event loop. S3 may return fewer keys than requested, too. */
+export class PageSize {
+  #entries: number;
+  #escaped = 0;
+
+  constructor(max: number) {
+    this.#entries = max;
+  }
+
+  /** Counts a key or common prefix, and returns whether it fits the page. */
+  admit(key: string): boolean {
+    this.#escaped += key.match(ESCAPED)?.length ?? 0;
+    return this.#entries-- > 0 && this.#escaped <= MAX_ESCAPED;
+  }
+}
+
 /** Returns one page of the current objects of a bucket. */
 export const listObjects = (rows: Rows, bucket: string, question: ListRequest): Promise<Listing> =>
   listRows(rows, { table: objectTable, bucket, keyOf: (name) => name }, question);
@@ -55,6 +75,7 @@ export async function listRows<Row>(
   if (max === 0) return { entries: [], truncated: false };
   const start = `${bucket}/`;
   const entries: Listed<Row>[] = [];
+  const size = new PageSize(max);
   let after = startAfter(question);
   for (;;) {
     const limit = Math.min(PAGE, delimiter === '' ? max - entries.length + 1 : PAGE_OF_PREFIXES);
@@ -63,10 +84,11 @@ export async function listRows<Row>(
     for (const row of page) {
       const key = row.id.slice(start.length);
       const common = commonPrefix(keyOf(key), prefix, delimiter);
-      after = common === undefined ? key : common + LAST;
+      // The position must never move back, or the same page would be read forever.
+      after = common === undefined || key.startsWith(common + LAST) ? key : common + LAST;
       const isShown = common !== undefined && (entries.at(-1)?.key === common || common === question.after);
       if (isShown) continue;
-      if (entries.length === max) return { entries, truncated: true };
+      if (!size.admit(common ?? key)) return { entries, truncated: true };
       entries.push(common === undefined ? { key, row } : { key: common, row: undefined });
       // Skip the rest of the page if all of it has the same common prefix.
       if (common !== undefined && page.at(-1)?.id.startsWith(start + common)) break;

@@ -17,6 +17,7 @@ import type { StoredBucket } from './rows.ts';
 import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
 import type { StorageLimits } from './storage/usage.ts';
 import type { ObjectName } from './stored-object.ts';
+import type { Tags } from './tags.ts';
 
 export type S3Call = Call<RowsChange> & CustomerKeys;
 
@@ -62,7 +63,15 @@ export interface S3Target {
   /** For a batch operation, the objects for which the caller lacks permission. */
   readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
   /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
-  may(action: `s3:${string}`, object?: ObjectName): Promise<boolean>;
+  may(action: `s3:${string}`, object?: ObjectFacts): Promise<boolean>;
   /** Like `may`, for the source of a copy. */
   mayFrom?(action: `s3:${string}`): Promise<boolean>;
+}
+
+/** What a request asks of one object, apart from its headers. */
+export interface ObjectFacts extends ObjectName {
+  /** The ETag of an item of a batch. */
+  readonly ifMatch?: string | undefined;
+  /** The tags that a copy inherits from its source. */
+  readonly newTags?: Tags;
 }

@@ -116,7 +116,8 @@ export const copyObject = operation<Input>({
         throw invalidRequest(
           `The specified copy source is larger than the maximum allowable size for a copy source: ${SOURCE_MAX}`,
         );
-      const copiedTags = input.tags === undefined ? await tagsToCopy(source, target) : undefined;
+      const copiedTags =
+        input.tags === undefined ? await tagsToCopy(source, input.source, target) : undefined;
       const checksum = input.checksum ?? content.manifest.checksum?.algorithm;
       const payload = bodyOf(content, { start: 0, end: size });
       const existed = await existsBefore(conditions, target, s3);
@@ -169,10 +170,17 @@ export const copyObject = operation<Input>({
 });
 
 /** Returns the source's tags. Throws AccessDenied unless the caller may read them and set them on the copy. */
-async function tagsToCopy({ head: { tags } }: ObjectWithHead, target: S3Target): Promise<Tags | undefined> {
+async function tagsToCopy(
+  { head: { tags } }: ObjectWithHead,
+  { version }: CopySource,
+  target: S3Target,
+): Promise<Tags | undefined> {
   if (tags === undefined || Object.keys(tags).length === 0) return undefined;
+  const copy = { key: target.key, newTags: tags };
   const isAllowed =
-    (await target.mayFrom?.('s3:GetObjectTagging')) && (await target.may('s3:PutObjectTagging'));
+    (await target.mayFrom?.(version === undefined ? 's3:GetObjectTagging' : 's3:GetObjectVersionTagging')) &&
+    (await target.may('s3:PutObject', copy)) &&
+    (await target.may('s3:PutObjectTagging', copy));
   if (!isAllowed) throw accessDenied('Access Denied');
   return tags;
 }

@@ -58,6 +58,9 @@ export const deleteObjects = operation<Input>({
       if (refused.has(removal)) continue;
       asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
     }
+    // The call succeeds even if every object is refused, so its event has no error that would show the attempt.
+    const [first] = refused.keys();
+    if (first) call.record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
     const allowed = removals.filter((removal) => !refused.has(removal));
     const removed = await removeObjects(assertDefined(bucket, 'bucket'), asked, call, s3);
     const outcomes = new Map(allowed.map((removal, i) => [removal, removed[i]]));

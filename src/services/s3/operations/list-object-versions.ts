@@ -1,8 +1,9 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { TimeSlice } from '../../../core/time-slice.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../errors.ts';
 import { checksumKindXml } from '../model/checks.ts';
-import { commonPrefix } from '../model/listing.ts';
+import { commonPrefix, PageSize } from '../model/listing.ts';
 import type { StoredBucket } from '../model/rows.ts';
 import type { S3 } from '../model/s3.ts';
 import { openHead } from '../model/stored-object.ts';
@@ -66,7 +67,9 @@ export const listObjectVersions = operation<Input>({
     const { entries, truncated } = await list(input, bucket, s3);
     const versions: XmlElement[] = [];
     const CommonPrefixes: XmlElement[] = [];
+    const slice = new TimeSlice();
     for (const entry of entries) {
+      await slice.yieldIfDue();
       if (typeof entry === 'string') {
         CommonPrefixes.push({ Prefix: encode(entry) });
         continue;
@@ -137,13 +140,16 @@ async function list(input: Input, bucket: StoredBucket, s3: S3): Promise<Listing
   // A common prefix that the marker is in is not listed again.
   const passed = commonPrefix(keyMarker, prefix, delimiter);
   if (passed !== undefined) reader.skip(passed);
+  const size = new PageSize(max);
   for (;;) {
     const next = await reader.next();
     if (next === undefined) return { entries, truncated: false };
-    if (entries.length === max) return { entries, truncated: true };
     const common = commonPrefix(next.key, prefix, delimiter);
-    entries.push(common ?? next);
     if (common !== undefined) reader.skip(common);
+    // Keys that continue a prefix with the highest code point are skipped only a page at a time.
+    if (common !== undefined && (common === passed || common === entries.at(-1))) continue;
+    if (!size.admit(common ?? next.key)) return { entries, truncated: true };
+    entries.push(common ?? next);
   }
 }
 

@@ -1,8 +1,10 @@
 /** The policy condition keys of S3 requests (service authorization reference, "Condition keys for Amazon S3"). */
+
 import type { ConditionValues } from '../../../core/call.ts';
 import { DAY_MS } from '../../../core/clock.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
 import type { ObjectLock } from '../model/lock.ts';
+import type { ObjectFacts } from '../model/s3.ts';
 import type { Tags } from '../model/tags.ts';
 import { COPY_SOURCE, copySource } from '../operations/shared/copy-source.ts';
 import type { S3Request } from '../operations/shared/request.ts';
@@ -14,6 +16,8 @@ const ENCRYPTION = 'x-amz-server-side-encryption';
 const CUSTOMER = `${ENCRYPTION}-customer-`;
 /** Headers with secrets are hidden, because the author of a policy could guess them one character at a time. */
 const SECRET_HEADER = /-encryption-customer-key|^x-amz-security-token$/;
+/** The values of these headers are accepted in any case, so policies see them in upper case. */
+const ANY_CASE_HEADER = /^x-amz-(?:storage-class|(?:metadata|tagging|object-annotation)-directive)$/;
 const parameters: ReadonlyMap<string, string> = new Map([
   ['s3:prefix', 'prefix'],
   ['s3:delimiter', 'delimiter'],
@@ -21,6 +25,7 @@ const parameters: ReadonlyMap<string, string> = new Map([
 ]);
 const CREATES = 's3:objectcreationoperation';
 const REQUEST_TAG = 's3:requestobjecttag/';
+const REQUEST_TAG_KEYS = 's3:requestobjecttagkeys';
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** The actions that support `s3:ExistingObjectTag`. */
 const SEES_TAGS =
@@ -58,12 +63,13 @@ export const conditionsOf =
     if (header?.startsWith(ENCRYPTION) && !header.startsWith(CUSTOMER) && query.has('uploadId'))
       return uploadHeader(header).then(listOf);
     if (header?.startsWith(ENCRYPTION)) return listOf(requested().encryption?.[header] ?? head.get(header));
+    if (header !== undefined && ANY_CASE_HEADER.test(header)) return listOf(head.get(header)?.toUpperCase());
     if (header !== undefined) return listOf(head.get(header));
     if (key.startsWith(REQUEST_TAG)) return tagValues(requested().tags, key.slice(REQUEST_TAG.length));
     switch (key) {
       case CREATES:
         return [String(!query.has('uploads') && !query.has('partNumber'))];
-      case 's3:requestobjecttagkeys':
+      case REQUEST_TAG_KEYS:
         return tagKeys(requested().tags);
       case 's3:locationconstraint':
         return listOf(requested().location);
@@ -93,16 +99,19 @@ export const withLock =
     }
   };
 
-/** Adds the version and the tags of the object that is acted on. Tags are read only if a policy asks for them. */
+/** Adds the facts and the tags of the object that is acted on. Tags are read only if a policy asks for them. */
 export const withObject =
   (
     conditions: ConditionsOf,
     action: string,
-    version: string | undefined,
+    { version, ifMatch, newTags }: ObjectFacts,
     existing: () => Promise<Tags | undefined>,
   ): ConditionsOf =>
   (key) => {
     if (key === 's3:versionid') return listOf(version);
+    if (key === 's3:if-match' && ifMatch !== undefined) return [ifMatch];
+    if (newTags && key === REQUEST_TAG_KEYS) return tagKeys(newTags);
+    if (newTags && key.startsWith(REQUEST_TAG)) return tagValues(newTags, key.slice(REQUEST_TAG.length));
     if (key === CREATES && action !== 's3:PutObject') return undefined;
     return key.startsWith(EXISTING_TAG) && SEES_TAGS.test(action)
       ? existing().then((tags) => tagValues(tags, key.slice(EXISTING_TAG.length)))

@@ -78,11 +78,12 @@ async function search(
   const wanted = sources.filter(
     ({ type }) => types.length === 0 || types.some((each) => matchesType(type, each)),
   );
+  const matchers = filters.map(compileFilter);
   const found: TaggedResource[] = [];
   let [tags, batches] = [0, 0];
   let last = parsePosition(accountRegion, input.PaginationToken);
   for await (const { resource, position } of walkTaggedResources(wanted, accountRegion, last)) {
-    if (resource !== undefined && filters.every((filter) => matchesTags(resource.tags, filter))) {
+    if (resource !== undefined && matchers.every((matches) => matches(resource.tags))) {
       tags += Object.keys(resource.tags).length;
       if (last !== undefined && tags > maxTags) return { found, token: pageTokenAt(accountRegion, last) };
       found.push(resource);
@@ -99,9 +100,12 @@ async function search(
 const matchesType = (type: string, filter: string): boolean =>
   type === filter || type.startsWith(`${filter}:`);
 
-const matchesTags = (tags: Tags, { Key: key, Values: values = [] }: TagFilter): boolean =>
-  key === undefined ||
-  (Object.hasOwn(tags, key) && (values.length === 0 || values.includes(tags[key] as string)));
+/** Uses a set, so that matching a resource costs no more than reading its tags. */
+function compileFilter({ Key: key, Values }: TagFilter): (tags: Tags) => boolean {
+  const values = new Set(Values);
+  return (tags) =>
+    key === undefined || (Object.hasOwn(tags, key) && (values.size === 0 || values.has(tags[key] as string)));
+}
 
 async function named(
   arns: readonly string[],

@@ -42,7 +42,10 @@ export async function removeObjects(
   );
   const written = changes.filter(({ change }) => change.put !== undefined);
   const changed = new Set([...byKey.keys()].filter((_, i) => changes[i]?.change.put !== undefined));
-  call.record.additionalEventData = { objects: listRemoved(removals, outcomes, changed) };
+  call.record.additionalEventData = {
+    ...call.record.additionalEventData,
+    objects: listRemoved(removals, outcomes, changed),
+  };
   if (written.length > 0) await commitVersions(written, {}, bucket, call, s3);
   return removals.map((removal) => outcomes.get(removal) ?? {});
 }
