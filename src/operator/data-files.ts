@@ -11,3 +11,5 @@ export const objectsPath = (data: string): string => join(data, 'objects');
 export const nodePath = (data: string): string => join(data, 'node');
 /** Exists from a restore until the first start is complete. */
 export const restoreMarkPath = (data: string): string => join(data, 'restore.json');
+/** Exists from a failed erasure until one succeeds. */
+export const erasureFailedPath = (data: string): string => join(data, 'erasure-failed');

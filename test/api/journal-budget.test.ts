@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import { type Admission, JournalBudget } from '../../src/platform/api/journal-budget.ts';
+import { ThrottledCalls } from '../../src/platform/api/throttled-calls.ts';
 
 const event = { id: 'id', envelope: new Uint8Array(400), body: new Uint8Array(600) };
 const ALL = 2000;
@@ -76,4 +77,26 @@ test('a flood of authorised calls leaves disk space to other accounts and the op
   assert.equal(flood(sender('operator', 'Operator'), 'authorised'), ALL);
   Object.assign(state, { free: 1e12, now: state.now + 1000 });
   assert.equal(flood(owner, 'authorised'), ALL);
+});
+
+test('throttled calls get one summary a minute, which is small and counts every operation', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const written: string[] = [];
+  const throttled = new ThrottledCalls(Date, async (facts) => void written.push(JSON.stringify(facts)));
+  const record = { resources: ['\u0001'.repeat(1000)] };
+  const add = (user: string, operation: string) =>
+    throttled.add(
+      { ...sender('111122223333', 'IAMUser', user), service: 'kms', operation, record } as Call,
+      'Denied',
+    );
+  for (const minute of [1, 2]) {
+    for (let i = 0; i < ALL; i++) add(`user${i}`, 'Encrypt');
+    add('last', 'Decrypt');
+    t.mock.timers.tick(60_000);
+    assert.equal(written.length, minute);
+  }
+  for (const text of written) {
+    assert.match(text, /"kms:Encrypt":2000,"kms:Decrypt":1/);
+    assert.ok(text.length < 10_000);
+  }
 });

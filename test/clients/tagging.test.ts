@@ -162,6 +162,18 @@ test('a policy can check which tags are removed from a bucket', async () => {
   assert.match((await remove('cost')) ?? '', /^AccessDenied/);
 });
 
+test('a bucket policy that requires TLS also binds the tagging API', async () => {
+  const Condition = { Bool: { 'aws:SecureTransport': 'false' } };
+  const Resource = 'arn:aws:s3:::tls-only';
+  const Statement = { Effect: 'Deny', Principal: '*', Action: 's3:*', Resource, Condition };
+  await s3.send(new CreateBucketCommand({ Bucket: 'tls-only' }));
+  await s3.send(new PutBucketPolicyCommand({ Bucket: 'tls-only', Policy: JSON.stringify({ Statement }) }));
+  const { FailedResourcesMap: failed } = await tagging.send(
+    new TagResourcesCommand({ ResourceARNList: [Resource], Tags: { a: 'b' } }),
+  );
+  assert.match(failed?.[Resource]?.ErrorCode ?? '', /^AccessDenied/);
+});
+
 test('each operation needs its own permission', async () => {
   const iam = (action: string, input = {}) =>
     query(server, readCredentials(server.credentialsFile), 'iam', action, { UserName: 'clerk', ...input });

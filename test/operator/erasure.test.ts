@@ -8,8 +8,9 @@ import {
   GetParametersForImportCommand,
   ImportKeyMaterialCommand,
 } from '@aws-sdk/client-kms';
-import { storePath } from '../../src/operator/data-files.ts';
+import { erasureFailedPath, storePath } from '../../src/operator/data-files.ts';
 import { wrapMaterial } from '../../src/operator/init/key-material.ts';
+import { createEraser } from '../../src/platform/database/eraser.ts';
 import { kmsClient } from '../clients/environment.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';
@@ -33,6 +34,8 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
     return { KeyId };
   };
   const status = async () => (await lockholm(['status', '--data', server.data])).stdout;
+  const problemAfterRestart = () =>
+    createEraser({ erase: assert.fail }, erasureFailedPath(server.data), () => undefined).problem();
   const [first, second] = [await importKey(), await importKey()];
   {
     using reader = new DatabaseSync(storePath(server.data), { readOnly: true, timeout: 30_000 });
@@ -40,7 +43,9 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
     await kms.send(new DeleteImportedKeyMaterialCommand(first));
     assert.match(await status(), /erasure +FAILED.*another process is reading/s);
     assert.match(server.logged(), /erasure-failed/);
+    assert.match(problemAfterRestart() ?? '', /before the last restart/);
   }
   await kms.send(new DeleteImportedKeyMaterialCommand(second));
   assert.doesNotMatch(await status(), /FAILED/);
+  assert.equal(problemAfterRestart(), undefined);
 });

@@ -99,9 +99,7 @@ export class JournalBudget {
     const key = `${partyOf(call)} ${admission} ${perDay}`;
     const ofParty = this.#ofParties.getOrCreate(key, () => dailyBucket(perDay));
     if (isStranger(caller)) return [ofParty];
-    // Sessions share the budget of their role or user, because a caller can create any number of them.
-    const principal =
-      caller.session === undefined ? caller.principalId : caller.session.source || caller.account;
+    const principal = principalKeyOf(caller);
     return [
       ofParty,
       this.#ofPrincipals.getOrCreate(`${key} ${principal}`, () => dailyBucket(perDay * PRINCIPAL_SHARE)),
@@ -129,7 +127,12 @@ const newUsage = (): Usage => ({ bytes: 0, decayedAt: 0, throttled: 0, warnedAt:
 /** Whether the caller is journalled in an account that gave it no credentials. */
 const isStranger = ({ type }: Caller): boolean => type === 'Anonymous' || type === 'WebIdentityUser';
 
-const partyOf = ({ account, caller }: Sender): string =>
+/** Sessions count as their role or user, because a caller can create any number of them. */
+export const principalKeyOf = ({ session, principalId, account }: Caller): string =>
+  session === undefined ? principalId : session.source || account;
+
+/** Names the caller's party: an account's own principals, its anonymous callers, or its web identities. */
+export const partyOf = ({ account, caller }: Sender): string =>
   isStranger(caller) ? `${account} (${caller.type})` : account;
 
 /** The bytes of one hour can be spent at once. */

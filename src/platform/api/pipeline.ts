@@ -26,6 +26,7 @@ import type { Admission, JournalBudget } from './journal-budget.ts';
 import type { Protocol, Reply, Route } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
 import type { BoundOperation, Fields } from './services.ts';
+import { ThrottledCalls } from './throttled-calls.ts';
 
 export interface PipelineParts {
   readonly rows: Rows;
@@ -64,6 +65,8 @@ export interface InternalRequest {
   /** These two are seen by the journal and by policies. They default to the name of the calling service. */
   readonly sourceIp?: string;
   readonly userAgent?: string;
+  /** Set it if the call only relays a client's request. By default, policies that require TLS allow the call. */
+  readonly tlsVersion?: string | undefined;
   /** See `Call.chosenId`. */
   readonly chosenId?: string;
 }
@@ -92,6 +95,7 @@ class Waited extends Error {}
 export class Pipeline {
   /** Counts the requests that were refused before authentication, by error code. */
   readonly refused = new Counters();
+  readonly throttled: ThrottledCalls;
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
@@ -101,6 +105,13 @@ export class Pipeline {
 
   constructor(parts: PipelineParts) {
     this.#parts = parts;
+    this.throttled = new ThrottledCalls(parts.clock, async (facts) => {
+      try {
+        await parts.journal.append(parts.encodeEvent(facts));
+      } catch (error) {
+        parts.log.error(UNWRITABLE, { requestId: facts.requestId, error });
+      }
+    });
   }
 
   /** Why no call can succeed now, or undefined. */
@@ -119,9 +130,8 @@ export class Pipeline {
     // CloudTrail shows the calling service instead of an address and a user agent.
     const from = caller.invokedBy ?? bound.service.eventSource;
     const time = this.#parts.clock.now();
-    // Internal calls use no network, so policies that require TLS must not refuse them.
-    const common = { requestId: randomUUID(), time, tlsVersion: NEWEST_TLS, isInternal: true };
-    const facts = { sourceIp: from, userAgent: from, ...request, ...common };
+    const common = { requestId: randomUUID(), time, isInternal: true };
+    const facts = { sourceIp: from, userAgent: from, tlsVersion: NEWEST_TLS, ...request, ...common };
     return this.#perform(new PipelineCall(facts, this.#commit), {
       read: () => input,
       encode: (output) => output,
@@ -272,8 +282,11 @@ export class Pipeline {
     } else if (isConflict(error.cause)) {
       this.#parts.log.warn('a call failed on write conflicts', { requestId, service, operation });
     }
-    if (call.admission === 'throttled') return error;
-    if (!this.#admit(call, 'refused')) return tooManyEvents('refused');
+    const wasThrottled = call.admission === 'throttled';
+    if (wasThrottled || !this.#admit(call, 'refused')) {
+      this.throttled.add(call, error.code);
+      return wasThrottled ? error : tooManyEvents('refused');
+    }
     try {
       // A committed change took effect, so the journal must record its success.
       await this.#append(call, call.committed ?? this.#parts.encodeEvent(eventFacts(call, error)));

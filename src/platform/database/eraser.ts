@@ -1,7 +1,10 @@
 /** Erases deleted rows from the store's files, and reports failures to the operator. */
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
 import { coalesceRuns } from './coalesce-runs.ts';
 import { type Store, StoreError } from './contract.ts';
+import { replaceFileDurably } from './durable-file.ts';
 
 export interface Eraser {
   /** Concurrent calls share one run. A failure is logged before the call rejects. */
@@ -10,15 +13,20 @@ export interface Eraser {
   readonly problem: () => string | undefined;
 }
 
-export function createEraser(store: Pick<Store, 'erase'>, log: Log): Eraser {
-  let problem: string | undefined;
+/** An empty file at `failedPath` keeps a failure visible across restarts, until the job that needs the erasure is retried. */
+export function createEraser(store: Pick<Store, 'erase'>, failedPath: string, log: Log): Eraser {
+  let problem = existsSync(failedPath) ? 'it failed before the last restart; see the log' : undefined;
   const erase = coalesceRuns(async () => {
     try {
       await store.erase();
+      if (problem !== undefined) await rm(failedPath, { force: true });
       problem = undefined;
     } catch (error) {
       problem = error instanceof StoreError ? error.message : 'an internal error; see the log';
       log('erasure-failed', { problem, ...errorOrigin(error) });
+      await replaceFileDurably(failedPath, '', 0o600).catch((cause: unknown) =>
+        log('erasure-failure-not-stored', errorOrigin(cause)),
+      );
       throw error;
     }
   });

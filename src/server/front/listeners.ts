@@ -102,6 +102,7 @@ export async function startListening(
     log,
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
+  closing.defer(() => pipeline.throttled.flush());
   const tls = await openTls(settings, log);
   const listenerOf = (
     protocols: readonly Protocol[],

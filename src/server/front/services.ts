@@ -5,7 +5,7 @@ import type { HostClient } from '../../hsm-host/client.ts';
 import { Backups } from '../../operator/backup/backups.ts';
 import { ClusterBackups } from '../../operator/backup/cluster-backups.ts';
 import { finishRestore } from '../../operator/backup/finish-restore.ts';
-import { journalPath } from '../../operator/data-files.ts';
+import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
@@ -31,7 +31,7 @@ export async function startServices(
   const { cloudHsm, clusters, reconciler } = bindCloudHsm({ ...events, rows, host: hsmHost, settings, warn });
   closing.defer(() => hsmHost.close());
   const own = serviceEvents({ ...events, rows });
-  const { erase, problem: erasureProblem } = createEraser(store, warn);
+  const { erase, problem: erasureProblem } = createEraser(store, erasureFailedPath(data), warn);
   const keyStores = bindKeyStores({ rows, engine, events: own, clusters, clock, warn, erase });
   closing.defer(() => keyStores.stores.connections.stop());
   let wake = (): void => undefined;

@@ -33,7 +33,13 @@ export function bindTagging({ pipeline, rows, kms, kmsService, bucketTags }: Tag
   const [changeTags] = bindOperations(bucketTags);
   const invoke = (bound: BoundOperation | undefined, call: Call, input: Fields) => {
     const caller: Caller = Object.freeze({ ...call.caller, invokedBy: TAGGING_PRINCIPAL });
-    return pipeline.invoke({ bound: assertDefined(bound, 'operation'), caller, region: call.region, input });
+    return pipeline.invoke({
+      bound: assertDefined(bound, 'operation'),
+      caller,
+      region: call.region,
+      tlsVersion: call.tlsVersion,
+      input,
+    });
   };
   return taggingService({
     searches: new FairQueue(SEARCHES_AT_ONCE),

@@ -143,8 +143,8 @@ function tokenName(json: unknown): string {
 
 /** The maximum number of names and values in a body. Parsing costs far more per value than per byte. */
 export const MAX_VALUES = 20_000;
-export const tooManyValues = (max: number): ServiceError =>
-  serialization(`The request has more than ${max} names and values.`);
+export const tooManyValues = (max: number, advice = ''): ServiceError =>
+  serialization(`The request has more than ${max} names and values.${advice}`);
 
 const [QUOTE, BACKSLASH, COMMA, COLON, BRACKET, BRACE] = Buffer.from('"\\,:[{');
 
@@ -163,7 +163,8 @@ function countValues(json: Buffer): number {
 /** Parses a UTF-8 JSON body. As on AWS, malformed JSON causes a SerializationException without a message. */
 export function parseBody(body: Buffer, maxValues = MAX_VALUES): unknown {
   if (!isUtf8(body)) throw serialization();
-  if (body.length > maxValues && countValues(body) > maxValues) throw tooManyValues(maxValues);
+  if (body.length > maxValues && countValues(body) > maxValues)
+    throw tooManyValues(maxValues, ' The operator can raise this limit with --json-values.');
   try {
     return JSON.parse(body.toString());
   } catch {
