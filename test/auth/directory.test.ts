@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Call } from '../../src/core/call.ts';
 import { FIRST_ACCOUNT } from '../../src/platform/auth/accounts.ts';
 import { Directory } from '../../src/platform/auth/directory/directory.ts';
 import type { User } from '../../src/platform/auth/directory/entity.ts';
+import type { Iam } from '../../src/services/iam/iam.ts';
+import { iamService } from '../../src/services/iam/service.ts';
 import { openWorld } from './world.ts';
 
 test('a user who is renamed during a lookup is not found under the old name', async (t) => {
@@ -16,4 +19,24 @@ test('a user who is renamed during a lookup is not found under the old name', as
     return writer.byId(kind, id);
   };
   assert.equal(await reader.find(FIRST_ACCOUNT, 'user', 'old'), undefined);
+});
+
+test('an IAM call does not act on a user who was created after it was authorised', async (t) => {
+  const { rows, close } = await openWorld({});
+  t.after(close);
+  const directory = new Directory(rows);
+  const operation =
+    iamService({ rows, directory } as unknown as Iam).operations.get('TagUser') ?? assert.fail();
+  const account = FIRST_ACCOUNT;
+  const call = {
+    account,
+    caller: {},
+    record: { resources: [] },
+    commit: rows.commit.bind(rows),
+  } as unknown as Call;
+  const input = { UserName: 'admin', Tags: [{ Key: 'a', Value: 'b' }] };
+  const { resolved } = await operation.resolve(input, call);
+  const user = { account, name: 'admin', path: '/protected/', tags: [] } as unknown as User;
+  await rows.commit((await directory.create('user', user)).change);
+  await assert.rejects(async () => operation.run(input, call, resolved), { code: /^NoSuchEntity/ });
 });

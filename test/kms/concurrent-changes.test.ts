@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { ServiceError } from '../../src/core/errors.ts';
-import { startKms, type TestKms } from '../support/kms.ts';
+import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 
 const AT_ONCE = 60;
 
@@ -179,3 +179,28 @@ for (const [operation, first] of [
     assert.equal(found?.code, first === undefined ? 'NotFoundException' : undefined);
   });
 }
+
+test('an alias that moves to a protected key after a call was authorised is not changed', async (t) => {
+  const Statement = [
+    { Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' },
+    { Effect: 'Deny', Principal: '*', Action: ['kms:UpdateAlias', 'kms:DeleteAlias'], Resource: '*' },
+  ];
+  const open = (await kms.call('CreateKey')).KeyMetadata.KeyId;
+  const guarded = (await kms.call('CreateKey', { Policy: JSON.stringify({ Statement }) })).KeyMetadata.KeyId;
+  const { aliases } = kms.kms;
+  for (const operation of ['UpdateAlias', 'DeleteAlias']) {
+    const AliasName = `alias/${operation}`;
+    await kms.call('CreateAlias', { AliasName, TargetKeyId: open });
+    const findThenMove: typeof aliases.find = async (...name) => {
+      const found = await aliases.find(...name);
+      await kms.call('DeleteAlias', { AliasName });
+      await kms.call('CreateAlias', { AliasName, TargetKeyId: guarded });
+      return found;
+    };
+    t.mock.method(aliases, 'find', findThenMove, { times: 1 });
+    assert.equal(
+      (await kms.error(operation, { AliasName, TargetKeyId: open })).code,
+      'AccessDeniedException',
+    );
+  }
+});

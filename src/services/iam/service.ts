@@ -1,4 +1,5 @@
 /** AWS IAM: combines the service model and the operation table into a service for the pipeline. */
+
 import type { Caller, Operation, Service } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { assertDefined, parseRegion } from '../../core/ids.ts';
@@ -6,6 +7,7 @@ import type { JsonObject } from '../../core/json.ts';
 import { serviceOperations } from '../../core/service-operations.ts';
 import { operations as model } from '../../core/shapes/iam.ts';
 import type { OperationModel } from '../../core/shapes/operation-model.ts';
+import { CallDirectory } from '../../platform/auth/directory/directory.ts';
 import { type Conditional, iamConditions } from './conditions.ts';
 import type { OperationRow } from './handler.ts';
 import type { Iam, IamCall } from './iam.ts';
@@ -29,7 +31,7 @@ export const iamService = (iam: Iam): Service => ({
   }),
 });
 
-function build({ name, input, output }: OperationModel, row: OperationRow, iam: Iam): Operation {
+function build({ name, input, output }: OperationModel, row: OperationRow, shared: Iam): Operation {
   return {
     name,
     input,
@@ -37,6 +39,7 @@ function build({ name, input, output }: OperationModel, row: OperationRow, iam: 
     readOnly: row.readOnly,
     async resolve(given, call) {
       refuseOwnSession(call.caller);
+      const iam: Iam = { ...shared, directory: new CallDirectory(shared.rows) };
       const resource = await row.resource(given as never, call as IamCall, iam);
       if (resource !== '*') call.record.resources.push(resource);
       const asked = given as Conditional;
@@ -53,9 +56,9 @@ function build({ name, input, output }: OperationModel, row: OperationRow, iam: 
         const conditions = (key: string) => own.get(key) ?? ofEntity(key);
         targets.push({ action, resource, account: call.account, region: IAM_REGION, conditions });
       }
-      return { resolved: null, targets };
+      return { resolved: iam, targets };
     },
-    run: (given, call) => row.run(given as never, call as IamCall, iam),
+    run: (given, call, iam) => row.run(given as never, call as IamCall, iam as Iam),
     // No input member is secret, so all are logged. CloudTrail lower-cases the first letter of their names.
     audit: (given) => shown(given as JsonObject),
   };

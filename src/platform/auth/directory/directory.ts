@@ -144,6 +144,21 @@ export class Directory {
   }
 }
 
+/**
+ * The directory of one attempt of a call. It resolves each name once, so the call acts on the entity that was
+ * authorised. If that entity has changed since, the commit conflicts and the call is authorised again.
+ */
+export class CallDirectory extends Directory {
+  readonly #found = new Map<string, Promise<unknown>>();
+
+  override find<Kind extends EntityKind>(account: AccountId, kind: Kind, name: string) {
+    const found = this.#found.getOrInsertComputed(nameId(account, kind, name), () =>
+      super.find(account, kind, name),
+    );
+    return found as Promise<StoredEntity<Kind> | undefined>;
+  }
+}
+
 function nameTaken(kind: EntityKind, name: string): ServiceError {
   if (kind === 'policy')
     return alreadyExists(`A policy called ${name} already exists. Duplicate names are not allowed.`);

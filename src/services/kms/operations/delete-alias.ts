@@ -11,8 +11,8 @@ export const deleteAlias = onAccount<DeleteAliasRequest, void>({
   audit: ['AliasName'],
   resource: ({ AliasName }, call) => aliasTarget('kms:DeleteAlias', AliasName, call).resource,
   alsoNeeds: ({ AliasName }, call, kms) => aliasedKeyTargets('kms:DeleteAlias', AliasName, call, kms),
-  async run(input, call, kms) {
-    const alias = await requireCustomerAlias(input.AliasName, call, kms);
+  async run(input, call) {
+    const alias = requireCustomerAlias(input.AliasName, call);
     call.record.resources.push(keyArn(call, alias.value.target));
     await call.commit(dropAlias(call, alias));
   },

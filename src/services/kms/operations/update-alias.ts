@@ -21,7 +21,7 @@ export const updateAlias = onKey<UpdateAliasRequest, void>({
     ...(await aliasedKeyTargets('kms:UpdateAlias', AliasName, call, kms)),
   ],
   async run(input, call, key, kms) {
-    const alias = await requireCustomerAlias(input.AliasName, call, kms);
+    const alias = requireCustomerAlias(input.AliasName, call);
     const old = await kms.keys.get(call, alias.value.target);
     if (old !== undefined && (typeOf(old.value) !== typeOf(key.value) || old.value.usage !== key.value.usage))
       throw validationError(

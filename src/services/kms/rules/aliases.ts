@@ -7,6 +7,8 @@ import { arnOf, type KeyRecord } from '../key.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 
 const MAX_ALIASES_PER_KEY = 50;
+/** The alias whose key was authorised. A second read could find the alias on a key that the caller may not affect. */
+const authorisedAliases = new WeakMap<KmsCall, StoredAlias | undefined>();
 
 /** Parses the name of a new alias. Throws if it is malformed or reserved for AWS managed keys. */
 export function newAliasName(text: string): AliasName {
@@ -17,8 +19,8 @@ export function newAliasName(text: string): AliasName {
   return name;
 }
 
-/** Loads an alias to update or delete. Rejects if it does not exist or is reserved for AWS managed keys. */
-export async function requireCustomerAlias(text: string, call: KmsCall, kms: Kms): Promise<StoredAlias> {
+/** Returns the alias that `aliasedKeyTargets` read. Throws if it does not exist or is reserved for AWS managed keys. */
+export function requireCustomerAlias(text: string, call: KmsCall): StoredAlias {
   requirePrefix(text);
   const name = parseAliasName(text);
   // As no alias can have a malformed name, report it as not found.
@@ -26,7 +28,7 @@ export async function requireCustomerAlias(text: string, call: KmsCall, kms: Kms
   const arn = aliasArn(call, name);
   call.record.resources.push(arn);
   if (isReserved(name)) throw reservedAlias();
-  const alias = await kms.aliases.find(call, name);
+  const alias = authorisedAliases.get(call);
   if (alias === undefined) throw aliasNotFound(arn);
   return alias;
 }
@@ -53,6 +55,7 @@ export async function aliasedKeyTargets(
 ): Promise<readonly KeyTarget[]> {
   const name = isReserved(text) ? undefined : parseAliasName(text);
   const alias = name && (await kms.aliases.find(call, name));
+  authorisedAliases.set(call, alias);
   const key = alias && (await kms.keys.get(call, alias.value.target));
   if (key === undefined) return [];
   const { value } = key;
