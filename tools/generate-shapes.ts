@@ -31,7 +31,6 @@ interface ModelOperation {
   readonly name: string;
   readonly input?: Ref;
   readonly output?: Ref;
-  readonly errors?: readonly Ref[];
 }
 export interface ServiceModel {
   readonly metadata: Readonly<Record<string, unknown>>;
@@ -162,8 +161,7 @@ class Generator {
   #operation(operation: ModelOperation): string {
     const input = operation.input === undefined ? NO_INPUT : constantName(operation.input.shape);
     const output = operation.output === undefined ? 'null' : constantName(operation.output.shape);
-    const errors = (operation.errors ?? []).map((error) => quoted(error.shape)).join(', ');
-    return `${operation.name}: { name: ${quoted(operation.name)}, input: ${input}, output: ${output}, errors: [${errors}] },`;
+    return `${operation.name}: { name: ${quoted(operation.name)}, input: ${input}, output: ${output} },`;
   }
 }
 

@@ -6,6 +6,4 @@ export interface OperationModel {
   readonly input: StructureShape;
   /** null where the model has no output shape: the reply is 200 with an empty body. */
   readonly output: StructureShape | null;
-  /** The errors that the model lists; any operation may also fail with those common to all. */
-  readonly errors: readonly string[];
 }

@@ -249,49 +249,9 @@ const untagResourcesOutput: StructureShape = {
 };
 
 export const operations = {
-  GetResources: {
-    name: 'GetResources',
-    input: getResourcesInput,
-    output: getResourcesOutput,
-    errors: [
-      'InvalidParameterException',
-      'ThrottledException',
-      'InternalServiceException',
-      'PaginationTokenExpiredException',
-    ],
-  },
-  GetTagKeys: {
-    name: 'GetTagKeys',
-    input: getTagKeysInput,
-    output: getTagKeysOutput,
-    errors: [
-      'InvalidParameterException',
-      'ThrottledException',
-      'InternalServiceException',
-      'PaginationTokenExpiredException',
-    ],
-  },
-  GetTagValues: {
-    name: 'GetTagValues',
-    input: getTagValuesInput,
-    output: getTagValuesOutput,
-    errors: [
-      'InvalidParameterException',
-      'ThrottledException',
-      'InternalServiceException',
-      'PaginationTokenExpiredException',
-    ],
-  },
-  TagResources: {
-    name: 'TagResources',
-    input: tagResourcesInput,
-    output: tagResourcesOutput,
-    errors: ['InvalidParameterException', 'ThrottledException', 'InternalServiceException'],
-  },
-  UntagResources: {
-    name: 'UntagResources',
-    input: untagResourcesInput,
-    output: untagResourcesOutput,
-    errors: ['InvalidParameterException', 'ThrottledException', 'InternalServiceException'],
-  },
+  GetResources: { name: 'GetResources', input: getResourcesInput, output: getResourcesOutput },
+  GetTagKeys: { name: 'GetTagKeys', input: getTagKeysInput, output: getTagKeysOutput },
+  GetTagValues: { name: 'GetTagValues', input: getTagValuesInput, output: getTagValuesOutput },
+  TagResources: { name: 'TagResources', input: tagResourcesInput, output: tagResourcesOutput },
+  UntagResources: { name: 'UntagResources', input: untagResourcesInput, output: untagResourcesOutput },
 } as const satisfies Readonly<Record<string, OperationModel>>;

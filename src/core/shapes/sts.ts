@@ -873,130 +873,67 @@ const issueWorkloadIdentityContextResponse: StructureShape = {
 };
 
 export const operations = {
-  AssumeRole: {
-    name: 'AssumeRole',
-    input: assumeRoleRequest,
-    output: assumeRoleResponse,
-    errors: [
-      'MalformedPolicyDocumentException',
-      'PackedPolicyTooLargeException',
-      'RegionDisabledException',
-      'ExpiredTokenException',
-      'InvalidContextAssertionException',
-    ],
-  },
+  AssumeRole: { name: 'AssumeRole', input: assumeRoleRequest, output: assumeRoleResponse },
   AssumeRoleWithSAML: {
     name: 'AssumeRoleWithSAML',
     input: assumeRoleWithSAMLRequest,
     output: assumeRoleWithSAMLResponse,
-    errors: [
-      'MalformedPolicyDocumentException',
-      'PackedPolicyTooLargeException',
-      'IDPRejectedClaimException',
-      'InvalidIdentityTokenException',
-      'ExpiredTokenException',
-      'RegionDisabledException',
-    ],
   },
   AssumeRoleWithWebIdentity: {
     name: 'AssumeRoleWithWebIdentity',
     input: assumeRoleWithWebIdentityRequest,
     output: assumeRoleWithWebIdentityResponse,
-    errors: [
-      'MalformedPolicyDocumentException',
-      'PackedPolicyTooLargeException',
-      'IDPRejectedClaimException',
-      'IDPCommunicationErrorException',
-      'InvalidIdentityTokenException',
-      'ExpiredTokenException',
-      'RegionDisabledException',
-    ],
   },
-  AssumeRoot: {
-    name: 'AssumeRoot',
-    input: assumeRootRequest,
-    output: assumeRootResponse,
-    errors: ['RegionDisabledException', 'ExpiredTokenException'],
-  },
+  AssumeRoot: { name: 'AssumeRoot', input: assumeRootRequest, output: assumeRootResponse },
   DecodeAuthorizationMessage: {
     name: 'DecodeAuthorizationMessage',
     input: decodeAuthorizationMessageRequest,
     output: decodeAuthorizationMessageResponse,
-    errors: ['InvalidAuthorizationMessageException'],
   },
   GetAccessKeyInfo: {
     name: 'GetAccessKeyInfo',
     input: getAccessKeyInfoRequest,
     output: getAccessKeyInfoResponse,
-    errors: [],
   },
   GetCallerIdentity: {
     name: 'GetCallerIdentity',
     input: getCallerIdentityRequest,
     output: getCallerIdentityResponse,
-    errors: [],
   },
-  GetCertificate: {
-    name: 'GetCertificate',
-    input: getCertificateRequest,
-    output: getCertificateResponse,
-    errors: [
-      'MalformedCertificateSigningRequestException',
-      'SignerNotConfiguredException',
-      'RegionalSignerUnavailableException',
-    ],
-  },
+  GetCertificate: { name: 'GetCertificate', input: getCertificateRequest, output: getCertificateResponse },
   GetDelegatedAccessToken: {
     name: 'GetDelegatedAccessToken',
     input: getDelegatedAccessTokenRequest,
     output: getDelegatedAccessTokenResponse,
-    errors: ['ExpiredTradeInTokenException', 'RegionDisabledException', 'PackedPolicyTooLargeException'],
   },
   GetFederationToken: {
     name: 'GetFederationToken',
     input: getFederationTokenRequest,
     output: getFederationTokenResponse,
-    errors: ['MalformedPolicyDocumentException', 'PackedPolicyTooLargeException', 'RegionDisabledException'],
   },
   GetScopedCredentials: {
     name: 'GetScopedCredentials',
     input: getScopedCredentialsRequest,
     output: getScopedCredentialsResponse,
-    errors: [
-      'MalformedPolicyDocumentException',
-      'PackedPolicyTooLargeException',
-      'InsufficientSessionLifetimeException',
-      'InvalidSubjectCredentialsException',
-    ],
   },
   GetSessionToken: {
     name: 'GetSessionToken',
     input: getSessionTokenRequest,
     output: getSessionTokenResponse,
-    errors: ['RegionDisabledException'],
   },
   GetTrustBundles: {
     name: 'GetTrustBundles',
     input: getTrustBundlesRequest,
     output: getTrustBundlesResponse,
-    errors: ['ResourceNotFoundException'],
   },
   GetWebIdentityToken: {
     name: 'GetWebIdentityToken',
     input: getWebIdentityTokenRequest,
     output: getWebIdentityTokenResponse,
-    errors: [
-      'SessionDurationEscalationException',
-      'OutboundWebIdentityFederationDisabledException',
-      'JWTPayloadSizeExceededException',
-      'SignerNotConfiguredException',
-      'RegionalSignerUnavailableException',
-    ],
   },
   IssueWorkloadIdentityContext: {
     name: 'IssueWorkloadIdentityContext',
     input: issueWorkloadIdentityContextRequest,
     output: issueWorkloadIdentityContextResponse,
-    errors: ['InvalidAttestationDocumentException', 'InvalidWorkloadIdentityConfigurationException'],
   },
 } as const satisfies Readonly<Record<string, OperationModel>>;
