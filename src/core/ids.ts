@@ -68,6 +68,28 @@ export const aliasArn = ({ account, region }: AccountRegion, name: AliasName): s
 /** Returns the ARN that stands for a whole account in policies. */
 export const rootArn = (account: AccountId): string => `arn:${PARTITION}:iam::${account}:root`;
 
+/** The fields of `arn:<partition>:<service>:<region>:<account>:<resource>`. They are not validated, and may be empty. */
+export type Arn = Readonly<Record<'partition' | 'service' | 'region' | 'account' | 'resource', string>>;
+
+/** Splits an ARN (IAM user guide, "ARN format"). Returns undefined if it lacks the prefix or a field. */
+export function parseArn(text: string): Arn | undefined {
+  const [prefix, partition = '', service = '', region = '', account = '', ...rest] = text.split(':');
+  if (prefix !== 'arn' || rest.length === 0) return undefined;
+  return { partition, service, region, account, resource: rest.join(':') };
+}
+
+/** Returns the account field of an ARN, or an empty string. Neither the field nor the rest is validated. */
+export const accountInArn = (arn: string): string => arn.split(':', 5)[4] ?? '';
+
+/** Parses `arn:aws:iam::<account>:<type>/[<path>/]<name>`. Returns undefined for anything else. */
+export function parseIamArn(text: string): { account: AccountId; type: string; name: string } | undefined {
+  const [, owner = '', type = '', path = ''] = /^arn:aws:iam::([0-9]{12}):([a-z-]+)\/(.+)$/.exec(text) ?? [];
+  const account = parseAccountId(owner);
+  // An OIDC provider has no path, and its name is a URL.
+  const name = type === 'oidc-provider' ? path : path.slice(path.lastIndexOf('/') + 1);
+  return account && { account, type, name };
+}
+
 export interface KmsArn extends AccountRegion {
   readonly resource: string;
 }
@@ -76,8 +98,8 @@ export interface KmsArn extends AccountRegion {
  * Parses `arn:aws:kms:<region>:<account>:<resource>`. Returns undefined for anything but a KMS ARN of this partition.
  */
 export function parseKmsArn(text: string): KmsArn | undefined {
-  const [arn, partition, service, region, account, ...rest] = text.split(':');
-  if (arn !== 'arn' || partition !== PARTITION || service !== 'kms') return undefined;
-  const [r, a] = [parseRegion(region ?? ''), parseAccountId(account ?? '')];
-  return r && a ? { region: r, account: a, resource: rest.join(':') } : undefined;
+  const arn = parseArn(text);
+  if (arn?.partition !== PARTITION || arn.service !== 'kms') return undefined;
+  const [region, account] = [parseRegion(arn.region), parseAccountId(arn.account)];
+  return region && account && { region, account, resource: arn.resource };
 }

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
-import { parseAccountId } from '../../core/ids.ts';
+import { accountInArn, parseAccountId } from '../../core/ids.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
@@ -67,7 +67,7 @@ const arnsOf = (envelope: Envelope, body: Body | undefined): readonly string[] =
 /** The accounts of the caller and of the resources, whose owners may have events of their own. */
 const accountsOf = (envelope: Envelope, body: Body | undefined): readonly string[] => [
   envelope.account,
-  ...(envelope.shared === undefined ? arnsOf(envelope, body).map((arn) => arn.split(':')[4] ?? '') : []),
+  ...(envelope.shared === undefined ? arnsOf(envelope, body).map(accountInArn) : []),
 ];
 
 async function requireKnown(

@@ -3,6 +3,7 @@
 import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
+import type { BackendName } from '../../services/kms/backend.ts';
 import { type ExportedKey, findExport } from '../../services/kms/export-receipts.ts';
 import { type KeyRecord, keyRowId, keyTable } from '../../services/kms/key.ts';
 import {
@@ -41,8 +42,8 @@ export interface MaterialHistory {
   readonly inHsm?: HsmMaterialName;
   /** Whether the material came from outside, so that its earlier holders are unknown. */
   readonly wasOutside?: boolean;
-  /** Whether clients send the key with each request (SSE-C). The server does not store it. */
-  readonly isSent?: boolean;
+  /** What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. */
+  readonly backend: BackendName | 'client';
   /** The material's identifiers in the HSMs that exported it, according to their receipts. */
   readonly leftHsms: readonly HsmMaterialName[];
 }
@@ -112,6 +113,7 @@ function materialOf(
     return {
       id,
       lineage,
+      backend: 'engine',
       storagePeriods: storagePeriodsOf(lineage),
       leftHsms: leftHsms(lineage, { account, region }),
     };
@@ -127,7 +129,7 @@ function materialOf(
     made: made.time,
     erased: gone?.time,
   };
-  return { id, lineage, storagePeriods: [], inHsm, leftHsms: [] };
+  return { id, lineage, storagePeriods: [], backend: 'hsm', inHsm, leftHsms: [] };
 }
 
 const clusterIn = (holders: readonly Holder[]): string | undefined =>
@@ -173,13 +175,13 @@ export const isPresent = ({ storagePeriods }: MaterialHistory): boolean => {
 
 /** Models all SSE-C keys of a bucket as one material, because the server cannot distinguish them. */
 export function customerKeyHistory(bucket: string, account: AccountId): KeyHistory {
-  const material = {
+  const material: MaterialHistory = {
     id: customerKeysName(bucket),
     lineage: [],
     storagePeriods: [],
     leftHsms: [],
     wasOutside: true,
-    isSent: true,
+    backend: 'client',
   };
   return { nameInFacts: sseCName(bucket), account, materials: [material] };
 }
@@ -188,8 +190,9 @@ export function customerKeyHistory(bucket: string, account: AccountId): KeyHisto
 export async function s3RootHistory(rows: Rows, account: AccountId): Promise<KeyHistory | undefined> {
   const row = await rows.get(s3RootTable, account);
   if (row === undefined) return undefined;
-  const material = {
+  const material: MaterialHistory = {
     id: s3RootName(account),
+    backend: 'engine',
     lineage: [],
     leftHsms: [],
     storagePeriods: [{ begin: { time: row.value.created, entry: 'CreateS3Root' } }],
@@ -211,7 +214,14 @@ export function clusterKeysHistory({ id, account, region, family, created }: Clu
     made: family === id ? created : undefined,
     erased: undefined,
   };
-  const material = { id: clusterKeysName(id), lineage: [], leftHsms: [], storagePeriods: [], inHsm };
+  const material: MaterialHistory = {
+    id: clusterKeysName(id),
+    lineage: [],
+    leftHsms: [],
+    storagePeriods: [],
+    backend: 'hsm',
+    inHsm,
+  };
   return { nameInFacts: id, account, materials: [material] };
 }
 
@@ -220,11 +230,12 @@ export function hsmKeyHistory(cluster: ClusterRecord, { origin, ...left }: Expor
   const { account, materials } = clusterKeysHistory(cluster);
   const inHsm = { ...materials[0]?.inHsm, lineage: left.lineage } as HsmMaterialName;
   const wasOutside = origin !== 'generated';
-  const material = {
+  const material: MaterialHistory = {
     id: hsmKeyName(left.lineage),
     lineage: [],
     leftHsms: [],
     storagePeriods: [],
+    backend: 'hsm',
     inHsm,
     wasOutside,
   };

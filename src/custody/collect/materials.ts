@@ -24,6 +24,13 @@ export interface MaterialContext {
   readonly escaped: (material: MaterialHistory) => HsmExport | undefined;
 }
 
+const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFacts>> = {
+  engine: engineFacts,
+  // These facts are collected with those of the clusters.
+  hsm: () => [],
+  client: ({ machine }, key, { id }) => inRequests(machine, key, id),
+};
+
 /** Returns the origin of each material of a key and, unless HSMs hold it, its locations and exposures. */
 export const materialFacts = (context: MaterialContext, key: KeyHistory): readonly Fact[] =>
   key.materials.flatMap((material) => [
@@ -33,7 +40,7 @@ export const materialFacts = (context: MaterialContext, key: KeyHistory): readon
       material: material.id,
     }),
     ...originFacts(context, key, material),
-    ...(material.inHsm === undefined ? engineFacts(context, key, material) : []),
+    ...locationFacts[material.backend](context, key, material),
   ]);
 
 /** Returns the material's origin. A single untraced import or export makes it `outside`. */
@@ -63,7 +70,6 @@ const isReceipted = ({ arrival }: LineageRecord, knowsHsm: (lineage: string) => 
 function engineFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
   const { machine, domainKeys } = context;
   const { id, storagePeriods } = material;
-  if (material.isSent) return inRequests(machine, key, id);
   const last = storagePeriods.at(-1);
   if (last === undefined) return [];
   const stored = domainKeys.map(

@@ -111,7 +111,7 @@ function leastDetection(given: Verdict): Pick<VerdictReport, 'seenBy'> {
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);
   if (inHsm) return name === undefined ? 'HSM cluster used directly' : 'custom key store';
-  if (materials.some(({ isSent }) => isSent)) return 'key sent by clients';
+  if (materials.some(({ backend }) => backend === 'client')) return 'key sent by clients';
   if (name === undefined || record?.manager === 'AWS') return 'default key';
   const arrivals = materials.flatMap(({ lineage }) => lineage.flatMap(({ arrival }) => arrival ?? []));
   if (arrivals.some(({ from }) => from !== undefined)) return 'HSM key exported to KMS';

@@ -94,7 +94,7 @@ function isLockedHere({ facts: { facts } }: Collected): boolean {
 }
 
 const outsideOriginNote = (material: MaterialHistory): string =>
-  material.isSent
+  material.backend === 'client'
     ? `Clients send the key with each request for such an object. Whoever runs the server can take it then, and read every object under it from then on. The server stores no key, and cannot say who else has it. ${soleHolderHint(material)}`
     : `The key was brought into the HSMs: whoever had it before may have it still. ${soleHolderHint(material)}`;
 

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { CallRecord } from '../../core/call.ts';
 import type { ServiceError } from '../../core/errors.ts';
+import { accountInArn } from '../../core/ids.ts';
 import type { EventFacts } from '../audit/contract.ts';
 import { OPERATOR_SERVICE } from '../auth/authorizer.ts';
 import type { PipelineCall } from './call.ts';
@@ -40,7 +41,7 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
 function ownersOf({ bound, record, account }: PipelineCall, error?: ServiceError): readonly string[] {
   if (bound.service.name !== OPERATOR_SERVICE) return record.owners;
   if (error !== undefined || bound.operation.readOnly) return [];
-  const accounts = new Set(record.resources.map((arn) => arn.split(':')[4] ?? ''));
+  const accounts = new Set(record.resources.map(accountInArn));
   return [...accounts].filter((owner) => owner !== '' && owner !== account);
 }
 

@@ -2,7 +2,7 @@
  * Converts journal entries to CloudTrail records: AWS CloudTrail user guide, "CloudTrail record contents" (version
  * 1.11), and the KMS developer guide's examples of log entries. Members are in the order of those examples.
  */
-import { parseKmsArn } from '../../core/ids.ts';
+import { accountInArn, parseKmsArn } from '../../core/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../core/json.ts';
 import type { JournalEntry } from './contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from './entry.ts';
@@ -60,7 +60,7 @@ function resources(envelope: Envelope, body: Body | undefined): readonly JsonObj
 
 /** In AWS's examples, keys have a `type` and aliases do not. */
 function resource(arn: string): JsonObject {
-  const accountId = arn.split(':')[4];
+  const accountId = accountInArn(arn);
   const isKey = parseKmsArn(arn)?.resource.startsWith('key/') ?? false;
   return withoutUndefined({
     accountId: accountId === '' ? undefined : accountId,

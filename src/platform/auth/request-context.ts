@@ -3,6 +3,7 @@
  * guide, "AWS global condition context keys".
  */
 import type { Call, ConditionValues, Target } from '../../core/call.ts';
+import { accountInArn } from '../../core/ids.ts';
 import { entityArn } from './directory/entity.ts';
 import type { Context } from './policy/pattern.ts';
 import { principalArnOf } from './principal-of.ts';
@@ -43,7 +44,7 @@ const globalKeys: Readonly<Record<string, Value>> = {
   's3:x-amz-content-sha256': only('s3:', ({ signature }) => signature?.payloadHash),
   'aws:referer': ({ referer }) => referer,
   'aws:sourcearn': ({ caller }) => caller.sourceArn,
-  'aws:sourceaccount': ({ caller }) => caller.sourceArn?.split(':')[4] || undefined,
+  'aws:sourceaccount': ({ caller }) => accountInArn(caller.sourceArn ?? '') || undefined,
   'aws:principalservicename': serviceName,
   'aws:principalservicenameslist': serviceName,
   'aws:useragent': ({ userAgent }) => userAgent || undefined,

@@ -1,5 +1,6 @@
 /** Tags of clusters and backups, and the one that chooses how a cluster's HSMs start. */
 import type { Tag } from '../../core/shapes/cloudhsmv2.ts';
+import { MAX_TAGS, tagMerger, tagValidator } from '../../core/tags.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { putBackup } from './backup.ts';
@@ -10,15 +11,15 @@ import type { Tagged } from './handler.ts';
 /** `attended` or `unattended`, given to CreateCluster: docs/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';
 const OWN = 'lockholm:';
-const MAX_TAGS = 50;
 
 /** Throws CloudHsmTagException if a key is repeated or begins with `aws:`. */
-export function requireValidTags(tags: readonly Tag[]): void {
-  const keys = tags.map(({ Key }) => Key);
-  if (keys.some((key) => key.toLowerCase().startsWith('aws:')))
-    throw tagError('Tag keys that begin with aws: are reserved.');
-  if (new Set(keys).size !== keys.length) throw tagError('A tag key is given twice.');
-}
+export const requireValidTags = tagValidator<Tag>(
+  ({ Key, Value }) => [Key, Value],
+  [
+    ['reservedKey', () => tagError('Tag keys that begin with aws: are reserved.')],
+    ['duplicateKey', () => tagError('A tag key is given twice.')],
+  ],
+);
 
 /** Returns the mode that a new cluster's tags select, if any. Throws CloudHsmTagException for an unknown mode. */
 export function chosenMode(tags: readonly Tag[]): Mode | undefined {
@@ -39,11 +40,10 @@ export function requireNoReservedTags(keys: readonly string[]): void {
 }
 
 /** Adds or overwrites tags, keeping their order. Throws CloudHsmResourceLimitExceededException above 50 tags. */
-export function mergeTags(present: readonly Tag[], added: readonly Tag[]): readonly Tag[] {
-  const merged = new Map([...present, ...added].map((tag) => [tag.Key, tag]));
-  if (merged.size > MAX_TAGS) throw limitExceeded(`A resource has at most ${MAX_TAGS} tags.`);
-  return [...merged.values()];
-}
+export const mergeTags = tagMerger<Tag>(
+  ({ Key }) => Key,
+  () => limitExceeded(`A resource has at most ${MAX_TAGS} tags.`),
+);
 
 /** Replaces the tags of a cluster or backup. */
 export const putTags = (resource: Tagged, tags: readonly Tag[]): RowsChange =>

@@ -4,6 +4,7 @@
  */
 import type { ConditionValues } from '../../core/call.ts';
 import type { AccountId } from '../../core/ids.ts';
+import { parseIamArn } from '../../core/ids.ts';
 import type { Tag } from '../../core/shapes/iam.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import type { EntityKind, Role, User } from '../../platform/auth/directory/entity.ts';
@@ -66,10 +67,9 @@ export function iamConditions(
 }
 
 async function findByArn(directory: Directory, account: AccountId, arn: string) {
-  const [, owner = '', kind = '', path = ''] = /^arn:aws:iam::([0-9]{12}):([a-z-]+)\/(.+)$/.exec(arn) ?? [];
+  const { account: owner, type: kind = '', name = '' } = parseIamArn(arn) ?? {};
   // A caller can name any ARN, and must not learn the tags of another account's entities through its own policies.
   if (owner !== account || !isKind(kind)) return undefined;
-  const name = kind === 'oidc-provider' ? path : path.slice(path.lastIndexOf('/') + 1);
   return (await directory.find(account, kind, name))?.value;
 }
 

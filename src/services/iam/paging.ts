@@ -1,4 +1,6 @@
 /** Pagination with Marker, MaxItems and IsTruncated (IAM API reference, "ListUsers"). */
+
+import { isPageKey, takePage } from '../../core/paging.ts';
 import { invalidInput } from '../../platform/auth/directory/errors.ts';
 
 export interface PageRequest {
@@ -30,14 +32,11 @@ export async function pageOf<T>(
   list: (after: string | undefined) => AsyncIterable<T> | Iterable<T>,
   keyOf: (item: T) => string,
 ): Promise<Page<T>> {
-  const items: T[] = [];
-  for await (const item of list(Marker === undefined ? undefined : decode(Marker))) {
-    const last = items.at(-1);
-    if (items.length === MaxItems && last !== undefined)
-      return { items, IsTruncated: true, Marker: Buffer.from(keyOf(last)).toString('base64url') };
-    items.push(item);
-  }
-  return { items, IsTruncated: false };
+  const found: T[] = [];
+  for await (const item of list(Marker === undefined ? undefined : decode(Marker)))
+    if (found.push(item) > MaxItems) break;
+  const { items, next } = takePage(found, MaxItems, (last) => Buffer.from(keyOf(last)).toString('base64url'));
+  return { items, IsTruncated: next !== undefined, ...(next !== undefined && { Marker: next }) };
 }
 
 /** Like `pageOf`, for an unsorted array. */
@@ -57,7 +56,7 @@ export const pageOfList = <T>(
 
 function decode(marker: string): string {
   const text = Buffer.from(marker, 'base64url').toString();
-  if (text.includes('\0') || !text.isWellFormed() || Buffer.from(text).toString('base64url') !== marker)
+  if (!isPageKey(text) || Buffer.from(text).toString('base64url') !== marker)
     throw invalidInput('Invalid Marker.');
   return text;
 }

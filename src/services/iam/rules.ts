@@ -1,6 +1,7 @@
 /** IAM's quotas (IAM user guide, "IAM and AWS STS quotas"), and validation of tags and policies. */
 import type { AccountId } from '../../core/ids.ts';
 import type { Tag } from '../../core/shapes/iam.ts';
+import { MAX_TAGS, tagValidator } from '../../core/tags.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import {
   checkingPolicy,
@@ -16,7 +17,6 @@ export const limits = {
   groupsPerUser: 10,
   attachedPolicies: 20,
   policyVersions: 5,
-  tags: 50,
   clientIds: 100,
   /** Characters without white space. */
   managedPolicy: 6144,
@@ -67,16 +67,21 @@ export function requireInlinePolicyQuota(
 }
 
 /** Returns `tags`. Throws LimitExceeded for too many, and the error from `refuse` for duplicate or reserved keys. */
-export function requireValidTags(tags: readonly Tag[], refuse = invalidInput): readonly Tag[] {
-  const keys = tags.map(({ Key }) => Key.toLowerCase());
-  if (new Set(keys).size !== keys.length)
-    throw refuse('Duplicate tag keys found. Please note that Tag keys are case insensitive.');
-  if (keys.some((key) => key.startsWith('aws:')))
-    throw refuse('System tags (tags that start with aws:) cannot be added, modified or deleted.');
-  if (tags.length > limits.tags)
-    throw limitExceeded(`Cannot exceed quota for TagsPerResource: ${limits.tags}`);
-  return tags;
-}
+export const requireValidTags = (tags: readonly Tag[], refuse = invalidInput): readonly Tag[] =>
+  tagValidator<Tag>(
+    ({ Key, Value }) => [Key.toLowerCase(), Value],
+    [
+      [
+        'duplicateKey',
+        () => refuse('Duplicate tag keys found. Please note that Tag keys are case insensitive.'),
+      ],
+      [
+        'reservedKey',
+        () => refuse('System tags (tags that start with aws:) cannot be added, modified or deleted.'),
+      ],
+      ['tooMany', () => limitExceeded(`Cannot exceed quota for TagsPerResource: ${MAX_TAGS}`)],
+    ],
+  )(tags);
 
 /** Resolves the ARN of a permissions boundary. `counted` is the change that increments the policy's usage count. */
 export async function boundaryFrom(directory: Directory, account: AccountId, arn: string | undefined) {

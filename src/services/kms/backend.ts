@@ -31,6 +31,8 @@ export interface HsmMaterial extends MaterialIds {
 }
 /** The material of one key, ready for use. */
 export type MaterialHandle = TokenMaterial | HsmMaterial;
+/** Choose by a `Record` over these names, so that a new backend is a type error wherever it is not handled. */
+export type BackendName = MaterialHandle['backend'];
 
 export interface NewMaterial {
   readonly materialId: string;

@@ -10,6 +10,7 @@ import {
   PARTITION,
   parseAccountId,
   parseAliasName,
+  parseArn,
   parseKeyId,
 } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -36,13 +37,13 @@ export type KeyName = { readonly accountRegion: AccountRegion; readonly arn: str
 export function parseKeyName(text: string, call: KmsCall, forms: KeyForms): KeyName {
   const { account, region } = call;
   if (!text.startsWith('arn:')) return parseResource(text, { account, region }, forms, `'${text}'`);
-  const [, partition, service, arnRegion = '', arnAccount = '', ...rest] = text.split(':');
-  if (partition !== PARTITION || service !== 'kms' || arnRegion === '' || rest.length === 0)
+  const arn = parseArn(text);
+  if (arn?.partition !== PARTITION || arn.service !== 'kms' || arn.region === '')
     throw notFound(`Invalid arn ${text}`);
-  if (arnRegion !== region) throw notFound(`Invalid arn ${arnRegion}`);
-  const owner = parseAccountId(arnAccount);
+  if (arn.region !== region) throw notFound(`Invalid arn ${arn.region}`);
+  const owner = parseAccountId(arn.account);
   if (owner === undefined) throw deniedOrMissing(call.caller.arn, `kms:${call.operation}`, UNNAMED_KEY);
-  const resource = rest.join(':');
+  const { resource } = arn;
   if (resource.startsWith('alias/'))
     return parseResource(resource, { account: owner, region }, forms, resource);
   if (!resource.startsWith('key/')) throw notFound(`Invalid arn ${text}`);

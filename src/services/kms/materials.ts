@@ -4,6 +4,7 @@
  * row.
  */
 
+import { assertDefined } from '../../core/ids.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { encodeName, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
@@ -51,7 +52,19 @@ export class Materials {
 
   /** Returns undefined if the key has no such material, or it was destroyed. */
   find(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {
-    if (key.inStore !== undefined) return this.#inStore(key, key.inStore, materialId);
+    const { origin } = key;
+    switch (origin) {
+      case 'AWS_KMS':
+      case 'EXTERNAL':
+        return this.#inEngine(key, materialId);
+      case 'AWS_CLOUDHSM':
+        return this.#inStore(key, assertDefined(key.inStore, 'key store of a key'), materialId);
+      default:
+        throw new TypeError(`unknown origin ${origin satisfies never}`);
+    }
+  }
+
+  #inEngine(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {
     const rowId = materialRowId(key, materialId);
     const cached = this.#rows.peek(materialTable, rowId);
     if (cached !== undefined) return this.#handle(key, materialId, cached);

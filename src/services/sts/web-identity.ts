@@ -6,7 +6,7 @@ import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
 import type { WebIdentity } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import { ServiceError } from '../../core/errors.ts';
-import { type AccountId, parseAccountId, type Region } from '../../core/ids.ts';
+import { type AccountId, accountInArn, parseAccountId, type Region } from '../../core/ids.ts';
 import type { Authenticated } from '../../platform/auth/authenticator.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import { providerArn } from '../iam/operations/oidc-providers.ts';
@@ -49,7 +49,7 @@ export class WebIdentityVerifier {
     const issuer = issuerOf(token);
     if (!allowedIssuers().some((allowed) => withoutSlash(allowed) === withoutSlash(issuer)))
       throw invalidToken(`The operator of this server does not allow the issuer ${issuer.slice(0, 255)}.`);
-    const account = parseAccountId(roleArn.split(':', 5)[4] ?? '');
+    const account = parseAccountId(accountInArn(roleArn));
     const provider = withoutSlash(issuer).replace(/^https?:\/\//, '');
     const found = account && (await directory.find(account, 'oidc-provider', provider));
     // The directory lookup ignores case, but an issuer's path is case-sensitive.

@@ -1,7 +1,7 @@
 /** Lists the distinct tag keys or values of all resources, sorted, for GetTagKeys and GetTagValues. */
 import type { Call } from '../../core/call.ts';
 import { LruCache, MIB, textBytes } from '../../core/lru-cache.ts';
-import { makePageToken, parsePageToken } from '../../core/page-token.ts';
+import { makePageToken, parsePageToken, takePage } from '../../core/paging.ts';
 import { invalidToken } from './errors.ts';
 import { walkTaggedResources } from './tagged-resources.ts';
 import type { DistinctTags, Tagging, Tags } from './tagging.ts';
@@ -31,19 +31,15 @@ export async function distinctPage(
   const listing = `${what} of ${call.account} in ${call.region}`;
   const after = token ? parsePageToken(listing, token)?.[0] : undefined;
   if (token && typeof after !== 'string') throw invalidToken();
-  const isNext = (value: string): boolean => typeof after !== 'string' || inOrder(value, after) > 0;
+  const isNext = (value: string): boolean => typeof after !== 'string' || value > after;
   let following = typeof after === 'string' && itemsAfter(after, distinctTags.get(listing), call.time);
   if (!following) {
     const read = await readTags((tags) => valuesOf(tags).filter(isNext), call, sources);
     distinctTags.set(listing, read);
     following = read.items;
   }
-  const items = following.slice(0, PAGE);
-  const last = items.at(-1);
-  return {
-    items,
-    PaginationToken: following.length > PAGE && last !== undefined ? makePageToken(listing, last) : '',
-  };
+  const { items, next = '' } = takePage(following, PAGE, (last) => makePageToken(listing, last));
+  return { items, PaginationToken: next };
 }
 
 /** Returns the cached items after `last`, or undefined if the resources must be read again. */
@@ -67,7 +63,7 @@ async function readTags(
   let isWhole = true;
   const dropLast = (): void => {
     isWhole &&= found.size <= MAX_KEPT;
-    found = new Set([...found].sort(inOrder).slice(0, MAX_KEPT));
+    found = new Set([...found].sort().slice(0, MAX_KEPT));
   };
   for await (const { resource } of walkTaggedResources(sources, call)) {
     for (const value of resource === undefined ? [] : valuesOf(resource.tags)) found.add(value);
@@ -76,5 +72,3 @@ async function readTags(
   dropLast();
   return { items: [...found], isWhole, time: call.time };
 }
-
-const inOrder = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

@@ -1,6 +1,6 @@
 /** Walks over the tagged resources of an account and Region, in a stable order that allows paging. */
 import type { AccountRegion } from '../../core/ids.ts';
-import { makePageToken, parsePageToken } from '../../core/page-token.ts';
+import { isPageKey, makePageToken, parsePageToken } from '../../core/paging.ts';
 import { invalidToken } from './errors.ts';
 import type { ResourceSource, TaggedResource } from './tagging.ts';
 
@@ -49,9 +49,6 @@ export const pageTokenAt = (accountRegion: AccountRegion, { type, id }: Position
 export function parsePosition(accountRegion: AccountRegion, token = ''): Position | undefined {
   if (token === '') return undefined;
   const [type, id] = parsePageToken(listing(accountRegion), token) ?? [];
-  if (typeof type !== 'string' || typeof id !== 'string' || !isId(id)) throw invalidToken();
+  if (typeof type !== 'string' || !isPageKey(id) || id.length > 256) throw invalidToken();
   return { type, id };
 }
-
-/** Returns whether the store would accept this text as part of a row id. */
-export const isId = (id: string): boolean => id.isWellFormed() && !id.includes('\0') && id.length <= 256;

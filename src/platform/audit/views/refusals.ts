@@ -4,6 +4,7 @@
  * would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
  */
 import type { Refusal } from '../../../core/call.ts';
+import { accountInArn } from '../../../core/ids.ts';
 import { LruCache, MIB, smallValue } from '../../../core/lru-cache.ts';
 import { type EventFacts, isOwnerCopy, type Journal, type JournalEntry } from '../contract.ts';
 
@@ -49,7 +50,7 @@ export class Refusals {
  * are checked only after the resource policy has allowed the request.
  */
 function mayKnow(account: string, { resource, missing }: Refusal): boolean {
-  const owner = resource.split(':')[4] ?? '';
+  const owner = accountInArn(resource);
   return owner === '' || owner === account || OWN_KINDS.has(missing[0] ?? '');
 }
 const OWN_KINDS: ReadonlySet<string> = new Set(['identity', 'boundary', 'session']);

@@ -4,6 +4,7 @@
  */
 import { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
+import { parseIamArn } from '../../../core/ids.ts';
 import type { Directory } from './directory.ts';
 import { entityArn, type ManagedPolicy, type StoredEntity } from './entity.ts';
 import { invalidInput, noSuchEntity } from './errors.ts';
@@ -52,9 +53,8 @@ async function findPolicy(
   if (arn.startsWith(AWS_POLICY)) return awsPolicy(arn);
   if (!arn.startsWith('arn:'))
     throw new ServiceError('ValidationError', 'Invalid ARN:  Could not be parsed!');
-  const [, owner, resource] = /^arn:aws:iam::([0-9]{12}):policy(\/.+)$/.exec(arn) ?? [];
-  if (resource === undefined) throw invalidInput(`ARN ${arn} is not valid.`);
-  const name = resource.slice(resource.lastIndexOf('/') + 1);
+  const { account: owner, type, name = '' } = parseIamArn(arn) ?? {};
+  if (type !== 'policy') throw invalidInput(`ARN ${arn} is not valid.`);
   const stored = owner === account ? await directory.find(account, 'policy', name) : undefined;
   return stored && entityArn('policy', stored.value) === arn ? customerPolicy(stored) : undefined;
 }

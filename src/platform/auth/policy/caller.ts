@@ -2,7 +2,7 @@
  * Derives from a caller's ARN the names that statements can match, and the condition keys that describe the caller.
  * Source: IAM user guide, "AWS global condition context keys" and "Variables and tags", table of principal values.
  */
-import { type AccountId, parseAccountId } from '../../../core/ids.ts';
+import { type AccountId, parseAccountId, parseArn } from '../../../core/ids.ts';
 import { type Principal, principalName } from './principal.ts';
 
 export interface Caller {
@@ -35,12 +35,12 @@ export function outsideCaller(kind: 'Service' | 'Federated', name: string): Call
  * Returns the caller for the ARN of a root, user, role or session, or undefined. A role represents all its sessions.
  */
 export function callerByArn(arn: string): Caller | undefined {
-  const [scheme, partition, service = '', , number = '', ...rest] = arn.split(':');
+  const { partition, service = '', account: number = '', resource = '' } = parseArn(arn) ?? {};
   const account = parseAccountId(number);
-  const [type = '', ...path] = rest.join(':').split('/');
+  const [type = '', ...path] = resource.split('/');
   const name = type === 'assumed-role' ? path[0] : path.at(-1);
-  if (scheme !== 'arn' || account === undefined || !['iam', 'sts'].includes(service)) return undefined;
-  const iam = (resource: string): string => `arn:${partition}:iam::${account}:${resource}`;
+  if (account === undefined || !['iam', 'sts'].includes(service)) return undefined;
+  const iam = (entity: string): string => `arn:${partition}:iam::${account}:${entity}`;
   const named = (kind: string, names: readonly string[], source: readonly string[], principalArn = arn) =>
     describe(account, kind, principalArn, names, source);
   switch (type) {

@@ -3,7 +3,7 @@
  * The input's JSON schema is published as schemas/policy-decision-case.json.
  */
 import Type, { type Static } from 'typebox';
-import { type AccountId, parseAccountId } from '../../../core/ids.ts';
+import { type AccountId, accountInArn, parseAccountId } from '../../../core/ids.ts';
 import { parseAs, SchemaError } from '../../../core/schema.ts';
 import { StepBudget } from '../../../core/step-budget.ts';
 import { anonymousCaller, type Caller, callerByArn, outsideCaller } from './caller.ts';
@@ -89,7 +89,7 @@ export function decideCase(document: unknown): DecisionResult {
   if (asked.resource !== '*' && !asked.resource.startsWith('arn:'))
     throw new SchemaError(`request.resource must be an ARN or *, not ${asked.resource}`);
   const caller = callerOf(asked.principal);
-  const owner = asked.resource.split(':')[4];
+  const owner = accountInArn(asked.resource);
   const resourceAccount = parseAccountId(
     asked.resourceAccount ?? (owner || (caller.principal.account ?? '')),
   );

@@ -1,5 +1,5 @@
 /** Filters and pages of the listings. A token has the name of its listing and the last item returned, and no secret. */
-import { makePageToken, parsePageToken } from '../../../core/page-token.ts';
+import { makePageToken, parsePageToken, takePage } from '../../../core/paging.ts';
 import { invalidRequest } from '../errors.ts';
 
 export type Filters = Readonly<Record<string, readonly string[]>> | undefined;
@@ -32,10 +32,8 @@ export function pageOf<T>(
   const last = NextToken === undefined ? undefined : parseToken(listing, NextToken);
   const from = last === undefined ? 0 : startAfter(items.map(keyOf), last);
   const limit = Math.min(MaxResults ?? max, max);
-  const given = items.slice(from, from + limit);
-  const end = given.at(-1);
-  const more = from + limit < items.length && end !== undefined;
-  return { items: given, next: more ? { NextToken: makePageToken(listing, keyOf(end), from + limit) } : {} };
+  const page = takePage(items.slice(from), limit, (end) => makePageToken(listing, keyOf(end), from + limit));
+  return { items: page.items, next: page.next === undefined ? {} : { NextToken: page.next } };
 }
 
 interface Last {

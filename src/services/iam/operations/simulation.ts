@@ -1,7 +1,7 @@
 /** IAM API reference: the policy simulator, which evaluates policies without performing a request. */
 
 import type { Call } from '../../../core/call.ts';
-import { type AccountId, parseAccountId } from '../../../core/ids.ts';
+import { type AccountId, parseAccountId, parseIamArn } from '../../../core/ids.ts';
 import type {
   ContextEntry,
   GetContextKeysForCustomPolicyRequest,
@@ -210,10 +210,10 @@ async function requireSource(
   account: AccountId,
   arn: string,
 ): Promise<User | Group | Role> {
-  const [, kind, path = ''] = /^arn:aws:iam::[0-9]{12}:(user|group|role)\/(.+)$/.exec(arn) ?? [];
+  const { type: kind, name = '' } = parseIamArn(arn) ?? {};
   if (kind !== 'user' && kind !== 'group' && kind !== 'role')
     throw invalidInput(`Invalid Entity Arn: ${arn}`);
-  const found = await directory.find(account, kind, path.slice(path.lastIndexOf('/') + 1));
+  const found = await directory.find(account, kind, name);
   if (found === undefined || entityArn(kind, found.value) !== arn)
     throw noSuchEntity(`The entity ${arn} cannot be found.`);
   return found.value;

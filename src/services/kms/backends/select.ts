@@ -1,7 +1,12 @@
 /** The only module that chooses between the engine and the HSMs. */
-import type { HsmMaterial, KeyBackend, MaterialHandle, TokenMaterial } from '../backend.ts';
+import type { BackendName, HsmMaterial, KeyBackend, MaterialHandle, TokenMaterial } from '../backend.ts';
 import type { Kms } from '../kms.ts';
 import { reEncryptAcrossBackends } from './re-encrypt-across.ts';
+
+type Backends = { readonly [Name in BackendName]: KeyBackend<Extract<MaterialHandle, { backend: Name }>> };
+
+/** If a backend cannot encrypt its reply to a recipient, the engine does that for it. */
+const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = { engine: true, hsm: false };
 
 /** Returns a backend that dispatches each call to the backend that holds the material. */
 export function selectBackend(
@@ -9,14 +14,17 @@ export function selectBackend(
   hsm: KeyBackend<HsmMaterial>,
   envelope: Kms['envelope'],
 ): KeyBackend {
+  const backends: Backends = { engine, hsm };
   /** The cast is safe because each backend is passed only material of its own kind. */
-  const backendOf = (material: MaterialHandle) =>
-    (material.backend === 'engine' ? engine : hsm) as unknown as KeyBackend;
+  const backendOf = (material: MaterialHandle) => backends[material.backend] as KeyBackend;
   return {
     async use(material, request) {
       const used = await backendOf(material).use(material, request);
-      // HSMs cannot encrypt to a recipient, so the engine does it for them.
-      if (material.backend === 'engine' || !('recipient' in request) || !('plaintext' in used.reply))
+      if (
+        canEncryptToRecipient[material.backend] ||
+        !('recipient' in request) ||
+        !('plaintext' in used.reply)
+      )
         return used;
       const plaintext = await envelope(used.reply.plaintext as Uint8Array, request.recipient as Uint8Array);
       return { ...used, reply: { ...used.reply, plaintext } };

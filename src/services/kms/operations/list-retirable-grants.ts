@@ -1,4 +1,4 @@
-import { type AccountId, parseAccountId } from '../../../core/ids.ts';
+import { type AccountId, accountInArn, parseAccountId } from '../../../core/ids.ts';
 import type { ListGrantsResponse, ListRetirableGrantsRequest } from '../../../core/shapes/kms.ts';
 import { callerByArn } from '../../../platform/auth/policy/caller.ts';
 import { invalidArn, validationError } from '../errors.ts';
@@ -25,7 +25,7 @@ export const listRetirableGrants = custom<
       throw validationError('Specify either RetiringPrincipal or RetiringServicePrincipal.');
     if (principal !== undefined && callerByArn(principal) === undefined)
       throw invalidArn(`ARN is not valid: ${principal}`);
-    return parseAccountId(principal?.split(':')[4] ?? '');
+    return parseAccountId(accountInArn(principal ?? ''));
   },
   targets: (account, call) => [
     { action: 'kms:ListRetirableGrants', resource: '*', account: account ?? call.account },

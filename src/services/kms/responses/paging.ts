@@ -3,7 +3,7 @@
  * holds no secret. A malformed marker, or one from another listing, causes InvalidMarkerException.
  */
 import type { AccountRegion } from '../../../core/ids.ts';
-import { makePageToken, parsePageToken } from '../../../core/page-token.ts';
+import { isPageKey, makePageToken, parsePageToken, takePage } from '../../../core/paging.ts';
 import { invalidMarker } from '../errors.ts';
 
 export interface PageRequest {
@@ -31,10 +31,8 @@ export async function page<T>(
   const limit = Math.min(request.Limit ?? limits.default, limits.max);
   const after = request.Marker === undefined ? undefined : parseMarker(listing, request.Marker);
   const found = await fetch(after, limit + 1);
-  const items = found.slice(0, limit);
-  const last = items.at(-1);
-  if (found.length <= limit || last === undefined) return { items, Truncated: false };
-  return { items, Truncated: true, NextMarker: makePageToken(listing, keyOf(last)) };
+  const { items, next } = takePage(found, limit, (last) => makePageToken(listing, keyOf(last)));
+  return { items, Truncated: next !== undefined, ...(next !== undefined && { NextMarker: next }) };
 }
 
 /**
@@ -50,13 +48,11 @@ export function pageOf<T>(
 ): Promise<Page<T>> {
   const after = (marker: string | undefined): readonly T[] =>
     marker === undefined ? list : list.filter((item) => keyOf(item) > marker);
-  return page(listing, request, limits, (marker, limit) => after(marker).slice(0, limit), keyOf);
+  return page(listing, request, limits, after, keyOf);
 }
 
 function parseMarker(listing: string, marker: string): string {
   const [last, ...others] = parsePageToken(listing, marker) ?? [];
-  // The store refuses ids that are not well-formed or hold a NUL.
-  const isId = typeof last === 'string' && last.isWellFormed() && !last.includes('\0');
-  if (!isId || others.length > 0) throw invalidMarker();
+  if (!isPageKey(last) || others.length > 0) throw invalidMarker();
   return last;
 }

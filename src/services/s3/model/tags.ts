@@ -1,4 +1,6 @@
 /** Tags of buckets and objects (S3 user guide, "Categorizing your objects using tags"). */
+
+import { isReservedTagKey, isTagText } from '../../../core/tags.ts';
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { badRequest, invalidArgument, invalidTag } from '../errors.ts';
@@ -8,8 +10,6 @@ export type Tags = Readonly<Record<string, string>>;
 export const TAGGING = 'x-amz-tagging';
 const KEY_MAX = 128;
 const VALUE_MAX = 256;
-const TEXT = /^[\p{L}\p{Z}\p{N}_.:/=+\-@]*$/u;
-const SYSTEM = /^aws:/i;
 
 interface TagLimit {
   readonly max: number;
@@ -82,11 +82,11 @@ export function checkTags(
   for (const [key, value] of pairs) {
     if (seen.has(key)) throw invalidTag('Cannot provide multiple Tags with the same key', key);
     seen.add(key);
-    if (key === '' || key.length > KEY_MAX || !TEXT.test(key))
+    if (key === '' || key.length > KEY_MAX || !isTagText(key))
       throw invalidTag('The TagKey you have provided is invalid', key);
-    if (value.length > VALUE_MAX || !TEXT.test(value))
+    if (value.length > VALUE_MAX || !isTagText(value))
       throw invalidTag('The TagValue you have provided is invalid', key, value);
-    if (SYSTEM.test(key)) throw invalidTag(system, key);
+    if (isReservedTagKey(key)) throw invalidTag(system, key);
   }
   if (pairs.length > max) throw exceeded();
   return Object.fromEntries(pairs);

@@ -1,5 +1,5 @@
 import type { ConditionValues, Target } from '../../../core/call.ts';
-import { parseAccountId } from '../../../core/ids.ts';
+import { accountInArn, parseAccountId, parseIamArn } from '../../../core/ids.ts';
 import type { AssumeRoleRequest, AssumeRoleResponse, Tag } from '../../../core/shapes/sts.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
@@ -108,10 +108,9 @@ function refuseOverrides(
 
 /** Returns the role with exactly this ARN, or undefined. Throws ValidationError if it is not a role ARN. */
 export async function findRole(directory: Directory, arn: string): Promise<StoredEntity<'role'> | undefined> {
-  const [, owner = '', path = ''] = /^arn:aws:iam::([0-9]{12}):role\/(.+)$/.exec(arn) ?? [];
-  const account = parseAccountId(owner);
-  if (account === undefined) throw invalid(`${arn} is invalid`);
-  const role = await directory.find(account, 'role', path.slice(path.lastIndexOf('/') + 1));
+  const { account, type, name = '' } = parseIamArn(arn) ?? {};
+  if (account === undefined || type !== 'role') throw invalid(`${arn} is invalid`);
+  const role = await directory.find(account, 'role', name);
   return role !== undefined && entityArn('role', role.value) === arn ? role : undefined;
 }
 
@@ -130,7 +129,7 @@ export function trustTarget(
   sessionTags: readonly Tag[] | undefined,
   ofRequest: (key: string) => ConditionValues,
 ): Target {
-  const account = parseAccountId(arn.split(':')[4] ?? '');
+  const account = parseAccountId(accountInArn(arn));
   if (account === undefined) throw invalid(`${arn} is invalid`);
   return {
     action,
