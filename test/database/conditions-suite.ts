@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { IdRange, StoreChange } from '../../src/platform/database/contract.ts';
-import { isCode, type OpenStore, row } from './suite.ts';
+import { isCode, type OpenStore, row } from './fixtures.ts';
 
 export function conditionsSuite(name: string, open: () => Promise<OpenStore>): void {
   describe(`${name}: conditions of a commit`, () => {

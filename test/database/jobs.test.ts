@@ -14,8 +14,8 @@ import {
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
 import { overwriteRow } from '../support/rows.ts';
+import { isCode } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
-import { isCode } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
 
 const START = Date.UTC(2026, 0, 1);

@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { PGlite } from '@electric-sql/pglite';
 import { conditionsSuite } from './conditions-suite.ts';
+import type { OpenStore } from './fixtures.ts';
 import { emptyPglite, PgliteStore } from './pglite-store.ts';
-import { type OpenStore, storeSuite } from './suite.ts';
+import { storeSuite } from './suite.ts';
 import { temporaryFolder } from './temporary.ts';
 
 /** Starting PGlite takes a second: the tests share one, emptied for each. */

@@ -6,8 +6,8 @@ import { openRows } from '../../src/platform/database/rows.ts';
 import { type FrontRows, RowError } from '../../src/platform/database/rows-contract.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
 import { deleteRow } from '../support/rows.ts';
+import { isCode } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
-import { isCode } from './suite.ts';
 import { temporaryStore } from './temporary.ts';
 
 interface Value {

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, it } from 'node:test';
 import type { Row, Store } from '../../src/platform/database/contract.ts';
-import { isCode } from './suite.ts';
+import { isCode } from './fixtures.ts';
 import { temporaryStore } from './temporary.ts';
 
 /** A generator with a fixed seed (Numerical Recipes, section 7.1). */

@@ -17,7 +17,7 @@ import { Worker } from 'node:worker_threads';
 import type { StoreError } from '../../src/platform/database/contract.ts';
 import { Channel } from '../../src/platform/database/sqlite/channel.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { isCode, row } from './suite.ts';
+import { isCode, row } from './fixtures.ts';
 import { temporaryFolder } from './temporary.ts';
 
 describe('an invalid store file', () => {

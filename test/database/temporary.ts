@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openSqliteStore, type SqliteOptions } from '../../src/platform/database/sqlite/store.ts';
-import type { OpenStore } from './suite.ts';
+import type { OpenStore } from './fixtures.ts';
 
 export async function temporaryFolder(): Promise<{ path: string; remove(): Promise<void> }> {
   const path = await mkdtemp(join(tmpdir(), 'lockholm-store-'));

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
-import { appendFile, cp, mkdir, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { afterEach, beforeEach, describe, it } from 'node:test';
+import { appendFile, cp, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { describe, it } from 'node:test';
 import { checkBackup } from '../../src/operator/backup/check.ts';
 import { backupTable } from '../../src/operator/backup/record.ts';
-import { restoreBackup } from '../../src/operator/backup/restore.ts';
 import { readRestoreMark } from '../../src/operator/backup/restore-mark.ts';
 import { parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { HEADER_SIZE } from '../../src/platform/audit/journal/segment-file.ts';
@@ -13,8 +11,20 @@ import { inspectStore } from '../../src/platform/database/sqlite/inspect.ts';
 import { arnOf, type KeyRecord, keyRowId, keyTable } from '../../src/services/kms/key.ts';
 import { destroyWhenDue } from '../../src/services/kms/maintenance.ts';
 import { materialTable } from '../../src/services/kms/materials.ts';
-import { startEngines, type TestEngines } from '../support/engines.ts';
 import { overwriteRow } from '../support/rows.ts';
+import {
+  clock,
+  engines,
+  filesIn,
+  folder,
+  forgetNodes,
+  lose,
+  node,
+  path,
+  restore,
+  start,
+  startNodeForEachTest,
+} from './backup-fixture.ts';
 import {
   ACCOUNT,
   backUp,
@@ -25,53 +35,11 @@ import {
   encrypt,
   eventually,
   journalled,
-  startNode,
   type TestNode,
-  temporaryFolder,
 } from './node.ts';
 
-const clock = { now: () => Date.now() };
-
-async function filesIn(folder: string): Promise<readonly string[]> {
-  const entries = await readdir(folder, { recursive: true, withFileTypes: true });
-  return entries.filter((entry) => entry.isFile()).map((entry) => join(entry.parentPath, entry.name));
-}
-
 describe('backups', () => {
-  let folder: Awaited<ReturnType<typeof temporaryFolder>>;
-  let engines: TestEngines;
-  let nodes: TestNode[];
-  let node: TestNode;
-  const path = (name: string): string => join(folder.path, name);
-  const start = async (data: string, options: Parameters<typeof startNode>[2] = {}) => {
-    const started = await startNode(path(data), engines, options);
-    nodes.push(started);
-    return started;
-  };
-  beforeEach(async () => {
-    folder = await temporaryFolder();
-    engines = await startEngines({ domain: false });
-    nodes = [];
-    node = await start('data', { journal: { segmentBytes: 4096 } });
-  });
-  afterEach(async () => {
-    await Promise.all(nodes.map((started) => started.stop()));
-    await engines.stop();
-    await folder.remove();
-  });
-  /** As when the machine is lost: engines of the same seal, and nothing else. */
-  const lose = async () => {
-    await node.stop();
-    nodes = [];
-    await Promise.all([engines.killLane('fast'), engines.killLane('slow')]);
-  };
-  const restore = (journal?: string) =>
-    restoreBackup({
-      backup: path('backup'),
-      data: path('restored'),
-      clock,
-      ...(journal === undefined ? {} : { journal }),
-    });
+  startNodeForEachTest();
 
   it('are complete, private and recorded, and restore the same data', async () => {
     const key = await createKey(node);
@@ -96,7 +64,7 @@ describe('backups', () => {
     assert.equal(done?.backup, record.id);
     assert.equal(done?.keysDeleted, 0);
     await again.stop();
-    nodes = [];
+    forgetNodes();
     await start('restored');
   });
 
@@ -230,105 +198,11 @@ describe('backups', () => {
     await cp(path('restored/restore.json'), path('mark'));
     const first = await start('restored');
     await first.stop();
-    nodes = [];
+    forgetNodes();
     await cp(path('mark'), path('restored/restore.json'));
     const again = await start('restored');
     assert.equal((await journalled(again, 'KeyStateRepeated')).length, 3);
     for (const key of keys) assert.equal((await again.kms.keys.get(key, key.id))?.value.state, 'Disabled');
-  });
-
-  it('are refused when anything in them was changed', async () => {
-    await createKey(node);
-    await backUp(node, path('backup'));
-    const files = (await filesIn(path('backup'))).filter((file) => !file.endsWith('manifest.mac'));
-    assert.ok(files.length > 3);
-    for (const file of files) {
-      const content = await readFile(file);
-      const middle = Math.floor(content.length / 2);
-      const changed = Buffer.from(content);
-      changed[middle] = (changed[middle] ?? 0) ^ 1;
-      await writeFile(file, changed);
-      await assert.rejects(checkBackup(path('backup')), { name: 'BackupError', code: 'damaged' }, file);
-      await truncate(file, middle);
-      await assert.rejects(checkBackup(path('backup')), { code: 'damaged' }, file);
-      await rm(file);
-      await assert.rejects(restore(), { code: 'damaged' }, file);
-      await writeFile(file, content);
-    }
-    await writeFile(path('backup/journal/note'), 'a file more');
-    await assert.rejects(checkBackup(path('backup')), { code: 'damaged', message: /journal\/note/ });
-    assert.equal((await readdir(folder.path)).includes('restored'), false);
-  });
-
-  it('are refused by the first start when files and manifest were changed together', async () => {
-    await backUp(node, path('backup'));
-    const manifest = await readFile(path('backup/manifest.json'), 'utf8');
-    await writeFile(
-      path('backup/manifest.json'),
-      manifest.replace('"lockholm":"0.0.0"', '"lockholm":"0.0.1"'),
-    );
-    await checkBackup(path('backup'));
-    await lose();
-    await restore();
-    await assert.rejects(start('restored'), { name: 'BackupError', code: 'damaged', message: /was changed/ });
-  });
-
-  it('are refused by the first start if their database was replaced by an older one', async () => {
-    await node.store.backup(path('older.db'));
-    await node.domain.rotate();
-    await backUp(node, path('backup'));
-    await lose();
-    await restore();
-    await cp(path('older.db'), path('restored/lockholm.db'));
-    await assert.rejects(start('restored'), {
-      name: 'BackupError',
-      code: 'damaged',
-      message: /later database/,
-    });
-  });
-
-  it('are refused if they come from a newer Lockholm, or have control characters in names', async () => {
-    await backUp(node, path('backup'));
-    const manifest = await readFile(path('backup/manifest.json'), 'utf8');
-    await writeFile(path('backup/manifest.json'), manifest.replace('"format":2', '"format":3'));
-    await assert.rejects(restore(), { code: 'newer' });
-    await writeFile(path('backup/manifest.json'), manifest.replace('"node-1"', '"\\u001b[2J"'));
-    await assert.rejects(restore(), { code: 'damaged', message: /manifest.json is incomplete/ });
-  });
-
-  it('are restored into an empty folder, and never over anything', async () => {
-    await backUp(node, path('backup'));
-    await mkdir(path('restored'));
-    await writeFile(path('restored/mine'), 'x');
-    await assert.rejects(restore(), { code: 'target' });
-    assert.deepEqual(await readdir(path('restored')), ['mine']);
-    await rm(path('restored/mine'));
-    await restore();
-    assert.ok((await readdir(path('restored'))).includes('restore.json'));
-    await assert.rejects(restore(), { code: 'target' });
-  });
-
-  it('refuse a journal from another server, or one that ends before the backup', async () => {
-    await backUp(node, path('backup'));
-    await cp(path('data/journal'), path('journal'), { recursive: true });
-    await createKey(node);
-    await call(node, 'CreateKey', {});
-    await backUp(node, path('later'));
-    const other = restoreBackup({
-      backup: path('later'),
-      data: path('restored'),
-      journal: path('journal'),
-      clock,
-    });
-    await assert.rejects(other, { code: 'mismatch', message: /without --journal/ });
-    await assert.rejects(restore(path('nothing')), { code: 'mismatch' });
-    await lose();
-    await rm(path('data'), { recursive: true });
-    await engines.stop();
-    engines = await startEngines({ domain: false });
-    const stranger = await start('data');
-    for (let i = 0; i < 10; i++) await call(stranger, 'CreateKey', {});
-    await assert.rejects(restore(path('data/journal')), { code: 'mismatch', message: /not from the server/ });
   });
 
   it('accept a journal that ends in a torn write', async () => {
@@ -370,7 +244,7 @@ describe('backups', () => {
     const { holds: _, ...running } = { ...whole, status: 'Running' as const };
     await overwriteRow(node.rows, 'backup', whole.id, running);
     await node.stop();
-    nodes = [];
+    forgetNodes();
     const again = await start('data', { journal: { segmentBytes: 4096 } });
     const rows = await again.rows.scan(backupTable, '', { limit: 10 });
     const statuses = new Map(rows.map(({ value }) => [value.id, value.status]));

@@ -1,0 +1,43 @@
+import type { OutboxRow, Row, Store, TableName } from '../../src/platform/database/contract.ts';
+import { StoreError } from '../../src/platform/database/contract.ts';
+
+export interface OpenStore {
+  readonly store: Store;
+  /** A path for a backup: nothing is there. */
+  readonly backupPath: string;
+  /** Closes the store and opens it again. */
+  reopen(): Promise<Store>;
+  /** Opens a backup as a store, to be closed by the caller. */
+  openBackup(path: string): Promise<Store>;
+  /** Closes and removes everything. */
+  destroy(): Promise<void>;
+}
+
+export const row = (id: string, version = 1, text = `${id} ${version}`, table: TableName = 'key'): Row => ({
+  table,
+  id,
+  version,
+  content: Buffer.from(text),
+  mac: Buffer.from(`mac of ${id}`),
+});
+
+export const event = (id: string): OutboxRow => ({
+  id,
+  envelope: Buffer.from(`envelope ${id}`),
+  body: Buffer.from(`body ${id}`),
+  mac: Buffer.from(`mac ${id}`),
+});
+
+export const isCode = (code: StoreError['code']) => (error: unknown) =>
+  error instanceof StoreError && error.code === code;
+
+export const plain = (rows: readonly Row[]) =>
+  rows.map(({ table, id, version, content, mac }) => ({
+    table,
+    id,
+    version,
+    content: Buffer.from(content).toString(),
+    mac: Buffer.from(mac).toString(),
+  }));
+
+export const ids = (rows: readonly { readonly id: string }[]) => rows.map(({ id }) => id);
