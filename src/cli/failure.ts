@@ -1,5 +1,6 @@
 /** Errors of commands: a message that says what to do next, and an exit code. */
 import { inspect } from 'node:util';
+import { messageOf } from '../core/errors.ts';
 import { printableLines } from '../core/printable.ts';
 
 export const EXIT_FAILURE = 1;
@@ -19,6 +20,6 @@ export class Failure extends Error {
 
 /** Prints an error to standard error. `debug` (LOCKHOLM_DEBUG=1) adds its stack and causes. */
 export function report(error: unknown, debug: boolean): void {
-  const text = debug ? inspect(error) : `lockholm: ${error instanceof Error ? error.message : String(error)}`;
+  const text = debug ? inspect(error) : `lockholm: ${messageOf(error)}`;
   console.error(printableLines(text));
 }

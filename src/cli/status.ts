@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';
@@ -9,8 +10,6 @@ interface Options {
   readonly data: string;
   readonly json?: boolean;
 }
-
-const DAY_MS = 86_400_000;
 
 export function registerStatus(program: Command): void {
   const command = program

@@ -33,3 +33,15 @@ export const deniedOrMissing = (callerArn: string, action: string, resource: str
     `User: ${callerArn} is not authorized to perform: ${action} on ${resource} because the resource does not exist in ` +
       'this Region, no resource-based policies allow access, or a resource-based policy explicitly denies access',
   );
+
+/** The base of errors that callers tell apart by their `code`. */
+export abstract class CodedError<Code extends string> extends Error {
+  readonly code: Code;
+  constructor(code: Code, message: string, cause?: unknown) {
+    super(message, cause === undefined ? undefined : { cause });
+    this.code = code;
+  }
+}
+
+/** Returns the message of anything that was thrown. */
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -8,3 +8,7 @@ export const withoutUndefined = (members: Readonly<Record<string, Json | undefin
   Object.fromEntries(
     Object.entries(members).filter((member): member is [string, Json] => member[1] !== undefined),
   );
+
+/** Whether a parsed value is an object, and neither an array nor null. */
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

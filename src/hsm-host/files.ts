@@ -2,18 +2,9 @@
  * The files of the HSMs of a data folder (docs/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
  * neither open nor sync a file.
  */
-import {
-  closeSync,
-  constants,
-  existsSync,
-  fstatSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  rmSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { syncFolder } from '../engine/seal/file.ts';
 
 /** Returns the folder that contains one subfolder of four files for each HSM. */
 export const hsmsPath = (data: string): string => join(data, 'hsm');
@@ -74,13 +65,4 @@ function overwrite(fd: number): void {
   const { size } = fstatSync(fd);
   const zeros = Buffer.alloc(Math.min(size, CHUNK));
   for (let at = 0; at < size; ) at += writeSync(fd, zeros, 0, Math.min(zeros.length, size - at), at);
-}
-
-function syncFolder(path: string): void {
-  const fd = openSync(path, constants.O_RDONLY);
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
 }

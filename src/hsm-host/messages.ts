@@ -53,7 +53,7 @@ const backup = { backupId: id('backup') } as const;
  * - `problem`: a failure on the host's side, as a message for the tenant; empty if there is none.
  * - `saved`: the value of `changes` at its last backup.
  */
-export const status = {
+const status = {
   ...hsm,
   running: flag,
   problem: text,

@@ -2,10 +2,10 @@
  * Locates the operator's socket, for the server that creates it and the commands that connect to it:
  * docs/decisions/operator-service.md. Only the server's user and root may open it.
  */
-import { chmod, lstat, mkdtemp, readFile, rename, rm, stat } from 'node:fs/promises';
+import { chmod, lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { replaceFileDurably } from '../platform/database/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 
 /** sizeof(sun_path) - 1 on Linux and macOS. */
 const MAX_PATH = process.platform === 'darwin' ? 103 : 107;
@@ -71,9 +71,7 @@ async function privateFolder(data: string): Promise<string> {
 }
 
 async function readPointer(data: string): Promise<string | undefined> {
-  const text = await readFile(join(data, POINTER), 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error;
-  });
+  const text = await readFileIfExists(join(data, POINTER));
   return text === undefined ? undefined : socketOf(text);
 }
 

@@ -5,10 +5,10 @@ import { describe, it, type TestContext } from 'node:test';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { type Audit, openAudit, type StartupRecovery } from '../../src/platform/audit/open-audit.ts';
-import { checkCounters } from '../../src/platform/audit/views/counter-check.ts';
 import { readViewRow, scanViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import type { Store } from '../../src/platform/database/contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { checkCounters } from './counter-check.ts';
 import { ACCOUNT, collect, facts, keyArn, material, NODE, temporaryFolder } from './sample.ts';
 
 const home = { account: '000000000000', region: 'us-east-1' };

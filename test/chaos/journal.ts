@@ -12,7 +12,7 @@ import {
   parseEnvelope,
 } from '../../src/platform/audit/entry.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
-import { type CounterReport, checkCounters } from '../../src/platform/audit/views/counter-check.ts';
+import { type CounterReport, checkCounters } from '../audit/counter-check.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';
 

@@ -52,14 +52,7 @@ export async function withAnyHsm<T>(
   selection: Selection,
   work: (hsm: ConnectedHsm) => Promise<T>,
 ): Promise<T> {
-  const hsm = await connectToAny(selection);
-  try {
-    return await work(hsm);
-  } catch (error) {
-    throw await addStateAdvice(error, hsm);
-  } finally {
-    hsm.connection.close();
-  }
+  return withHsm(await connectToAny(selection), work);
 }
 
 async function connectToAny(selection: Selection): Promise<ConnectedHsm> {
@@ -83,7 +76,7 @@ export async function withEachHsm<T>(
   const [done, failures]: [T[], Failure[]] = [[], []];
   for (const target of await targetsOf(selection)) {
     try {
-      done.push(await withHsm(target, selection, work));
+      done.push(await withHsm(await connectToHsm(target, selection, true), work));
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
       failures.push(error);
@@ -92,12 +85,7 @@ export async function withEachHsm<T>(
   return { done, failures };
 }
 
-async function withHsm<T>(
-  target: Target,
-  selection: Selection,
-  work: (hsm: ConnectedHsm) => Promise<T>,
-): Promise<T> {
-  const hsm = await connectToHsm(target, selection, true);
+async function withHsm<T>(hsm: ConnectedHsm, work: (hsm: ConnectedHsm) => Promise<T>): Promise<T> {
   try {
     return await work(hsm);
   } catch (error) {

@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import type { Command } from 'commander';
 import { findDuplicateKey } from '../../core/duplicate-key.ts';
+import { messageOf } from '../../core/errors.ts';
 import { printable } from '../../core/printable.ts';
 import { SchemaError } from '../../core/schema.ts';
 import { type DecisionResult, decideCase } from '../../platform/auth/policy/decision-case.ts';
@@ -46,7 +47,7 @@ async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
     for await (const line of createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }))
       yield line.replace(/^\ufeff/, '');
   } catch (error) {
-    throw new Failure(`Cannot read ${name}: ${error instanceof Error ? error.message : error}`, EXIT_USAGE);
+    throw new Failure(`Cannot read ${name}: ${messageOf(error)}`, EXIT_USAGE);
   }
 }
 

@@ -61,7 +61,7 @@ export class Classes {
 const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
 
 /** Whether `larger` has at least as many members of every class as `smaller`. */
-export const covers = (larger: Coalition, smaller: Coalition): boolean =>
+const covers = (larger: Coalition, smaller: Coalition): boolean =>
   smaller.every((count, index) => count <= (larger[index] ?? 0));
 
 /** The smallest coalition that covers both. */

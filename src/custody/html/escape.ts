@@ -21,7 +21,7 @@ export class Html {
 }
 
 /** Escapes text for use between tags or in a quoted attribute. */
-export const escaped = (text: string): string =>
+const escaped = (text: string): string =>
   printable(text).replace(/[&<>"']/g, (character) => ENTITIES[character] ?? '');
 
 type Part = string | number | Html | readonly (string | Html)[];

@@ -24,7 +24,7 @@ export function headline({ rows }: Pick<SubjectReport, 'rows'>): readonly string
 }
 
 /** Returns a sentence such as `Whoever runs this server can read it only together with you.` */
-export function readAccessSentence(actor: string, { ability, by, ways }: ReadAccess, what = 'it'): string {
+function readAccessSentence(actor: string, { ability, by, ways }: ReadAccess, what = 'it'): string {
   const who = capitalize(partyWords(actor));
   switch (ability) {
     case 'yes':

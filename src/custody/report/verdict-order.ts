@@ -2,7 +2,7 @@
 import type { CellReport, RowReport, VerdictReport } from './report.ts';
 
 /** Returns a rank that grows with the help needed. `not known` follows `alone`, because somebody may have the key. */
-export function verdictRank({ answer, ways }: VerdictReport): number {
+function verdictRank({ answer, ways }: VerdictReport): number {
   if (answer === 'alone') return 0;
   if (answer === 'not known') return 1;
   if (answer === 'nobody on record') return 1_000;

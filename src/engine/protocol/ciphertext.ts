@@ -19,7 +19,7 @@ export const HEADER_SIZE = 72;
 const NONCE_SIZE = 16;
 /** Bytes before the nonce. */
 export const NAME_SIZE = HEADER_SIZE - NONCE_SIZE;
-export const TAG_SIZE = 16;
+const TAG_SIZE = 16;
 
 export interface CiphertextHeader {
   readonly account: string;

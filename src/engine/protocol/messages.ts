@@ -6,6 +6,8 @@
  * `binding` is what a token is bound to (binding.ts); the engine refuses a token whose binding differs. All messages
  * may be sent again after a lost reply: nothing takes effect until the front stores the result.
  */
+
+import { CodedError } from '../../core/errors.ts';
 import { bytes, type FieldType, flag, list, optional, secret, struct, text, u8, u32, u64 } from './codec.ts';
 
 const empty = struct({});
@@ -322,13 +324,8 @@ export const engineErrorCodes = [
 export type EngineErrorCode = (typeof engineErrorCodes)[number] | 'unavailable';
 
 /** A refusal by an engine. Only the client uses the code `unavailable`, when it cannot get a reply. */
-export class EngineError extends Error {
+export class EngineError extends CodedError<EngineErrorCode> {
   override readonly name = 'EngineError';
-  readonly code: EngineErrorCode;
-  constructor(code: EngineErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
 }
 
 /**

@@ -14,6 +14,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { CodedError } from '../../core/errors.ts';
 import { encodeSeal, parseSeal, ROOT_KEY_SIZE, SEAL_FILE_SIZE } from './format.ts';
 
 /**
@@ -23,13 +24,8 @@ import { encodeSeal, parseSeal, ROOT_KEY_SIZE, SEAL_FILE_SIZE } from './format.t
 export type SealErrorCode = 'exists' | 'missing' | 'torn' | 'format' | 'permissions' | 'unavailable';
 
 /** The seal cannot be created or used. The message is written for the operator. */
-export class SealError extends Error {
+export class SealError extends CodedError<SealErrorCode> {
   override readonly name = 'SealError';
-  readonly code: SealErrorCode;
-  constructor(code: SealErrorCode, message: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
-  }
 }
 
 const OTHERS = 0o077;
@@ -104,7 +100,8 @@ function writeSeal(path: string): void {
   }
 }
 
-function syncFolder(path: string): void {
+/** Makes the names in a folder durable. */
+export function syncFolder(path: string): void {
   const fd = openSync(path, constants.O_RDONLY);
   try {
     fsyncSync(fd);

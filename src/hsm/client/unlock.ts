@@ -5,6 +5,7 @@
 import type { KeyObject } from 'node:crypto';
 import { type BackupHeader, isHeaderAuthentic, readBackupHeader } from '../backup/header.ts';
 import { isAuthentic, readSuperblock } from '../files/superblock.ts';
+import { untrusted } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { parseCode } from '../unlock/code.ts';
 import { codeProof } from '../unlock/code-proof.ts';
@@ -67,7 +68,7 @@ export const publicKeyOfCode = (code: string): Buffer => publicUnlockKey(keyOf(c
  * Unwraps the key in the superblock or backup header that a locked HSM sent. The MAC must prove that the key belongs to
  * that data; otherwise an impostor could have the client unwrap another HSM's key. Throws like `unlock`.
  */
-export function openLocked(
+function openLocked(
   locked: Buffer,
   unlockKey: KeyObject,
   peer: Pick<HsmPeer, 'hsmId' | 'clusterId'>,
@@ -122,5 +123,3 @@ function keyOf(code: string): KeyObject {
   raw.fill(0);
   return key;
 }
-
-const untrusted = (why: string): HsmError => new HsmError('untrusted', why);

@@ -276,7 +276,7 @@ function wins(next: Omit<Change, 'content'>, before: Omit<Change, 'content'> | u
 }
 
 /** Returns the plaintext of a log record. It may contain key material, so the caller erases it. */
-export function encodeChange(made: Change): Buffer {
+function encodeChange(made: Change): Buffer {
   const writer = new Writer();
   changeForm.write(writer, made);
   return writer.take();

@@ -6,11 +6,11 @@
 import { createHash, createPublicKey, verify } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
 
-export const AUDIT_PREFIX = 'lockholm-hsm-audit-v1\0';
+const AUDIT_PREFIX = 'lockholm-hsm-audit-v1\0';
 export const UNSIGNED = '-';
 export const FIRST_PREVIOUS = '0'.repeat(64);
 
-export const opcodes = [
+const opcodes = [
   'START',
   'IDENTITY',
   'INITIALIZE',

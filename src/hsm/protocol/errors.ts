@@ -16,6 +16,7 @@
  * - `full`: the disk is full or a quota is reached.
  * - `tampered`: stored data was altered.
  */
+import { CodedError } from '../../core/errors.ts';
 export const hsmErrorCodes = [
   'state',
   'not-allowed',
@@ -44,13 +45,8 @@ export const hsmErrorCodes = [
 export type HsmErrorCode = (typeof hsmErrorCodes)[number] | 'unavailable' | 'untrusted';
 
 /** An expected failure. Its code and message are sent to the caller, so the message MUST NOT contain secrets. */
-export class HsmError extends Error {
+export class HsmError extends CodedError<HsmErrorCode> {
   override readonly name = 'HsmError';
-  readonly code: HsmErrorCode;
-  constructor(code: HsmErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
 }
 
 /** The free bytes required before a change: more than it needs on this HSM, the other members and the host. */

@@ -6,7 +6,7 @@ import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../engine/prot
 import { define, empty } from './link.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
-export const position = { records: u64, tag: bytes } as const;
+const position = { records: u64, tag: bytes } as const;
 
 /** How an HSM creates its store. Ignored if it already has one. */
 export const bootstraps = ['first', 'join', 'restore'] as const;

@@ -1,4 +1,6 @@
 /** Errors that make the domain state unusable. Each message includes advice for the operator. */
+
+import { CodedError } from '../../core/errors.ts';
 import type { EngineError } from '../../engine/protocol/messages.ts';
 
 /**
@@ -9,13 +11,8 @@ import type { EngineError } from '../../engine/protocol/messages.ts';
 export type DomainErrorCode = 'stale' | 'lost' | 'wrong-seal' | 'altered' | 'not-dev';
 
 /** The stored domain state must not be used. */
-export class DomainError extends Error {
+export class DomainError extends CodedError<DomainErrorCode> {
   override readonly name = 'DomainError';
-  readonly code: DomainErrorCode;
-  constructor(code: DomainErrorCode, message: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
-  }
 }
 
 const RESTORE =

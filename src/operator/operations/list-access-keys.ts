@@ -9,7 +9,6 @@ import type { OperatorParts } from '../parts.ts';
 import { accessKeyId, accountId, isoTime, listOf, oneOf, structure, text, type ValueOf } from '../shapes.ts';
 import { noSuchAccount } from './not-found.ts';
 
-export type ListedAccessKey = ValueOf<typeof listed>;
 export type ListedAccessKeys = ValueOf<typeof output>;
 
 const listed = structure(

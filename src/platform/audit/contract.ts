@@ -6,6 +6,7 @@
  * CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
  */
 import type { Caller, KeyUse, Refusal } from '../../core/call.ts';
+import { CodedError } from '../../core/errors.ts';
 import type { JsonObject } from '../../core/json.ts';
 
 export interface EncodedEvent {
@@ -81,11 +82,6 @@ export interface Journal {
 
 export type JournalErrorCode = 'full' | 'corrupt' | 'closed' | 'unavailable';
 /** A failure to read or write the journal. After `full`, appends succeed again once disk space is freed. */
-export class JournalError extends Error {
+export class JournalError extends CodedError<JournalErrorCode> {
   override readonly name = 'JournalError';
-  readonly code: JournalErrorCode;
-  constructor(code: JournalErrorCode, message: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
-  }
 }

@@ -6,6 +6,7 @@
  * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id begins with the
  * prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in byte order.
  */
+import { CodedError } from '../../core/errors.ts';
 
 export const tables = [
   /** Sealed domain state, one row. Not authenticated by MAC: it authenticates itself. */
@@ -224,11 +225,6 @@ export interface Store {
 export type StoreErrorCode = 'conflict' | 'full' | 'corrupt' | 'newer-schema' | 'pruned' | 'unavailable';
 
 /** A store failure, with a code that is the same for every database. */
-export class StoreError extends Error {
+export class StoreError extends CodedError<StoreErrorCode> {
   override readonly name = 'StoreError';
-  readonly code: StoreErrorCode;
-  constructor(code: StoreErrorCode, message: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.code = code;
-  }
 }

@@ -2,6 +2,7 @@
 import { constants, fstatSync, statSync } from 'node:fs';
 import { type FileHandle, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { ignoreMissing } from './missing-files.ts';
 
 /** Syncs a folder's entries, so that file creations, renames and removals survive a power cut. */
 export async function syncFolder(path: string): Promise<void> {
@@ -86,11 +87,5 @@ export async function replaceFileDurably(
 }
 
 /** Returns the text of a file, or undefined if there is no such file. Rejects with any other error of the system. */
-export async function readFileIfExists(path: string): Promise<string | undefined> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
-}
+export const readFileIfExists = (path: string): Promise<string | undefined> =>
+  readFile(path, 'utf8').catch(ignoreMissing);

@@ -19,7 +19,7 @@ export interface LivenessTimes {
  * out. A child that uses the CPU gets two minutes, because generating a large key blocks its event loop. That is many
  * times what the slowest key takes on a slow machine, and still ends an infinite loop.
  */
-export const defaultLiveness: LivenessTimes = { everyMs: 5_000, silentTurns: 2, busyTurns: 24 };
+const defaultLiveness: LivenessTimes = { everyMs: 5_000, silentTurns: 2, busyTurns: 24 };
 
 export interface LivenessParts {
   pid(): number | undefined;

@@ -40,10 +40,7 @@ function compileCache(): { readonly flags: readonly string[]; readonly environme
 }
 
 /** Returns Node's flags for a program with source in these folders of `src/`, and with these packages. */
-export function sandboxFlags(
-  folders: readonly string[],
-  packages: readonly string[] = [],
-): readonly string[] {
+function sandboxFlags(folders: readonly string[], packages: readonly string[] = []): readonly string[] {
   const readable = [
     ...folders.map((folder) => join(programFolder, folder)),
     join(programFolder, '..', 'package.json'),

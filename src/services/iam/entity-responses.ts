@@ -127,7 +127,7 @@ export async function showInstanceProfile(
 const BOUNDARY_TYPE = 'Policy' as string as PermissionsBoundaryAttachmentType;
 
 /** Resolves the reference to a permissions boundary. Returns undefined if there is none. */
-export async function showBoundary(
+async function showBoundary(
   directory: Directory,
   reference: string | null,
 ): Promise<AttachedPermissionsBoundary | undefined> {

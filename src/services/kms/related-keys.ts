@@ -21,7 +21,7 @@ export const regionsOf = ({ region, regions }: Placed): RelatedRegions =>
 export const isReplica = (key: Placed): boolean => regionsOf(key).primary !== key.region;
 
 /** Returns the Regions of the related keys, excluding the key's own. */
-export const relatedRegions = (key: Placed): readonly Region[] =>
+const relatedRegions = (key: Placed): readonly Region[] =>
   allRegions(regionsOf(key)).filter((region) => region !== key.region);
 
 /** Returns the ARNs of the related keys, excluding the key's own. */

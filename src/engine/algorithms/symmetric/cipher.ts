@@ -9,7 +9,7 @@ import { keySpecOf } from '../key-material.ts';
 import { MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE, openMessage, sealMessage } from './message.ts';
 
 /** KMS API reference, Encrypt: 1 to 4,096 bytes. */
-export const MAX_PLAINTEXT = 4096;
+const MAX_PLAINTEXT = 4096;
 const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
 
 /** Encrypts and decrypts under symmetric key material. Throws `refused` for any other token. */

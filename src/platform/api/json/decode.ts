@@ -5,6 +5,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { ServiceError } from '../../../core/errors.ts';
+import { isObject } from '../../../core/json.ts';
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../core/shape.ts';
 import { decodeBase64 } from './base64.ts';
 
@@ -122,9 +123,6 @@ function structureDecoder(shape: StructureShape, leaves: Leaves): Decode<Fields>
     return out;
   };
 }
-
-const isObject = (json: unknown): json is Fields =>
-  typeof json === 'object' && json !== null && !Array.isArray(json);
 
 /** Returns AWS's SerializationException for a value of the wrong type. The message never includes the value. */
 export function mismatch(json: unknown, wanted: string): ServiceError {

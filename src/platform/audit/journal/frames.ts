@@ -16,7 +16,7 @@ export interface Frame {
   /** A view of the reader's buffer. */
   readonly payload: Buffer;
 }
-export const ERASED = 0x8000_0000;
+const ERASED = 0x8000_0000;
 
 /** Parses the frame at `at`. Returns `short` if its end is missing, and `bad` if no record can have such a length. */
 export function parseFrame(buffer: Buffer, at: number, max: number): Frame | 'short' | 'bad' {

@@ -8,8 +8,8 @@ import type { EventFacts } from '../contract.ts';
 import type { EntryFacts } from '../entry.ts';
 import { type EventAccount, LOCKHOLM_SOURCE, lockholmEvent } from '../lockholm-event.ts';
 
-export const OPENED = 'CounterSessionOpened';
-export const CLOSED = 'CounterSessionClosed';
+const OPENED = 'CounterSessionOpened';
+const CLOSED = 'CounterSessionClosed';
 /** The number of counters that fit into one event's additionalEventData (event-body.ts). */
 const COUNTERS_MAX = 256;
 

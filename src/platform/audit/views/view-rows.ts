@@ -4,6 +4,7 @@
  */
 
 import type { Json, JsonObject } from '../../../core/json.ts';
+import { isObject } from '../../../core/json.ts';
 import { retryConflicts } from '../../database/conflict.ts';
 import type { Row, Store } from '../../database/contract.ts';
 import { scanPages } from '../../database/scan-all.ts';
@@ -31,9 +32,7 @@ export async function* scanViewRows(
 function contentOf(row: Row): JsonObject | undefined {
   try {
     const value = JSON.parse(Buffer.from(row.content).toString()) as Json;
-    return typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? (value as JsonObject)
-      : undefined;
+    return isObject(value) ? (value as JsonObject) : undefined;
   } catch {
     return undefined;
   }

@@ -4,6 +4,7 @@
  * could grant access that it was meant to prevent.
  */
 import { findDuplicateKey } from '../../../core/duplicate-key.ts';
+import { isObject } from '../../../core/json.ts';
 import { operatorNamed } from './operators.ts';
 
 /**
@@ -117,7 +118,7 @@ function parseJson(text: string, attachment: Attachment): unknown {
 
 /** Validates a policy that is already parsed, and so cannot be checked for duplicate keys. Throws PolicyError. */
 export function readPolicy(document: unknown, attachment: Attachment): PolicyDocument {
-  if (!isFields(document)) throw new PolicyError('A policy must be a JSON object.');
+  if (!isObject(document)) throw new PolicyError('A policy must be a JSON object.');
   refuseUnknown(document, POLICY_ELEMENTS, 'the policy');
   const { Version: version, Id: id, Statement: statement } = document;
   if (version !== undefined && !VERSIONS.includes(version))
@@ -134,7 +135,7 @@ export function readPolicy(document: unknown, attachment: Attachment): PolicyDoc
 
 function readStatement(statement: unknown, index: number, attachment: Attachment): Statement {
   const where = `Statement[${index}]`;
-  if (!isFields(statement)) throw new PolicyError(`${where} must be an object.`);
+  if (!isObject(statement)) throw new PolicyError(`${where} must be an object.`);
   refuseUnknown(statement, STATEMENT_ELEMENTS, where);
   const { Sid: sid, Effect: effect } = statement;
   if (sid !== undefined && typeof sid !== 'string')
@@ -209,7 +210,7 @@ function readPrincipal(statement: Fields, where: string, attachment: Attachment)
   if (value === undefined)
     throw new PolicyError(`${where} must have a Principal or NotPrincipal.`, missing('Principal'));
   if (value === '*') return { not, values: [{ kind: 'AWS', name: '*' }] };
-  if (!isFields(value)) throw new PolicyError(`Principal of ${where} must be "*" or an object.`);
+  if (!isObject(value)) throw new PolicyError(`Principal of ${where} must be "*" or an object.`);
   return { not, values: Object.entries(value).flatMap(([kind, names]) => readNames(kind, names, where)) };
 }
 
@@ -226,14 +227,14 @@ const isPrincipalKind = (kind: string): kind is PrincipalKind => PRINCIPAL_KINDS
 
 function readConditions(value: unknown, where: string, attachment: Attachment): readonly Condition[] {
   if (value === undefined) return [];
-  if (!isFields(value)) throw new PolicyError(`Condition of ${where} must be an object.`);
+  if (!isObject(value)) throw new PolicyError(`Condition of ${where} must be an object.`);
   const keyForm = isIdentity(attachment) ? IDENTITY_CONDITION_KEY : CONDITION_KEY;
   return Object.entries(value).flatMap(([operator, keys]) => {
-    if (isIdentity(attachment) && isFields(keys) && Object.keys(keys).length === 0) return [];
+    if (isIdentity(attachment) && isObject(keys) && Object.keys(keys).length === 0) return [];
     const known = operatorNamed(operator);
     if (known === undefined)
       throw new PolicyError(`Unknown condition operator ${JSON.stringify(operator)} in ${where}.`);
-    if (!isFields(keys)) throw new PolicyError(`Condition ${operator} of ${where} must be an object.`);
+    if (!isObject(keys)) throw new PolicyError(`Condition ${operator} of ${where} must be an object.`);
     return Object.entries(keys).map(([key, listed]) => {
       if (!keyForm.test(key))
         throw new PolicyError(`Invalid condition key ${JSON.stringify(key)} in ${where}.`);
@@ -253,9 +254,6 @@ const isIdentity = (attachment: Attachment): boolean =>
   attachment === 'identity' || attachment === 'new-identity';
 const isLenient = (attachment: Attachment): boolean => attachment === 'key' || attachment === 'new-identity';
 const missing = (field: string): string => `Missing required field ${field}`;
-
-const isFields = (value: unknown): value is Fields =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 
 const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? value : [value]);
 

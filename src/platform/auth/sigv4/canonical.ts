@@ -67,7 +67,7 @@ function trimmed(value: string, collapsed: Collapsed): string {
 }
 
 /** Returns the canonical URI for a path as it was sent. An empty path becomes `/`. */
-export function canonicalPath(path: string, style: PathStyle): string {
+function canonicalPath(path: string, style: PathStyle): string {
   if (path === '/' || path === '') return '/';
   if (style === 'encoded-once')
     return PATH_UNRESERVED.test(path) ? path : path.split('/').map(reencode).join('/');
@@ -90,7 +90,7 @@ function withoutDotSegments(path: string): string {
 }
 
 /** Returns the parameters sorted by encoded name, then value. Each is decoded and then encoded exactly once. */
-export function canonicalQuery(query: string): string {
+function canonicalQuery(query: string): string {
   const parameters = query.split('&').filter((parameter) => parameter !== '');
   const pairs = parameters.map((parameter) => {
     const equals = parameter.indexOf('=');

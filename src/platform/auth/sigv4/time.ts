@@ -7,7 +7,7 @@ const BASIC = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
 /** RFC 9110, section 5.6.7, IMF-fixdate. */
 const FIXDATE = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT$/;
 const MINUTE_MS = 60_000;
-export const SKEW_MINUTES = 15;
+const SKEW_MINUTES = 15;
 export const SKEW_MS = SKEW_MINUTES * MINUTE_MS;
 
 export interface SignatureTime {

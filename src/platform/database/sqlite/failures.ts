@@ -1,4 +1,6 @@
 /** Maps SQLite's result codes (sqlite.org/rescode.html) to store errors. */
+
+import { messageOf } from '../../../core/errors.ts';
 import { StoreError, type StoreErrorCode } from '../contract.ts';
 
 /** After a fatal failure nothing more is read or written until the store is opened again. */
@@ -52,7 +54,7 @@ export function diagnose(error: unknown, path: string): Diagnosis {
   if (error instanceof StoreError) return { error, fatal: false };
   const code = resultCode(error);
   const rule = code === undefined ? undefined : rules.get(code & 0xff);
-  const detail = error instanceof Error ? error.message : String(error);
+  const detail = messageOf(error);
   if (!rule) return { error: new StoreError('unavailable', `store ${path}: ${detail}`, error), fatal: false };
   const message = `store ${path}: ${rule.advice} (SQLite ${code}: ${detail})`;
   return { error: new StoreError(rule.code, message, error), fatal: rule.fatal };

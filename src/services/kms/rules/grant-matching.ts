@@ -56,7 +56,7 @@ const childIn = ({ Operations, Constraints }: Input): Use['child'] => ({
 /**
  * Returns which principal has a matching grant. Tries the caller, then its session's role or user, then its account.
  */
-export function findGrant(
+function findGrant(
   { principalId, session, account }: Caller,
   key: KeyRecord,
   allowsRequest: (grant: GrantRecord) => boolean,

@@ -7,6 +7,7 @@ import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises'
 import { join } from 'node:path';
 import { takeRandom } from '../../../core/random-pool.ts';
 import { checkNotReplaced, syncFolder } from '../../../platform/database/durable-file.ts';
+import { ignoreMissing } from '../../../platform/database/missing-files.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
 import type { RemovedFiles } from './removed-files.ts';
 
@@ -128,13 +129,7 @@ export class ObjectFiles {
   }
 }
 
-async function removeFile(path: string): Promise<void> {
-  try {
-    await unlink(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-  }
-}
+const removeFile = (path: string): Promise<void> => unlink(path).catch(ignoreMissing);
 
 /** One folder of object files. Callers that arrive during a sync share the next one. */
 class Shard {

@@ -10,7 +10,7 @@ const SALT_AT = 8;
 export const CHUNK_SIZE = 2 ** CHUNK_LOG2;
 export const SEALED_CHUNK_SIZE = CHUNK_SIZE + TAG_SIZE;
 export const SALT_SIZE = 32;
-export const COMMITMENT_SIZE = 32;
+const COMMITMENT_SIZE = 32;
 export const HEADER_SIZE = SALT_AT + SALT_SIZE + COMMITMENT_SIZE;
 /** The maximum size of a sealed manifest, in bytes. */
 export const MANIFEST_MAX = 1024;

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { assertDefined } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/database/contract.ts';
+import { isMissingFile } from '../../../platform/database/missing-files.ts';
 import type { ObjectHead } from '../envelope/bucket-key.ts';
 import type { Content, Range } from '../envelope/content.ts';
 import { AlteredObject, MissingObject, missing } from '../envelope/object-errors.ts';
@@ -290,7 +291,9 @@ export async function useObject<T>(
     } catch (error) {
       if (!mayBeGone(error)) throw error;
       if (await isStored(bucket, key, described, s3))
-        throw isNoFile(error) ? missing(Buffer.from(described.row.value.generation, 'hex'), error) : error;
+        throw isMissingFile(error)
+          ? missing(Buffer.from(described.row.value.generation, 'hex'), error)
+          : error;
       if (tries === TRIES) throw new StoreError('conflict', 'the object keeps being overwritten');
     }
   }
@@ -298,8 +301,7 @@ export async function useObject<T>(
 
 /** Whether the error could mean that the object was overwritten or deleted after its row was read. */
 const mayBeGone = (error: unknown): boolean =>
-  isNoFile(error) || error instanceof MissingObject || error instanceof AlteredObject;
-const isNoFile = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
+  isMissingFile(error) || error instanceof MissingObject || error instanceof AlteredObject;
 
 /** Whether the index still refers to this content. */
 async function isStored(

@@ -32,7 +32,7 @@ export function startUploadExpiry(parts: AbandonedParts): () => void {
 }
 
 /** Removes uploads that are at least `days` days old. It does nothing while the clock may be wrong. */
-export async function removeAbandoned(parts: AbandonedParts): Promise<void> {
+async function removeAbandoned(parts: AbandonedParts): Promise<void> {
   const { rows, clock, days } = parts;
   const now = clock.now();
   if (days === 0 || !(await parts.isTimeKnown(now))) return;

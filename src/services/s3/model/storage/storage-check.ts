@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Call } from '../../../../core/call.ts';
+import { messageOf } from '../../../../core/errors.ts';
 import { EngineError } from '../../../../engine/protocol/messages.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { MissingObject } from '../../envelope/object-errors.ts';
@@ -151,7 +152,6 @@ export class StorageCheck {
 }
 
 const plus = (a: Usage, b: Usage): Usage => ({ objects: a.objects + b.objects, bytes: a.bytes + b.bytes });
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 const isMissing = (error: unknown): boolean =>
   error instanceof MissingObject || (error as NodeJS.ErrnoException).code === 'ENOENT';
 

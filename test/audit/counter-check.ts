@@ -1,7 +1,7 @@
 /** Checks that a journal contains every use of every key, by looking for gaps in the use counters. */
-import { isOwnerCopy, type JournalEntry } from '../contract.ts';
-import { entryFacts } from '../entry.ts';
-import { counterEventOf } from './counter-events.ts';
+import { isOwnerCopy, type JournalEntry } from '../../src/platform/audit/contract.ts';
+import { entryFacts } from '../../src/platform/audit/entry.ts';
+import { counterEventOf } from '../../src/platform/audit/views/counter-events.ts';
 
 export interface CounterGap {
   readonly session: string;
