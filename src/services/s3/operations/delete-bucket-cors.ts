@@ -1,5 +1,4 @@
-import { assertDefined } from '../../../core/ids.ts';
-import { bucketTable } from '../model/rows.ts';
+import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketCors". */
@@ -11,10 +10,8 @@ export const deleteBucketCors = operation({
   action: 's3:PutBucketCORS',
   readOnly: false,
   decode: () => null,
-  async run(_, { bucket }, call) {
-    const stored = assertDefined(bucket, 'bucket');
-    const { cors: _cors, ...rest } = stored.value;
-    await call.commit(bucketTable.update(stored, rest));
+  async run(_, target, call) {
+    await removeBucketSetting(target, 'cors', call);
     return { status: 204 };
   },
 });

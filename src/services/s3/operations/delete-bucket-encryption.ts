@@ -1,5 +1,4 @@
-import { assertDefined } from '../../../core/ids.ts';
-import { bucketTable } from '../model/rows.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketEncryption". It resets the default encryption to SSE-S3. */
@@ -11,10 +10,8 @@ export const deleteBucketEncryption = operation({
   action: 's3:PutEncryptionConfiguration',
   readOnly: false,
   decode: () => null,
-  async run(_, { bucket }, call) {
-    const stored = assertDefined(bucket, 'bucket');
-    const row = { ...stored.value, encryption: { algorithm: 'AES256' }, hasDefaultEncryption: true } as const;
-    await call.commit(bucketTable.update(stored, row));
+  async run(_, target, call) {
+    await changeBucket(target, { encryption: { algorithm: 'AES256' }, hasDefaultEncryption: true }, call);
     return { status: 204 };
   },
 });

@@ -1,5 +1,4 @@
-import { assertDefined } from '../../../core/ids.ts';
-import { bucketTable } from '../model/rows.ts';
+import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketPolicy". It succeeds even if the bucket has no policy. */
@@ -11,10 +10,8 @@ export const deleteBucketPolicy = operation({
   action: 's3:DeleteBucketPolicy',
   readOnly: false,
   decode: () => null,
-  async run(_, { bucket }, call) {
-    const stored = assertDefined(bucket, 'bucket');
-    const { policy: _policy, ...row } = stored.value;
-    await call.commit(bucketTable.update(stored, row));
+  async run(_, target, call) {
+    await removeBucketSetting(target, 'policy', call);
     return { status: 204 };
   },
 });

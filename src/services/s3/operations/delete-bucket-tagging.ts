@@ -1,5 +1,4 @@
-import { assertDefined } from '../../../core/ids.ts';
-import { bucketTable } from '../model/rows.ts';
+import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketTagging". */
@@ -11,10 +10,8 @@ export const deleteBucketTagging = operation({
   action: 's3:PutBucketTagging',
   readOnly: false,
   decode: () => null,
-  async run(_, { bucket }, call) {
-    const stored = assertDefined(bucket, 'bucket');
-    const { tags: _tags, ...rest } = stored.value;
-    await call.commit(bucketTable.update(stored, rest));
+  async run(_, target, call) {
+    await removeBucketSetting(target, 'tags', call);
     return { status: 204 };
   },
 });

@@ -1,9 +1,8 @@
 import type { HttpHead } from '../../../core/http-head.ts';
-import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { type CorsRule, parseCors } from '../model/buckets/cors.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
-import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {
@@ -24,10 +23,9 @@ export const putBucketCors = operation<Input>({
   headers: checksumHeaders,
   decode: ({ head, body }) => ({ head, body, cors: parseCors(parseXml(body, 'CORSConfiguration')) }),
   audit: ({ cors }) => ({ corsConfiguration: { rules: cors.length } }),
-  async run({ head, body, cors }, { bucket }, call) {
+  async run({ head, body, cors }, target, call) {
     checkDocument(head, body, 'required');
-    const stored = assertDefined(bucket, 'bucket');
-    await call.commit(bucketTable.update(stored, { ...stored.value, cors }));
+    await changeBucket(target, { cors }, call);
     return {};
   },
 });

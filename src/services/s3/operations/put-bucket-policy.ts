@@ -1,8 +1,8 @@
 import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { validateBucketPolicy } from '../model/buckets/bucket-policy.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
-import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {
@@ -28,7 +28,7 @@ export const putBucketPolicy = operation<Input>({
     const policy = await validateBucketPolicy(body.toString(), bucket, call, s3);
     // A restore needs the unique ids, because a name may belong to another user or role in the backup.
     if (policy !== body.toString()) call.record.additionalEventData = { storedPolicy: policy };
-    await call.commit(bucketTable.update(bucket, { ...bucket.value, policy }));
+    await changeBucket(target, { policy }, call);
     return { status: 204 };
   },
 });

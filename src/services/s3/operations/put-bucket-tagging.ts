@@ -1,8 +1,7 @@
 import type { HttpHead } from '../../../core/http-head.ts';
-import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
-import { bucketTable } from '../model/rows.ts';
 import { bucketTagLimit, parseTagging, type Tags } from '../model/tags.ts';
 import { operation } from '../operation.ts';
 
@@ -25,10 +24,9 @@ export const putBucketTagging = operation<Input>({
   decode: ({ head, body }) => ({ head, body, tags: parseTagging(parseXml(body, 'Tagging'), bucketTagLimit) }),
   bucketTags: ({ tags }) => tags,
   audit: ({ tags }) => ({ tagging: { ...tags } }),
-  async run({ head, body, tags }, { bucket }, call) {
+  async run({ head, body, tags }, target, call) {
     checkDocument(head, body, 'required');
-    const stored = assertDefined(bucket, 'bucket');
-    await call.commit(bucketTable.update(stored, { ...stored.value, tags }));
+    await changeBucket(target, { tags }, call);
     return { status: 204 };
   },
 });

@@ -3,8 +3,9 @@ import { assertDefined } from '../../../core/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidBucketState, notImplemented } from '../errors.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
-import { type BucketRow, bucketTable } from '../model/rows.ts';
+import type { BucketRow } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {
@@ -45,8 +46,7 @@ export const putBucketVersioning = operation<Input>({
       throw invalidBucketState(
         'An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.',
       );
-    const value = { ...bucket.value, versioning: status };
-    await call.commit(bucketTable.update(bucket, value));
+    await changeBucket(target, { versioning: status }, call);
     return {};
   },
 });

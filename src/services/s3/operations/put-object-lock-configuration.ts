@@ -2,9 +2,9 @@ import type { HttpHead } from '../../../core/http-head.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidBucketState } from '../errors.ts';
+import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { type BucketLock, parseBucketLock } from '../model/lock.ts';
-import { bucketTable } from '../model/rows.ts';
 import { operation } from '../operation.ts';
 
 interface Input {
@@ -40,8 +40,7 @@ export const putObjectLockConfiguration = operation<Input>({
       throw invalidBucketState(
         "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
       );
-    const value = { ...bucket.value, lock };
-    await call.commit(bucketTable.update(bucket, value));
+    await changeBucket(target, { lock }, call);
     return {};
   },
 });

@@ -11,3 +11,14 @@ export function changeBucket(
   const stored = assertDefined(bucket, 'bucket');
   return call.commit(bucketTable.update(stored, { ...stored.value, ...settings }));
 }
+
+/** Like `changeBucket`, but removes a setting. */
+export function removeBucketSetting(
+  { bucket }: S3Target,
+  setting: 'cors' | 'lifecycle' | 'policy' | 'tags',
+  call: S3Call,
+): Promise<void> {
+  const stored = assertDefined(bucket, 'bucket');
+  const { [setting]: _removed, ...rest } = stored.value;
+  return call.commit(bucketTable.update(stored, rest));
+}
