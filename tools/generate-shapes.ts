@@ -74,6 +74,8 @@ class Generator {
   /** Shapes in the order of their first use, each after those that it refers to. */
   readonly #ordered = new Map<string, ModelShape>();
   readonly #open = new Set<string>();
+  /** The first name given to each structure, by its source text. Equal structures become aliases of it. */
+  readonly #written = new Map<string, string>();
 
   constructor(model: ServiceModel) {
     this.#model = model;
@@ -143,11 +145,21 @@ class Generator {
       return `readonly ${member}${optional ? '?' : ''}: ${this.#reference(ref.shape)}${optional ? ' | undefined' : ''};`;
     });
     if (members.length === 0) return `export type ${name} = Readonly<Record<string, never>>;`;
-    return `export interface ${name} {\n${members.join('\n')}\n}`;
+    const body = members.join('\n');
+    const earlier = this.#earlierName(name, body);
+    return earlier ? `export type ${name} = ${earlier};` : `export interface ${name} {\n${body}\n}`;
+  }
+
+  #earlierName(name: string, source: string): string | undefined {
+    const earlier = this.#written.get(source);
+    this.#written.set(source, earlier ?? name);
+    return earlier;
   }
 
   #constant(name: string): string {
     const shape = this.#shape(name);
+    const earlier = shape.type === 'structure' && this.#earlierName(name, shapeLiteral(shape));
+    if (earlier) return `const ${constantName(name)} = ${constantName(earlier)};`;
     const exported = shape.enum === undefined ? '' : 'export ';
     const type = shape.type === 'structure' ? 'StructureShape' : 'Shape';
     if (exported === '') return `const ${constantName(name)}: ${type} = ${shapeLiteral(shape)};`;

@@ -159,9 +159,7 @@ export interface DeleteClusterRequest {
   readonly ClusterId: string;
 }
 
-export interface DeleteClusterResponse {
-  readonly Cluster?: Cluster | undefined;
-}
+export type DeleteClusterResponse = CreateClusterResponse;
 
 export interface DeleteHsmRequest {
   readonly ClusterId: string;
@@ -207,9 +205,7 @@ export interface DescribeClustersResponse {
   readonly NextToken?: string | undefined;
 }
 
-export interface GetResourcePolicyRequest {
-  readonly ResourceArn?: string | undefined;
-}
+export type GetResourcePolicyRequest = DeleteResourcePolicyRequest;
 
 export interface GetResourcePolicyResponse {
   readonly Policy?: string | undefined;
@@ -242,9 +238,7 @@ export interface ModifyBackupAttributesRequest {
   readonly NeverExpires: boolean;
 }
 
-export interface ModifyBackupAttributesResponse {
-  readonly Backup?: Backup | undefined;
-}
+export type ModifyBackupAttributesResponse = DeleteBackupResponse;
 
 export interface ModifyClusterRequest {
   readonly BackupRetentionPolicy?: BackupRetentionPolicy | undefined;
@@ -252,27 +246,15 @@ export interface ModifyClusterRequest {
   readonly HsmType?: string | undefined;
 }
 
-export interface ModifyClusterResponse {
-  readonly Cluster?: Cluster | undefined;
-}
+export type ModifyClusterResponse = CreateClusterResponse;
 
-export interface PutResourcePolicyRequest {
-  readonly Policy?: string | undefined;
-  readonly ResourceArn?: string | undefined;
-}
+export type PutResourcePolicyRequest = DeleteResourcePolicyResponse;
 
-export interface PutResourcePolicyResponse {
-  readonly Policy?: string | undefined;
-  readonly ResourceArn?: string | undefined;
-}
+export type PutResourcePolicyResponse = DeleteResourcePolicyResponse;
 
-export interface RestoreBackupRequest {
-  readonly BackupId: string;
-}
+export type RestoreBackupRequest = DeleteBackupRequest;
 
-export interface RestoreBackupResponse {
-  readonly Backup?: Backup | undefined;
-}
+export type RestoreBackupResponse = DeleteBackupResponse;
 
 export interface TagResourceRequest {
   readonly ResourceId: string;
@@ -541,11 +523,7 @@ const deleteClusterRequest: StructureShape = {
   required: ['ClusterId'],
 };
 
-const deleteClusterResponse: StructureShape = {
-  type: 'structure',
-  members: { Cluster: cluster },
-  required: [],
-};
+const deleteClusterResponse = createClusterResponse;
 
 const deleteHsmRequest: StructureShape = {
   type: 'structure',
@@ -621,11 +599,7 @@ const describeClustersResponse: StructureShape = {
   required: [],
 };
 
-const getResourcePolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { ResourceArn: cloudHsmArn },
-  required: [],
-};
+const getResourcePolicyRequest = deleteResourcePolicyRequest;
 
 const getResourcePolicyResponse: StructureShape = {
   type: 'structure',
@@ -667,11 +641,7 @@ const modifyBackupAttributesRequest: StructureShape = {
   required: ['BackupId', 'NeverExpires'],
 };
 
-const modifyBackupAttributesResponse: StructureShape = {
-  type: 'structure',
-  members: { Backup: backup },
-  required: [],
-};
+const modifyBackupAttributesResponse = deleteBackupResponse;
 
 const modifyClusterRequest: StructureShape = {
   type: 'structure',
@@ -679,35 +649,15 @@ const modifyClusterRequest: StructureShape = {
   required: ['ClusterId'],
 };
 
-const modifyClusterResponse: StructureShape = {
-  type: 'structure',
-  members: { Cluster: cluster },
-  required: [],
-};
+const modifyClusterResponse = createClusterResponse;
 
-const putResourcePolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { Policy: resourcePolicy, ResourceArn: cloudHsmArn },
-  required: [],
-};
+const putResourcePolicyRequest = deleteResourcePolicyResponse;
 
-const putResourcePolicyResponse: StructureShape = {
-  type: 'structure',
-  members: { Policy: resourcePolicy, ResourceArn: cloudHsmArn },
-  required: [],
-};
+const putResourcePolicyResponse = deleteResourcePolicyResponse;
 
-const restoreBackupRequest: StructureShape = {
-  type: 'structure',
-  members: { BackupId: backupId },
-  required: ['BackupId'],
-};
+const restoreBackupRequest = deleteBackupRequest;
 
-const restoreBackupResponse: StructureShape = {
-  type: 'structure',
-  members: { Backup: backup },
-  required: [],
-};
+const restoreBackupResponse = deleteBackupResponse;
 
 const tagResourceRequest: StructureShape = {
   type: 'structure',
@@ -725,7 +675,7 @@ const untagResourceRequest: StructureShape = {
   required: ['ResourceId', 'TagKeyList'],
 };
 
-const untagResourceResponse: StructureShape = { type: 'structure', members: {}, required: [] };
+const untagResourceResponse = tagResourceResponse;
 
 export const operations = {
   CopyBackupToRegion: {

@@ -260,9 +260,7 @@ export interface DeleteAccessKeyRequest {
   readonly UserName?: string | undefined;
 }
 
-export interface DeleteAccountAliasRequest {
-  readonly AccountAlias: string;
-}
+export type DeleteAccountAliasRequest = CreateAccountAliasRequest;
 
 export interface DeleteGroupRequest {
   readonly GroupName: string;
@@ -277,9 +275,7 @@ export interface DeleteInstanceProfileRequest {
   readonly InstanceProfileName: string;
 }
 
-export interface DeleteLoginProfileRequest {
-  readonly UserName?: string | undefined;
-}
+export type DeleteLoginProfileRequest = CreateAccessKeyRequest;
 
 export interface DeleteOpenIDConnectProviderRequest {
   readonly OpenIDConnectProviderArn: string;
@@ -298,9 +294,7 @@ export interface DeleteRoleRequest {
   readonly RoleName: string;
 }
 
-export interface DeleteRolePermissionsBoundaryRequest {
-  readonly RoleName: string;
-}
+export type DeleteRolePermissionsBoundaryRequest = DeleteRoleRequest;
 
 export interface DeleteRolePolicyRequest {
   readonly PolicyName: string;
@@ -311,29 +305,18 @@ export interface DeleteUserRequest {
   readonly UserName: string;
 }
 
-export interface DeleteUserPermissionsBoundaryRequest {
-  readonly UserName: string;
-}
+export type DeleteUserPermissionsBoundaryRequest = DeleteUserRequest;
 
 export interface DeleteUserPolicyRequest {
   readonly PolicyName: string;
   readonly UserName: string;
 }
 
-export interface DetachGroupPolicyRequest {
-  readonly GroupName: string;
-  readonly PolicyArn: string;
-}
+export type DetachGroupPolicyRequest = AttachGroupPolicyRequest;
 
-export interface DetachRolePolicyRequest {
-  readonly PolicyArn: string;
-  readonly RoleName: string;
-}
+export type DetachRolePolicyRequest = AttachRolePolicyRequest;
 
-export interface DetachUserPolicyRequest {
-  readonly PolicyArn: string;
-  readonly UserName: string;
-}
+export type DetachUserPolicyRequest = AttachUserPolicyRequest;
 
 export interface GetAccessKeyLastUsedRequest {
   readonly AccessKeyId: string;
@@ -513,10 +496,7 @@ export interface GetGroupResponse {
   readonly Users: readonly User[];
 }
 
-export interface GetGroupPolicyRequest {
-  readonly GroupName: string;
-  readonly PolicyName: string;
-}
+export type GetGroupPolicyRequest = DeleteGroupPolicyRequest;
 
 export interface GetGroupPolicyResponse {
   readonly GroupName: string;
@@ -524,17 +504,11 @@ export interface GetGroupPolicyResponse {
   readonly PolicyName: string;
 }
 
-export interface GetInstanceProfileRequest {
-  readonly InstanceProfileName: string;
-}
+export type GetInstanceProfileRequest = DeleteInstanceProfileRequest;
 
-export interface GetInstanceProfileResponse {
-  readonly InstanceProfile: InstanceProfile;
-}
+export type GetInstanceProfileResponse = CreateInstanceProfileResponse;
 
-export interface GetLoginProfileRequest {
-  readonly UserName?: string | undefined;
-}
+export type GetLoginProfileRequest = CreateAccessKeyRequest;
 
 export interface LoginProfile {
   readonly CreateDate: number;
@@ -547,9 +521,7 @@ export interface GetLoginProfileResponse {
   readonly LoginProfile: LoginProfile;
 }
 
-export interface GetOpenIDConnectProviderRequest {
-  readonly OpenIDConnectProviderArn: string;
-}
+export type GetOpenIDConnectProviderRequest = DeleteOpenIDConnectProviderRequest;
 
 export interface GetOpenIDConnectProviderResponse {
   readonly ClientIDList?: readonly string[] | undefined;
@@ -562,35 +534,19 @@ export interface GetOpenIDConnectProviderResponse {
   readonly Url?: string | undefined;
 }
 
-export interface GetPolicyRequest {
-  readonly PolicyArn: string;
-}
+export type GetPolicyRequest = DeletePolicyRequest;
 
-export interface GetPolicyResponse {
-  readonly Policy?: Policy | undefined;
-}
+export type GetPolicyResponse = CreatePolicyResponse;
 
-export interface GetPolicyVersionRequest {
-  readonly PolicyArn: string;
-  readonly VersionId: string;
-}
+export type GetPolicyVersionRequest = DeletePolicyVersionRequest;
 
-export interface GetPolicyVersionResponse {
-  readonly PolicyVersion?: PolicyVersion | undefined;
-}
+export type GetPolicyVersionResponse = CreatePolicyVersionResponse;
 
-export interface GetRoleRequest {
-  readonly RoleName: string;
-}
+export type GetRoleRequest = DeleteRoleRequest;
 
-export interface GetRoleResponse {
-  readonly Role: Role;
-}
+export type GetRoleResponse = CreateRoleResponse;
 
-export interface GetRolePolicyRequest {
-  readonly PolicyName: string;
-  readonly RoleName: string;
-}
+export type GetRolePolicyRequest = DeleteRolePolicyRequest;
 
 export interface GetRolePolicyResponse {
   readonly PolicyDocument: string;
@@ -598,18 +554,13 @@ export interface GetRolePolicyResponse {
   readonly RoleName: string;
 }
 
-export interface GetUserRequest {
-  readonly UserName?: string | undefined;
-}
+export type GetUserRequest = CreateAccessKeyRequest;
 
 export interface GetUserResponse {
   readonly User: User;
 }
 
-export interface GetUserPolicyRequest {
-  readonly PolicyName: string;
-  readonly UserName: string;
-}
+export type GetUserPolicyRequest = DeleteUserPolicyRequest;
 
 export interface GetUserPolicyResponse {
   readonly PolicyDocument: string;
@@ -667,11 +618,7 @@ export interface ListAttachedRolePoliciesRequest {
   readonly RoleName: string;
 }
 
-export interface ListAttachedRolePoliciesResponse {
-  readonly AttachedPolicies?: readonly AttachedPolicy[] | undefined;
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-}
+export type ListAttachedRolePoliciesResponse = ListAttachedGroupPoliciesResponse;
 
 export interface ListAttachedUserPoliciesRequest {
   readonly Marker?: string | undefined;
@@ -680,11 +627,7 @@ export interface ListAttachedUserPoliciesRequest {
   readonly UserName: string;
 }
 
-export interface ListAttachedUserPoliciesResponse {
-  readonly AttachedPolicies?: readonly AttachedPolicy[] | undefined;
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-}
+export type ListAttachedUserPoliciesResponse = ListAttachedGroupPoliciesResponse;
 
 export type PolicyUsageType = 'PermissionsPolicy' | 'PermissionsBoundary';
 
@@ -720,11 +663,7 @@ export interface ListEntitiesForPolicyResponse {
   readonly PolicyUsers?: readonly PolicyUser[] | undefined;
 }
 
-export interface ListGroupPoliciesRequest {
-  readonly GroupName: string;
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-}
+export type ListGroupPoliciesRequest = GetGroupRequest;
 
 export interface ListGroupPoliciesResponse {
   readonly IsTruncated?: boolean | undefined;
@@ -750,11 +689,7 @@ export interface ListGroupsForUserRequest {
   readonly UserName: string;
 }
 
-export interface ListGroupsForUserResponse {
-  readonly Groups: readonly Group[];
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-}
+export type ListGroupsForUserResponse = ListGroupsResponse;
 
 export interface ListInstanceProfileTagsRequest {
   readonly InstanceProfileName: string;
@@ -768,11 +703,7 @@ export interface ListInstanceProfileTagsResponse {
   readonly Tags: readonly Tag[];
 }
 
-export interface ListInstanceProfilesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly PathPrefix?: string | undefined;
-}
+export type ListInstanceProfilesRequest = ListGroupsRequest;
 
 export interface ListInstanceProfilesResponse {
   readonly InstanceProfiles: readonly InstanceProfile[];
@@ -786,17 +717,9 @@ export interface ListInstanceProfilesForRoleRequest {
   readonly RoleName: string;
 }
 
-export interface ListInstanceProfilesForRoleResponse {
-  readonly InstanceProfiles: readonly InstanceProfile[];
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-}
+export type ListInstanceProfilesForRoleResponse = ListInstanceProfilesResponse;
 
-export interface ListMFADevicesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly UserName?: string | undefined;
-}
+export type ListMFADevicesRequest = ListAccessKeysRequest;
 
 export interface MFADevice {
   readonly EnableDate: number;
@@ -816,11 +739,7 @@ export interface ListOpenIDConnectProviderTagsRequest {
   readonly OpenIDConnectProviderArn: string;
 }
 
-export interface ListOpenIDConnectProviderTagsResponse {
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-  readonly Tags: readonly Tag[];
-}
+export type ListOpenIDConnectProviderTagsResponse = ListInstanceProfileTagsResponse;
 
 export type ListOpenIDConnectProvidersRequest = Readonly<Record<string, never>>;
 
@@ -856,17 +775,9 @@ export interface ListPolicyTagsRequest {
   readonly PolicyArn: string;
 }
 
-export interface ListPolicyTagsResponse {
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-  readonly Tags: readonly Tag[];
-}
+export type ListPolicyTagsResponse = ListInstanceProfileTagsResponse;
 
-export interface ListPolicyVersionsRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly PolicyArn: string;
-}
+export type ListPolicyVersionsRequest = ListPolicyTagsRequest;
 
 export interface ListPolicyVersionsResponse {
   readonly IsTruncated?: boolean | undefined;
@@ -874,35 +785,15 @@ export interface ListPolicyVersionsResponse {
   readonly Versions?: readonly PolicyVersion[] | undefined;
 }
 
-export interface ListRolePoliciesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly RoleName: string;
-}
+export type ListRolePoliciesRequest = ListInstanceProfilesForRoleRequest;
 
-export interface ListRolePoliciesResponse {
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-  readonly PolicyNames: readonly string[];
-}
+export type ListRolePoliciesResponse = ListGroupPoliciesResponse;
 
-export interface ListRoleTagsRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly RoleName: string;
-}
+export type ListRoleTagsRequest = ListInstanceProfilesForRoleRequest;
 
-export interface ListRoleTagsResponse {
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-  readonly Tags: readonly Tag[];
-}
+export type ListRoleTagsResponse = ListInstanceProfileTagsResponse;
 
-export interface ListRolesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly PathPrefix?: string | undefined;
-}
+export type ListRolesRequest = ListGroupsRequest;
 
 export interface ListRolesResponse {
   readonly IsTruncated?: boolean | undefined;
@@ -923,11 +814,7 @@ export interface ListSAMLProvidersResponse {
   readonly SAMLProviderList?: readonly SAMLProviderListEntry[] | undefined;
 }
 
-export interface ListSSHPublicKeysRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly UserName?: string | undefined;
-}
+export type ListSSHPublicKeysRequest = ListAccessKeysRequest;
 
 export interface SSHPublicKeyMetadata {
   readonly SSHPublicKeyId: string;
@@ -942,11 +829,7 @@ export interface ListSSHPublicKeysResponse {
   readonly SSHPublicKeys?: readonly SSHPublicKeyMetadata[] | undefined;
 }
 
-export interface ListServerCertificatesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly PathPrefix?: string | undefined;
-}
+export type ListServerCertificatesRequest = ListGroupsRequest;
 
 export interface ServerCertificateMetadata {
   readonly Arn: string;
@@ -988,11 +871,7 @@ export interface ListServiceSpecificCredentialsResponse {
   readonly ServiceSpecificCredentials?: readonly ServiceSpecificCredentialMetadata[] | undefined;
 }
 
-export interface ListSigningCertificatesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly UserName?: string | undefined;
-}
+export type ListSigningCertificatesRequest = ListAccessKeysRequest;
 
 export interface SigningCertificate {
   readonly CertificateBody: string;
@@ -1008,35 +887,15 @@ export interface ListSigningCertificatesResponse {
   readonly Marker?: string | undefined;
 }
 
-export interface ListUserPoliciesRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly UserName: string;
-}
+export type ListUserPoliciesRequest = ListGroupsForUserRequest;
 
-export interface ListUserPoliciesResponse {
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-  readonly PolicyNames: readonly string[];
-}
+export type ListUserPoliciesResponse = ListGroupPoliciesResponse;
 
-export interface ListUserTagsRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly UserName: string;
-}
+export type ListUserTagsRequest = ListGroupsForUserRequest;
 
-export interface ListUserTagsResponse {
-  readonly IsTruncated?: boolean | undefined;
-  readonly Marker?: string | undefined;
-  readonly Tags: readonly Tag[];
-}
+export type ListUserTagsResponse = ListInstanceProfileTagsResponse;
 
-export interface ListUsersRequest {
-  readonly Marker?: string | undefined;
-  readonly MaxItems?: number | undefined;
-  readonly PathPrefix?: string | undefined;
-}
+export type ListUsersRequest = ListGroupsRequest;
 
 export interface ListUsersResponse {
   readonly IsTruncated?: boolean | undefined;
@@ -1067,53 +926,29 @@ export interface ListVirtualMFADevicesResponse {
   readonly VirtualMFADevices: readonly VirtualMFADevice[];
 }
 
-export interface PutGroupPolicyRequest {
-  readonly GroupName: string;
-  readonly PolicyDocument: string;
-  readonly PolicyName: string;
-}
+export type PutGroupPolicyRequest = GetGroupPolicyResponse;
 
 export interface PutRolePermissionsBoundaryRequest {
   readonly PermissionsBoundary: string;
   readonly RoleName: string;
 }
 
-export interface PutRolePolicyRequest {
-  readonly PolicyDocument: string;
-  readonly PolicyName: string;
-  readonly RoleName: string;
-}
+export type PutRolePolicyRequest = GetRolePolicyResponse;
 
 export interface PutUserPermissionsBoundaryRequest {
   readonly PermissionsBoundary: string;
   readonly UserName: string;
 }
 
-export interface PutUserPolicyRequest {
-  readonly PolicyDocument: string;
-  readonly PolicyName: string;
-  readonly UserName: string;
-}
+export type PutUserPolicyRequest = GetUserPolicyResponse;
 
-export interface RemoveClientIDFromOpenIDConnectProviderRequest {
-  readonly ClientID: string;
-  readonly OpenIDConnectProviderArn: string;
-}
+export type RemoveClientIDFromOpenIDConnectProviderRequest = AddClientIDToOpenIDConnectProviderRequest;
 
-export interface RemoveRoleFromInstanceProfileRequest {
-  readonly InstanceProfileName: string;
-  readonly RoleName: string;
-}
+export type RemoveRoleFromInstanceProfileRequest = AddRoleToInstanceProfileRequest;
 
-export interface RemoveUserFromGroupRequest {
-  readonly GroupName: string;
-  readonly UserName: string;
-}
+export type RemoveUserFromGroupRequest = AddUserToGroupRequest;
 
-export interface SetDefaultPolicyVersionRequest {
-  readonly PolicyArn: string;
-  readonly VersionId: string;
-}
+export type SetDefaultPolicyVersionRequest = DeletePolicyVersionRequest;
 
 export type ContextKeyTypeEnum =
   | 'string'
@@ -1337,9 +1172,7 @@ export interface UpdateRoleDescriptionRequest {
   readonly RoleName: string;
 }
 
-export interface UpdateRoleDescriptionResponse {
-  readonly Role?: Role | undefined;
-}
+export type UpdateRoleDescriptionResponse = CreateServiceLinkedRoleResponse;
 
 export interface UpdateUserRequest {
   readonly NewPath?: string | undefined;
@@ -1761,11 +1594,7 @@ const deleteAccessKeyRequest: StructureShape = {
   required: ['AccessKeyId'],
 };
 
-const deleteAccountAliasRequest: StructureShape = {
-  type: 'structure',
-  members: { AccountAlias: accountAliasType },
-  required: ['AccountAlias'],
-};
+const deleteAccountAliasRequest = createAccountAliasRequest;
 
 const deleteGroupRequest: StructureShape = {
   type: 'structure',
@@ -1815,11 +1644,7 @@ const deleteRoleRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const deleteRolePermissionsBoundaryRequest: StructureShape = {
-  type: 'structure',
-  members: { RoleName: roleNameType },
-  required: ['RoleName'],
-};
+const deleteRolePermissionsBoundaryRequest = deleteRoleRequest;
 
 const deleteRolePolicyRequest: StructureShape = {
   type: 'structure',
@@ -1845,23 +1670,11 @@ const deleteUserPolicyRequest: StructureShape = {
   required: ['UserName', 'PolicyName'],
 };
 
-const detachGroupPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { GroupName: groupNameType, PolicyArn: arnType },
-  required: ['GroupName', 'PolicyArn'],
-};
+const detachGroupPolicyRequest = attachGroupPolicyRequest;
 
-const detachRolePolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyArn: arnType, RoleName: roleNameType },
-  required: ['RoleName', 'PolicyArn'],
-};
+const detachRolePolicyRequest = attachRolePolicyRequest;
 
-const detachUserPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyArn: arnType, UserName: userNameType },
-  required: ['UserName', 'PolicyArn'],
-};
+const detachUserPolicyRequest = attachUserPolicyRequest;
 
 const getAccessKeyLastUsedRequest: StructureShape = {
   type: 'structure',
@@ -2127,11 +1940,7 @@ const getGroupResponse: StructureShape = {
   required: ['Group', 'Users'],
 };
 
-const getGroupPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { GroupName: groupNameType, PolicyName: policyNameType },
-  required: ['GroupName', 'PolicyName'],
-};
+const getGroupPolicyRequest = deleteGroupPolicyRequest;
 
 const getGroupPolicyResponse: StructureShape = {
   type: 'structure',
@@ -2139,23 +1948,11 @@ const getGroupPolicyResponse: StructureShape = {
   required: ['GroupName', 'PolicyName', 'PolicyDocument'],
 };
 
-const getInstanceProfileRequest: StructureShape = {
-  type: 'structure',
-  members: { InstanceProfileName: instanceProfileNameType },
-  required: ['InstanceProfileName'],
-};
+const getInstanceProfileRequest = deleteInstanceProfileRequest;
 
-const getInstanceProfileResponse: StructureShape = {
-  type: 'structure',
-  members: { InstanceProfile: instanceProfile },
-  required: ['InstanceProfile'],
-};
+const getInstanceProfileResponse = createInstanceProfileResponse;
 
-const getLoginProfileRequest: StructureShape = {
-  type: 'structure',
-  members: { UserName: userNameType },
-  required: [],
-};
+const getLoginProfileRequest = deleteLoginProfileRequest;
 
 const loginProfile: StructureShape = {
   type: 'structure',
@@ -2174,11 +1971,7 @@ const getLoginProfileResponse: StructureShape = {
   required: ['LoginProfile'],
 };
 
-const getOpenIDConnectProviderRequest: StructureShape = {
-  type: 'structure',
-  members: { OpenIDConnectProviderArn: arnType },
-  required: ['OpenIDConnectProviderArn'],
-};
+const getOpenIDConnectProviderRequest = deleteOpenIDConnectProviderRequest;
 
 const identityStoreArnType: Shape = { type: 'string', min: 62, max: 93 };
 
@@ -2197,39 +1990,19 @@ const getOpenIDConnectProviderResponse: StructureShape = {
   required: [],
 };
 
-const getPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyArn: arnType },
-  required: ['PolicyArn'],
-};
+const getPolicyRequest = deletePolicyRequest;
 
-const getPolicyResponse: StructureShape = { type: 'structure', members: { Policy: policy }, required: [] };
+const getPolicyResponse = createPolicyResponse;
 
-const getPolicyVersionRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyArn: arnType, VersionId: policyVersionIdType },
-  required: ['PolicyArn', 'VersionId'],
-};
+const getPolicyVersionRequest = deletePolicyVersionRequest;
 
-const getPolicyVersionResponse: StructureShape = {
-  type: 'structure',
-  members: { PolicyVersion: policyVersion },
-  required: [],
-};
+const getPolicyVersionResponse = createPolicyVersionResponse;
 
-const getRoleRequest: StructureShape = {
-  type: 'structure',
-  members: { RoleName: roleNameType },
-  required: ['RoleName'],
-};
+const getRoleRequest = deleteRoleRequest;
 
-const getRoleResponse: StructureShape = { type: 'structure', members: { Role: role }, required: ['Role'] };
+const getRoleResponse = createRoleResponse;
 
-const getRolePolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyName: policyNameType, RoleName: roleNameType },
-  required: ['RoleName', 'PolicyName'],
-};
+const getRolePolicyRequest = deleteRolePolicyRequest;
 
 const getRolePolicyResponse: StructureShape = {
   type: 'structure',
@@ -2237,19 +2010,11 @@ const getRolePolicyResponse: StructureShape = {
   required: ['RoleName', 'PolicyName', 'PolicyDocument'],
 };
 
-const getUserRequest: StructureShape = {
-  type: 'structure',
-  members: { UserName: existingUserNameType },
-  required: [],
-};
+const getUserRequest = createAccessKeyRequest;
 
 const getUserResponse: StructureShape = { type: 'structure', members: { User: user }, required: ['User'] };
 
-const getUserPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyName: policyNameType, UserName: existingUserNameType },
-  required: ['UserName', 'PolicyName'],
-};
+const getUserPolicyRequest = deleteUserPolicyRequest;
 
 const getUserPolicyResponse: StructureShape = {
   type: 'structure',
@@ -2322,15 +2087,7 @@ const listAttachedRolePoliciesRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const listAttachedRolePoliciesResponse: StructureShape = {
-  type: 'structure',
-  members: {
-    AttachedPolicies: attachedPoliciesListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
-  required: [],
-};
+const listAttachedRolePoliciesResponse = listAttachedGroupPoliciesResponse;
 
 const listAttachedUserPoliciesRequest: StructureShape = {
   type: 'structure',
@@ -2338,15 +2095,7 @@ const listAttachedUserPoliciesRequest: StructureShape = {
   required: ['UserName'],
 };
 
-const listAttachedUserPoliciesResponse: StructureShape = {
-  type: 'structure',
-  members: {
-    AttachedPolicies: attachedPoliciesListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
-  required: [],
-};
+const listAttachedUserPoliciesResponse = listAttachedGroupPoliciesResponse;
 
 export const policyUsageTypeValues = ['PermissionsPolicy', 'PermissionsBoundary'] as const;
 const policyUsageType: Shape = { type: 'string', enum: policyUsageTypeValues };
@@ -2400,11 +2149,7 @@ const listEntitiesForPolicyResponse: StructureShape = {
   required: [],
 };
 
-const listGroupPoliciesRequest: StructureShape = {
-  type: 'structure',
-  members: { GroupName: groupNameType, Marker: markerType, MaxItems: maxItemsType },
-  required: ['GroupName'],
-};
+const listGroupPoliciesRequest = getGroupRequest;
 
 const policyNameListType: Shape = { type: 'list', member: policyNameType };
 
@@ -2436,11 +2181,7 @@ const listGroupsForUserRequest: StructureShape = {
   required: ['UserName'],
 };
 
-const listGroupsForUserResponse: StructureShape = {
-  type: 'structure',
-  members: { Groups: groupListType, IsTruncated: booleanType, Marker: responseMarkerType },
-  required: ['Groups'],
-};
+const listGroupsForUserResponse = listGroupsResponse;
 
 const listInstanceProfileTagsRequest: StructureShape = {
   type: 'structure',
@@ -2454,11 +2195,7 @@ const listInstanceProfileTagsResponse: StructureShape = {
   required: ['Tags'],
 };
 
-const listInstanceProfilesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, PathPrefix: pathPrefixType },
-  required: [],
-};
+const listInstanceProfilesRequest = listGroupsRequest;
 
 const listInstanceProfilesResponse: StructureShape = {
   type: 'structure',
@@ -2476,21 +2213,9 @@ const listInstanceProfilesForRoleRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const listInstanceProfilesForRoleResponse: StructureShape = {
-  type: 'structure',
-  members: {
-    InstanceProfiles: instanceProfileListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
-  required: ['InstanceProfiles'],
-};
+const listInstanceProfilesForRoleResponse = listInstanceProfilesResponse;
 
-const listMFADevicesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: existingUserNameType },
-  required: [],
-};
+const listMFADevicesRequest = listAccessKeysRequest;
 
 const serialNumberType: Shape = { type: 'string', min: 9, max: 256, pattern: '[\\w+=/:,.@-]+' };
 
@@ -2514,11 +2239,7 @@ const listOpenIDConnectProviderTagsRequest: StructureShape = {
   required: ['OpenIDConnectProviderArn'],
 };
 
-const listOpenIDConnectProviderTagsResponse: StructureShape = {
-  type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Tags: tagListType },
-  required: ['Tags'],
-};
+const listOpenIDConnectProviderTagsResponse = listInstanceProfileTagsResponse;
 
 const listOpenIDConnectProvidersRequest: StructureShape = { type: 'structure', members: {}, required: [] };
 
@@ -2566,17 +2287,9 @@ const listPolicyTagsRequest: StructureShape = {
   required: ['PolicyArn'],
 };
 
-const listPolicyTagsResponse: StructureShape = {
-  type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Tags: tagListType },
-  required: ['Tags'],
-};
+const listPolicyTagsResponse = listInstanceProfileTagsResponse;
 
-const listPolicyVersionsRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, PolicyArn: arnType },
-  required: ['PolicyArn'],
-};
+const listPolicyVersionsRequest = listPolicyTagsRequest;
 
 const listPolicyVersionsResponse: StructureShape = {
   type: 'structure',
@@ -2584,35 +2297,15 @@ const listPolicyVersionsResponse: StructureShape = {
   required: [],
 };
 
-const listRolePoliciesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, RoleName: roleNameType },
-  required: ['RoleName'],
-};
+const listRolePoliciesRequest = listInstanceProfilesForRoleRequest;
 
-const listRolePoliciesResponse: StructureShape = {
-  type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, PolicyNames: policyNameListType },
-  required: ['PolicyNames'],
-};
+const listRolePoliciesResponse = listGroupPoliciesResponse;
 
-const listRoleTagsRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, RoleName: roleNameType },
-  required: ['RoleName'],
-};
+const listRoleTagsRequest = listInstanceProfilesForRoleRequest;
 
-const listRoleTagsResponse: StructureShape = {
-  type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Tags: tagListType },
-  required: ['Tags'],
-};
+const listRoleTagsResponse = listInstanceProfileTagsResponse;
 
-const listRolesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, PathPrefix: pathPrefixType },
-  required: [],
-};
+const listRolesRequest = listGroupsRequest;
 
 const listRolesResponse: StructureShape = {
   type: 'structure',
@@ -2620,7 +2313,7 @@ const listRolesResponse: StructureShape = {
   required: ['Roles'],
 };
 
-const listSAMLProvidersRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+const listSAMLProvidersRequest = listOpenIDConnectProvidersRequest;
 
 const samlProviderListEntry: StructureShape = {
   type: 'structure',
@@ -2668,11 +2361,7 @@ const listSSHPublicKeysResponse: StructureShape = {
   required: [],
 };
 
-const listServerCertificatesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, PathPrefix: pathPrefixType },
-  required: [],
-};
+const listServerCertificatesRequest = listGroupsRequest;
 
 const serverCertificateNameType: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\w+=,.@-]+' };
 
@@ -2750,11 +2439,7 @@ const listServiceSpecificCredentialsResponse: StructureShape = {
   required: [],
 };
 
-const listSigningCertificatesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: existingUserNameType },
-  required: [],
-};
+const listSigningCertificatesRequest = listAccessKeysRequest;
 
 const certificateBodyType: Shape = {
   type: 'string',
@@ -2785,35 +2470,15 @@ const listSigningCertificatesResponse: StructureShape = {
   required: ['Certificates'],
 };
 
-const listUserPoliciesRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: existingUserNameType },
-  required: ['UserName'],
-};
+const listUserPoliciesRequest = listGroupsForUserRequest;
 
-const listUserPoliciesResponse: StructureShape = {
-  type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, PolicyNames: policyNameListType },
-  required: ['PolicyNames'],
-};
+const listUserPoliciesResponse = listGroupPoliciesResponse;
 
-const listUserTagsRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: existingUserNameType },
-  required: ['UserName'],
-};
+const listUserTagsRequest = listGroupsForUserRequest;
 
-const listUserTagsResponse: StructureShape = {
-  type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Tags: tagListType },
-  required: ['Tags'],
-};
+const listUserTagsResponse = listInstanceProfileTagsResponse;
 
-const listUsersRequest: StructureShape = {
-  type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, PathPrefix: pathPrefixType },
-  required: [],
-};
+const listUsersRequest = listGroupsRequest;
 
 const listUsersResponse: StructureShape = {
   type: 'structure',
@@ -2857,11 +2522,7 @@ const listVirtualMFADevicesResponse: StructureShape = {
   required: ['VirtualMFADevices'],
 };
 
-const putGroupPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { GroupName: groupNameType, PolicyDocument: policyDocumentType, PolicyName: policyNameType },
-  required: ['GroupName', 'PolicyName', 'PolicyDocument'],
-};
+const putGroupPolicyRequest = getGroupPolicyResponse;
 
 const putRolePermissionsBoundaryRequest: StructureShape = {
   type: 'structure',
@@ -2869,11 +2530,7 @@ const putRolePermissionsBoundaryRequest: StructureShape = {
   required: ['RoleName', 'PermissionsBoundary'],
 };
 
-const putRolePolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyDocument: policyDocumentType, PolicyName: policyNameType, RoleName: roleNameType },
-  required: ['RoleName', 'PolicyName', 'PolicyDocument'],
-};
+const putRolePolicyRequest = getRolePolicyResponse;
 
 const putUserPermissionsBoundaryRequest: StructureShape = {
   type: 'structure',
@@ -2881,35 +2538,15 @@ const putUserPermissionsBoundaryRequest: StructureShape = {
   required: ['UserName', 'PermissionsBoundary'],
 };
 
-const putUserPolicyRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyDocument: policyDocumentType, PolicyName: policyNameType, UserName: existingUserNameType },
-  required: ['UserName', 'PolicyName', 'PolicyDocument'],
-};
+const putUserPolicyRequest = getUserPolicyResponse;
 
-const removeClientIDFromOpenIDConnectProviderRequest: StructureShape = {
-  type: 'structure',
-  members: { ClientID: clientIDType, OpenIDConnectProviderArn: arnType },
-  required: ['OpenIDConnectProviderArn', 'ClientID'],
-};
+const removeClientIDFromOpenIDConnectProviderRequest = addClientIDToOpenIDConnectProviderRequest;
 
-const removeRoleFromInstanceProfileRequest: StructureShape = {
-  type: 'structure',
-  members: { InstanceProfileName: instanceProfileNameType, RoleName: roleNameType },
-  required: ['InstanceProfileName', 'RoleName'],
-};
+const removeRoleFromInstanceProfileRequest = addRoleToInstanceProfileRequest;
 
-const removeUserFromGroupRequest: StructureShape = {
-  type: 'structure',
-  members: { GroupName: groupNameType, UserName: existingUserNameType },
-  required: ['GroupName', 'UserName'],
-};
+const removeUserFromGroupRequest = addUserToGroupRequest;
 
-const setDefaultPolicyVersionRequest: StructureShape = {
-  type: 'structure',
-  members: { PolicyArn: arnType, VersionId: policyVersionIdType },
-  required: ['PolicyArn', 'VersionId'],
-};
+const setDefaultPolicyVersionRequest = deletePolicyVersionRequest;
 
 const actionNameType: Shape = { type: 'string', min: 3, max: 128 };
 
@@ -3233,7 +2870,7 @@ const updateRoleRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const updateRoleResponse: StructureShape = { type: 'structure', members: {}, required: [] };
+const updateRoleResponse = listOpenIDConnectProvidersRequest;
 
 const updateRoleDescriptionRequest: StructureShape = {
   type: 'structure',
@@ -3241,11 +2878,7 @@ const updateRoleDescriptionRequest: StructureShape = {
   required: ['RoleName', 'Description'],
 };
 
-const updateRoleDescriptionResponse: StructureShape = {
-  type: 'structure',
-  members: { Role: role },
-  required: [],
-};
+const updateRoleDescriptionResponse = createServiceLinkedRoleResponse;
 
 const updateUserRequest: StructureShape = {
   type: 'structure',

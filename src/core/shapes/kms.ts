@@ -308,9 +308,7 @@ export interface DeleteAliasRequest {
   readonly AliasName: string;
 }
 
-export interface DeleteCustomKeyStoreRequest {
-  readonly CustomKeyStoreId: string;
-}
+export type DeleteCustomKeyStoreRequest = ConnectCustomKeyStoreRequest;
 
 export type DeleteCustomKeyStoreResponse = Readonly<Record<string, never>>;
 
@@ -402,27 +400,17 @@ export interface DescribeKeyRequest {
   readonly GrantTokens?: readonly string[] | undefined;
 }
 
-export interface DescribeKeyResponse {
-  readonly KeyMetadata?: KeyMetadata | undefined;
-}
+export type DescribeKeyResponse = CreateKeyResponse;
 
-export interface DisableKeyRequest {
-  readonly KeyId: string;
-}
+export type DisableKeyRequest = CancelKeyDeletionRequest;
 
-export interface DisableKeyRotationRequest {
-  readonly KeyId: string;
-}
+export type DisableKeyRotationRequest = CancelKeyDeletionRequest;
 
-export interface DisconnectCustomKeyStoreRequest {
-  readonly CustomKeyStoreId: string;
-}
+export type DisconnectCustomKeyStoreRequest = ConnectCustomKeyStoreRequest;
 
 export type DisconnectCustomKeyStoreResponse = Readonly<Record<string, never>>;
 
-export interface EnableKeyRequest {
-  readonly KeyId: string;
-}
+export type EnableKeyRequest = CancelKeyDeletionRequest;
 
 export interface EnableKeyRotationRequest {
   readonly KeyId: string;
@@ -570,9 +558,7 @@ export interface GenerateRandomResponse {
   readonly CiphertextForRecipient?: Uint8Array | undefined;
 }
 
-export interface GetKeyLastUsageRequest {
-  readonly KeyId: string;
-}
+export type GetKeyLastUsageRequest = CancelKeyDeletionRequest;
 
 export type KeyLastUsageTrackingOperation =
   | 'Decrypt'
@@ -614,9 +600,7 @@ export interface GetKeyPolicyResponse {
   readonly PolicyName?: string | undefined;
 }
 
-export interface GetKeyRotationStatusRequest {
-  readonly KeyId: string;
-}
+export type GetKeyRotationStatusRequest = CancelKeyDeletionRequest;
 
 export interface GetKeyRotationStatusResponse {
   readonly KeyRotationEnabled?: boolean | undefined;
@@ -649,10 +633,7 @@ export interface GetParametersForImportResponse {
   readonly ParametersValidTo?: number | undefined;
 }
 
-export interface GetPublicKeyRequest {
-  readonly KeyId: string;
-  readonly GrantTokens?: readonly string[] | undefined;
-}
+export type GetPublicKeyRequest = DescribeKeyRequest;
 
 export interface GetPublicKeyResponse {
   readonly KeyId?: string | undefined;
@@ -679,10 +660,7 @@ export interface ImportKeyMaterialRequest {
   readonly KeyMaterialId?: string | undefined;
 }
 
-export interface ImportKeyMaterialResponse {
-  readonly KeyId?: string | undefined;
-  readonly KeyMaterialId?: string | undefined;
-}
+export type ImportKeyMaterialResponse = DeleteImportedKeyMaterialResponse;
 
 export interface ListAliasesRequest {
   readonly KeyId?: string | undefined;
@@ -803,11 +781,7 @@ export interface ListKeysResponse {
   readonly Truncated?: boolean | undefined;
 }
 
-export interface ListResourceTagsRequest {
-  readonly KeyId: string;
-  readonly Limit?: number | undefined;
-  readonly Marker?: string | undefined;
-}
+export type ListResourceTagsRequest = ListKeyPoliciesRequest;
 
 export interface ListResourceTagsResponse {
   readonly Tags?: readonly Tag[] | undefined;
@@ -880,13 +854,9 @@ export interface RevokeGrantRequest {
   readonly DryRun?: boolean | undefined;
 }
 
-export interface RotateKeyOnDemandRequest {
-  readonly KeyId: string;
-}
+export type RotateKeyOnDemandRequest = CancelKeyDeletionRequest;
 
-export interface RotateKeyOnDemandResponse {
-  readonly KeyId?: string | undefined;
-}
+export type RotateKeyOnDemandResponse = CancelKeyDeletionResponse;
 
 export interface ScheduleKeyDeletionRequest {
   readonly KeyId: string;
@@ -927,10 +897,7 @@ export interface UntagResourceRequest {
   readonly TagKeys: readonly string[];
 }
 
-export interface UpdateAliasRequest {
-  readonly AliasName: string;
-  readonly TargetKeyId: string;
-}
+export type UpdateAliasRequest = CreateAliasRequest;
 
 export interface UpdateCustomKeyStoreRequest {
   readonly CustomKeyStoreId: string;
@@ -1524,13 +1491,9 @@ const deleteAliasRequest: StructureShape = {
   required: ['AliasName'],
 };
 
-const deleteCustomKeyStoreRequest: StructureShape = {
-  type: 'structure',
-  members: { CustomKeyStoreId: customKeyStoreIdType },
-  required: ['CustomKeyStoreId'],
-};
+const deleteCustomKeyStoreRequest = connectCustomKeyStoreRequest;
 
-const deleteCustomKeyStoreResponse: StructureShape = { type: 'structure', members: {}, required: [] };
+const deleteCustomKeyStoreResponse = connectCustomKeyStoreResponse;
 
 const deleteImportedKeyMaterialRequest: StructureShape = {
   type: 'structure',
@@ -1662,37 +1625,17 @@ const describeKeyRequest: StructureShape = {
   required: ['KeyId'],
 };
 
-const describeKeyResponse: StructureShape = {
-  type: 'structure',
-  members: { KeyMetadata: keyMetadata },
-  required: [],
-};
+const describeKeyResponse = createKeyResponse;
 
-const disableKeyRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: ['KeyId'],
-};
+const disableKeyRequest = cancelKeyDeletionRequest;
 
-const disableKeyRotationRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: ['KeyId'],
-};
+const disableKeyRotationRequest = cancelKeyDeletionRequest;
 
-const disconnectCustomKeyStoreRequest: StructureShape = {
-  type: 'structure',
-  members: { CustomKeyStoreId: customKeyStoreIdType },
-  required: ['CustomKeyStoreId'],
-};
+const disconnectCustomKeyStoreRequest = connectCustomKeyStoreRequest;
 
-const disconnectCustomKeyStoreResponse: StructureShape = { type: 'structure', members: {}, required: [] };
+const disconnectCustomKeyStoreResponse = connectCustomKeyStoreResponse;
 
-const enableKeyRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: ['KeyId'],
-};
+const enableKeyRequest = cancelKeyDeletionRequest;
 
 const rotationPeriodInDaysType: Shape = { type: 'integer', min: 90, max: 2560 };
 
@@ -1923,11 +1866,7 @@ const generateRandomResponse: StructureShape = {
   required: [],
 };
 
-const getKeyLastUsageRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: ['KeyId'],
-};
+const getKeyLastUsageRequest = cancelKeyDeletionRequest;
 
 export const keyLastUsageTrackingOperationValues = [
   'Decrypt',
@@ -1987,11 +1926,7 @@ const getKeyPolicyResponse: StructureShape = {
   required: [],
 };
 
-const getKeyRotationStatusRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: ['KeyId'],
-};
+const getKeyRotationStatusRequest = cancelKeyDeletionRequest;
 
 const getKeyRotationStatusResponse: StructureShape = {
   type: 'structure',
@@ -2035,11 +1970,7 @@ const getParametersForImportResponse: StructureShape = {
   required: [],
 };
 
-const getPublicKeyRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType, GrantTokens: grantTokenList },
-  required: ['KeyId'],
-};
+const getPublicKeyRequest = describeKeyRequest;
 
 const getPublicKeyResponse: StructureShape = {
   type: 'structure',
@@ -2241,11 +2172,7 @@ const listKeysResponse: StructureShape = {
   required: [],
 };
 
-const listResourceTagsRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType, Limit: limitType, Marker: markerType },
-  required: ['KeyId'],
-};
+const listResourceTagsRequest = listKeyPoliciesRequest;
 
 const listResourceTagsResponse: StructureShape = {
   type: 'structure',
@@ -2342,17 +2269,9 @@ const revokeGrantRequest: StructureShape = {
   required: ['KeyId', 'GrantId'],
 };
 
-const rotateKeyOnDemandRequest: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: ['KeyId'],
-};
+const rotateKeyOnDemandRequest = cancelKeyDeletionRequest;
 
-const rotateKeyOnDemandResponse: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType },
-  required: [],
-};
+const rotateKeyOnDemandResponse = cancelKeyDeletionResponse;
 
 const scheduleKeyDeletionRequest: StructureShape = {
   type: 'structure',
@@ -2407,11 +2326,7 @@ const untagResourceRequest: StructureShape = {
   required: ['KeyId', 'TagKeys'],
 };
 
-const updateAliasRequest: StructureShape = {
-  type: 'structure',
-  members: { AliasName: aliasNameType, TargetKeyId: keyIdType },
-  required: ['AliasName', 'TargetKeyId'],
-};
+const updateAliasRequest = createAliasRequest;
 
 const updateCustomKeyStoreRequest: StructureShape = {
   type: 'structure',
@@ -2430,7 +2345,7 @@ const updateCustomKeyStoreRequest: StructureShape = {
   required: ['CustomKeyStoreId'],
 };
 
-const updateCustomKeyStoreResponse: StructureShape = { type: 'structure', members: {}, required: [] };
+const updateCustomKeyStoreResponse = connectCustomKeyStoreResponse;
 
 const updateKeyDescriptionRequest: StructureShape = {
   type: 'structure',

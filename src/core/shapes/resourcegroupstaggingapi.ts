@@ -90,9 +90,7 @@ export interface UntagResourcesInput {
   readonly TagKeys: readonly string[];
 }
 
-export interface UntagResourcesOutput {
-  readonly FailedResourcesMap?: Readonly<Record<string, FailureInfo>> | undefined;
-}
+export type UntagResourcesOutput = TagResourcesOutput;
 
 const excludeCompliantResources: Shape = { type: 'boolean' };
 
@@ -242,11 +240,7 @@ const untagResourcesInput: StructureShape = {
   required: ['ResourceARNList', 'TagKeys'],
 };
 
-const untagResourcesOutput: StructureShape = {
-  type: 'structure',
-  members: { FailedResourcesMap: failedResourcesMap },
-  required: [],
-};
+const untagResourcesOutput = tagResourcesOutput;
 
 export const operations = {
   GetResources: { name: 'GetResources', input: getResourcesInput, output: getResourcesOutput },
