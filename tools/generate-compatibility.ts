@@ -11,14 +11,14 @@ import { metadata, operations } from '../src/core/shapes/kms.ts';
 import type { OperationModel } from '../src/core/shapes/operation-model.ts';
 import { metadata as tagging } from '../src/core/shapes/resourcegroupstaggingapi.ts';
 import { metadata as sts, operations as stsOperations } from '../src/core/shapes/sts.ts';
-import { operationTable as hsmTable } from '../src/services/cloudhsm/operation-table.ts';
+import { operationTable as hsmTable } from '../src/services/cloudhsm/operations/index.ts';
 import { operationTable as iamTable } from '../src/services/iam/operation-table.ts';
-import { operationTable } from '../src/services/kms/operation-table.ts';
+import { operationTable } from '../src/services/kms/operations/index.ts';
 import { wrappingAlgorithms, wrappingKeySpecs } from '../src/services/kms/rules/import.ts';
 import type { S3Operation } from '../src/services/s3/operation.ts';
 import { operationTable as s3Operations } from '../src/services/s3/operation-table.ts';
 import { refusedSettings } from '../src/services/s3/operations/refused-settings.ts';
-import { operationTable as stsTable } from '../src/services/sts/operation-table.ts';
+import { operationTable as stsTable } from '../src/services/sts/operations/index.ts';
 import { conditionKeyGaps } from './condition-key-gaps.ts';
 
 const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');

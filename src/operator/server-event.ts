@@ -5,7 +5,7 @@ import type { Clock } from '../core/clock.ts';
 import type { Region } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../platform/audit/contract.ts';
-import { OPERATOR_ACCOUNT } from './operation.ts';
+import { OPERATOR_ACCOUNT } from '../platform/service/operator/operation.ts';
 import { OPERATOR_EVENTS } from './service.ts';
 
 export interface EventParts {

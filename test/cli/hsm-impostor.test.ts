@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
 import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
-import { listHsmClusters } from '../../src/operator/operations/list-hsm-clusters.ts';
+import { listHsmClusters } from '../../src/services/cloudhsm/operator/list-hsm-clusters.ts';
 import type { ClusterEntry } from '../../src/services/cloudhsm/directory.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
-import { operationTable } from '../../src/services/kms/operation-table.ts';
+import { operationTable } from '../../src/services/kms/operations/index.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { oaep } from '../support/wrapping.ts';
 import { answering, checkReply, type Fields, uuid } from './answers.ts';

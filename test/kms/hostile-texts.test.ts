@@ -5,8 +5,8 @@ import type { ServiceError } from '../../src/core/errors.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { operations as cloudHsmShapes } from '../../src/core/shapes/cloudhsmv2.ts';
 import { operations as kmsShapes } from '../../src/core/shapes/kms.ts';
-import { operationTable as cloudHsmOperations } from '../../src/services/cloudhsm/operation-table.ts';
-import { operationTable as kmsOperations } from '../../src/services/kms/operation-table.ts';
+import { operationTable as cloudHsmOperations } from '../../src/services/cloudhsm/operations/index.ts';
+import { operationTable as kmsOperations } from '../../src/services/kms/operations/index.ts';
 import { startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 

@@ -4,7 +4,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { type KeySpecRow, keySpecs, supportedSpec } from '../../src/core/key-specs.ts';
 import type { KeySpec } from '../../src/core/shapes/kms.ts';
-import { operationTable } from '../../src/services/kms/operation-table.ts';
+import { operationTable } from '../../src/services/kms/operations/index.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { importing } from './importing.ts';
 

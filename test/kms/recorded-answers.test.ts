@@ -9,7 +9,7 @@ import { operations } from '../../src/core/shapes/kms.ts';
 import type { OperationModel } from '../../src/core/shapes/operation-model.ts';
 import { compileDecoder } from '../../src/platform/api/json/decode.ts';
 import { compileEncoder } from '../../src/platform/api/json/encode.ts';
-import { operationTable } from '../../src/services/kms/operation-table.ts';
+import { operationTable } from '../../src/services/kms/operations/index.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { neededFor, Situation } from './recorded.ts';
 

@@ -9,7 +9,7 @@ import {
   ImportKeyMaterialCommand,
 } from '@aws-sdk/client-kms';
 import { erasureFailedPath, storePath } from '../../src/operator/data-files.ts';
-import { wrapMaterial } from '../../src/operator/init/key-material.ts';
+import { wrapMaterial } from '../../src/services/kms/init-material.ts';
 import { createEraser } from '../../src/platform/database/eraser.ts';
 import { kmsClient } from '../clients/environment.ts';
 import { lockholm } from '../support/command-line.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { EnforcedPolicies } from '../../src/operator/operations/enforce-policies.ts';
+import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { startServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';

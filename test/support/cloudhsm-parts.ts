@@ -24,7 +24,7 @@ import { JobRunner } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
-import { bindCloudHsm, cloudHsmJobs } from '../../src/server/front/cloudhsm.ts';
+import { bindCloudHsm, cloudHsmJobs } from '../../src/services/cloudhsm/start.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
 import { cloudHsmService } from '../../src/services/cloudhsm/service.ts';
 import { ADMIN, HSM_PORT, SUBNETS, waitFor, ZONES } from './cloudhsm.ts';

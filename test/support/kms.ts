@@ -19,12 +19,12 @@ import { JobRunner } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/server/front/key-stores.ts';
-import { bindKms, kmsJobs } from '../../src/server/front/kms.ts';
-import { serviceEvents } from '../../src/server/front/service-events.ts';
+import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/services/kms/key-stores/start.ts';
+import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
+import { serviceEvents } from '../../src/platform/service/events.ts';
 import type { StoreParts } from '../../src/services/kms/key-stores/cloudhsm/stores.ts';
 import type { Kms } from '../../src/services/kms/kms.ts';
-import { kmsService } from '../../src/services/kms/service.ts';
+import { kmsService } from '../../src/services/kms/behaviour.ts';
 import { startEngines } from './engines.ts';
 
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account');

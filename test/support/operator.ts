@@ -11,7 +11,7 @@ import { assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { EngineWatch } from '../../src/operator/engine-watch.ts';
-import { OPERATOR_ACCOUNT } from '../../src/operator/operation.ts';
+import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import type { OperatorParts } from '../../src/operator/parts.ts';
 import type { EventParts } from '../../src/operator/server-event.ts';
 import { operatorService } from '../../src/operator/service.ts';

@@ -1,5 +1,5 @@
 /** Describes which keys of HSM clusters are in a backup of the server, and which are missing. */
-import type { ShownSavedCluster } from '../../operator/operations/saved-clusters.ts';
+import type { ShownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
 
 /** Names the HSM keys that the backup lacks. The text is empty if none are missing. */
 export const missingInBackup = (clusters: readonly ShownSavedCluster[] = []): readonly string[] =>

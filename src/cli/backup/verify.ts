@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { checkBackup } from '../../operator/backup/check.ts';
 import { damagedBackup } from '../../operator/backup/errors.ts';
 import type { Manifest } from '../../operator/backup/manifest.ts';
-import { shownSavedCluster } from '../../operator/operations/saved-clusters.ts';
+import { shownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
 import { printFacts, printJson } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { percent, progressLine, readableSize } from '../progress.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { BackedUpClusters } from '../../operator/operations/back-up-hsm-clusters.ts';
-import type { ShownSavedCluster } from '../../operator/operations/saved-clusters.ts';
+import type { BackedUpClusters } from '../../services/cloudhsm/operator/back-up-hsm-clusters.ts';
+import type { ShownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
-import type { HsmClusters } from '../../operator/operations/list-hsm-clusters.ts';
+import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { parsePath } from '../path-argument.ts';

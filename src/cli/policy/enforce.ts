@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { EnforcedPolicies } from '../../operator/operations/enforce-policies.ts';
+import type { EnforcedPolicies } from '../../services/kms/operator/enforce-policies.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ListedKeyAccess } from '../../operator/operations/list-key-access.ts';
+import type { ListedKeyAccess } from '../../services/kms/operator/list-key-access.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';

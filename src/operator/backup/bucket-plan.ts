@@ -6,7 +6,7 @@
 import type { JsonObject } from '../../core/json.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
-import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
+import { S3_PRINCIPAL } from '../../platform/service/data-keys.ts';
 import {
   blockOf,
   blockOfBucket,

@@ -9,7 +9,7 @@ import type { Journal, JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { S3_PRINCIPAL } from '../../services/s3/envelope/kms-keys.ts';
+import { S3_PRINCIPAL } from '../../platform/service/data-keys.ts';
 import { type ObjectLock, parseMode } from '../../services/s3/model/lock.ts';
 import { objectArn } from '../../services/s3/model/names.ts';
 import { getBucket } from '../../services/s3/model/rows.ts';

@@ -12,8 +12,8 @@ import { type TableName, tables } from '../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges, untypedTable } from '../../platform/database/table.ts';
 import { InitError } from '../init/error.ts';
-import { operatorOperation } from '../operation.ts';
-import { structure } from '../shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { structure } from '../../platform/service/operator/shapes.ts';
 
 export interface ResetParts {
   readonly rows: Rows;

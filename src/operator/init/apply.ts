@@ -6,13 +6,13 @@ import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, type Region } from '../../core/ids.ts';
 import { FIRST_ACCOUNT } from '../../platform/auth/accounts.ts';
-import { applyBucket, applyObject } from './buckets.ts';
-import { InitCalls, type InitCallsParts } from './calls.ts';
+import { applyBucket, applyObject } from '../../services/s3/init.ts';
+import { InitCalls, type InitCallsParts } from '../../platform/service/init/calls.ts';
 import { InitError } from './error.ts';
 import type { InitPart, InitPath } from './file.ts';
-import type { InitHistory } from './history.ts';
-import { applyPolicy, applyRole, applyUser } from './identities.ts';
-import { applyKey } from './keys.ts';
+import type { InitHistory } from '../../platform/service/init/history.ts';
+import { applyPolicy, applyRole, applyUser } from '../../services/iam/init.ts';
+import { applyKey } from '../../services/kms/init.ts';
 
 export interface InitParts extends InitCallsParts {
   /** Whether the server runs with `--dev`, which lets a file choose the ids of keys and access keys. */

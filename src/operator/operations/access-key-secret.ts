@@ -1,6 +1,6 @@
 /** A new access key as its creation answers it: the only time that its secret is seen. */
 import type { NewAccessKey } from '../../platform/auth/access-keys.ts';
-import { accessKeyId, structure, type ValueOf } from '../shapes.ts';
+import { accessKeyId, structure, type ValueOf } from '../../platform/service/operator/shapes.ts';
 
 /** A new access key in the response that creates it. This is the only time that its secret is revealed. */
 export const accessKeySecret = structure({

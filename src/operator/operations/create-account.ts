@@ -4,9 +4,9 @@ import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../co
 import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
 import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { OPERATOR_ACCOUNT, operatorOperation } from '../operation.ts';
+import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
-import { accountId, displayName, structure, text } from '../shapes.ts';
+import { accountId, displayName, structure, text } from '../../platform/service/operator/shapes.ts';
 import { accessKeySecret, secretOf } from './access-key-secret.ts';
 
 /**

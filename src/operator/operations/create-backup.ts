@@ -3,8 +3,8 @@ import { ServiceError, validationError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Backups } from '../backup/backups.ts';
 import { BackupError } from '../backup/errors.ts';
-import { operatorOperation } from '../operation.ts';
-import { structure, text } from '../shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { structure, text } from '../../platform/service/operator/shapes.ts';
 
 export interface BackupOperationParts {
   readonly backups: Backups;

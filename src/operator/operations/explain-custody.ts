@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
 import type { Explanation, Reporter } from '../../custody/report/reporter.ts';
-import { operatorOperation } from '../operation.ts';
-import { flag, listOf, structure, text, type ValueOf } from '../shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { flag, listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import { refuseUnknown, subject } from './report-custody.ts';
 
 export type CustodyExplanation = ValueOf<typeof output>;

@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
-import { operatorOperation } from '../operation.ts';
-import { listOf, structure, text, type ValueOf } from '../shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 
 /** The changed settings, named as in the settings file, or the reason why the reload was refused without effect. */
 export type ReloadOutcome =

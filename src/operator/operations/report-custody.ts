@@ -4,8 +4,8 @@ import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import { SubjectError } from '../../custody/report/found-subject.ts';
 import { packReport } from '../../custody/report/packed.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
-import { operatorOperation } from '../operation.ts';
-import { flag, structure, text } from '../shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { flag, structure, text } from '../../platform/service/operator/shapes.ts';
 
 /** Subjects per page. A page takes well under a second, because equivalent subjects are evaluated only once. */
 const PAGE = 200;

@@ -4,8 +4,8 @@ import { ServiceError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 import { rotationStatus, scheduleRotation } from '../domain-keys/rotation.ts';
-import { operatorOperation } from '../operation.ts';
-import { count, structure } from '../shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { count, structure } from '../../platform/service/operator/shapes.ts';
 
 export interface DomainOperationParts {
   readonly domain: Domain;

@@ -18,7 +18,7 @@ import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
 import { recordExports } from '../../services/cloudhsm/cluster/exports.ts';
 import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
 import type { Settings } from '../settings/settings.ts';
-import { DESTROY, ERASE, EXPIRE } from './kms.ts';
+import { DESTROY, ERASE, EXPIRE } from '../../services/kms/start.ts';
 import type { Services } from './services.ts';
 import type { StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';

@@ -3,7 +3,7 @@ import type { Service } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import { applyInit } from '../../operator/init/apply.ts';
 import { readInit } from '../../operator/init/file.ts';
-import { noHistory, storedHistory } from '../../operator/init/history.ts';
+import { noHistory, storedHistory } from '../../platform/service/init/history.ts';
 import type { Pipeline } from '../../platform/api/pipeline.ts';
 import { bindOperations } from '../../platform/api/services.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';

@@ -11,9 +11,9 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { CloudHsm } from '../../services/cloudhsm/cloudhsm.ts';
 import type { StoreParts } from '../../services/kms/key-stores/cloudhsm/stores.ts';
 import type { Kms } from '../../services/kms/kms.ts';
-import { cloudHsmJobs } from './cloudhsm.ts';
-import { keyStoreJobs } from './key-stores.ts';
-import { kmsJobs } from './kms.ts';
+import { cloudHsmJobs } from '../../services/cloudhsm/start.ts';
+import { keyStoreJobs } from '../../services/kms/key-stores/start.ts';
+import { kmsJobs } from '../../services/kms/start.ts';
 
 export interface JobParts {
   readonly rows: Rows;

@@ -5,7 +5,7 @@ import type { Clock } from '../../core/clock.ts';
 import { assertDefined, parseRegion } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
-import { OPERATOR_ACCOUNT } from '../../operator/operation.ts';
+import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { openAudit } from '../../platform/audit/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';

@@ -7,7 +7,7 @@ import type { Pipeline } from '../../platform/api/pipeline.ts';
 import { type BoundOperation, bindOperations, type Fields } from '../../platform/api/services.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Kms } from '../../services/kms/kms.ts';
-import type { S3Input } from '../../services/s3/service.ts';
+import type { S3Input } from '../../services/s3/behaviour.ts';
 import { bucketSource } from '../../services/tagging/buckets.ts';
 import { distinctTagsCache } from '../../services/tagging/distinct-tags.ts';
 import { keySource } from '../../services/tagging/keys.ts';
@@ -18,7 +18,7 @@ export interface TaggingParts {
   readonly rows: Rows;
   readonly kms: Kms;
   readonly kmsService: Service;
-  /** Changes the tags of buckets (services/s3/service.ts, `s3TagChanges`). */
+  /** Changes the tags of buckets (services/s3/behaviour.ts, `s3TagChanges`). */
   readonly bucketTags: Service;
 }
 

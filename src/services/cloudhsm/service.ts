@@ -17,7 +17,7 @@ import { requireCluster } from './clusters.ts';
 import { notSupported } from './errors.ts';
 import type { OperationRow, Tagged } from './handler.ts';
 import { backupArn, clusterArn } from './ids.ts';
-import { operationTable } from './operation-table.ts';
+import { operationTable } from './operations/index.ts';
 
 type Input = Readonly<Record<string, Json>>;
 type Built<Resolved> = Operation<Input, unknown, Resolved, RowsChange>;

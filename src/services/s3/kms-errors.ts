@@ -1,7 +1,7 @@
 /** Translates KMS errors into the errors that S3 returns for them. */
 import { ServiceError } from '../../core/errors.ts';
 import { RestXmlError } from '../../platform/api/rest-xml/error.ts';
-import type { InvokeKms } from './envelope/kms-keys.ts';
+import type { InvokeKms } from '../../platform/service/data-keys.ts';
 import { accessDenied, invalidArgument } from './errors.ts';
 
 /** These errors are not specific to KMS, and pass through unchanged. */

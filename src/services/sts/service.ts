@@ -7,7 +7,7 @@ import { serviceOperations } from '../../core/service-operations.ts';
 import type { OperationModel } from '../../core/shapes/operation-model.ts';
 import { type AssumeRoleResponse, operations as model } from '../../core/shapes/sts.ts';
 import type { SigV4Policy } from '../../platform/auth/sigv4/verifier.ts';
-import { operationTable, type StsRow } from './operation-table.ts';
+import { operationTable, type StsRow } from './operations/index.ts';
 import type { Sts, StsCall } from './sts.ts';
 
 /** STS accepts presigned URLs, because Kubernetes and Vault use a presigned GetCallerIdentity as proof of identity. */

@@ -1,4 +1,4 @@
-import type { BackedUpClusters } from '../../../operator/operations/back-up-hsm-clusters.ts';
+import type { BackedUpClusters } from '../../../services/cloudhsm/operator/back-up-hsm-clusters.ts';
 import { callOperator } from '../../operator-client.ts';
 
 export interface NewBackup {

@@ -6,7 +6,7 @@ import { LruCache, MIB } from '../../../core/lru-cache.ts';
 import { takeRandom } from '../../../core/random-pool.ts';
 import type { ObjectBinding } from './binding.ts';
 import { BucketKey } from './bucket-key.ts';
-import type { KmsKeys } from './kms-keys.ts';
+import type { KmsKeys } from '../../../platform/service/data-keys.ts';
 import { altered } from './object-errors.ts';
 import { ObjectKey } from './object-key.ts';
 import type { S3Roots } from './s3-root.ts';

@@ -35,7 +35,7 @@ import {
   type RequestTarget,
   type S3Request,
 } from '../operations/shared/request.ts';
-import type { S3Input } from '../service.ts';
+import type { S3Input } from '../behaviour.ts';
 import { AnonymousAccess } from './anonymous-access.ts';
 import { BucketCors } from './bucket-cors.ts';
 import { clientErrorOf } from './client-errors.ts';

@@ -6,7 +6,7 @@ import type {
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { cannotCall, invalid } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 import { findRole, trustTarget } from './assume-role.ts';
 
 /** Seconds. */

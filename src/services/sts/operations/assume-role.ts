@@ -7,7 +7,7 @@ import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
 import { globalTagKey } from '../../iam/conditions.ts';
 import { cannotCall, invalid, invalidParameter, refuseMfa } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 import type { StsCall } from '../sts.ts';
 
 /** Seconds. */

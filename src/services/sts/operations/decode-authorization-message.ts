@@ -5,7 +5,7 @@ import type {
 } from '../../../core/shapes/sts.ts';
 import { type DecisionExplanation, explainDecision } from '../../../platform/audit/decision-explanation.ts';
 import { invalidAuthorizationMessage } from '../errors.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 
 /**
  * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages, here or on

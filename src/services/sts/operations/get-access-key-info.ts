@@ -1,7 +1,7 @@
 import type { GetAccessKeyInfoRequest, GetAccessKeyInfoResponse } from '../../../core/shapes/sts.ts';
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import { invalid } from '../errors.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 
 /** STS API reference, "GetAccessKeyInfo". Returns the account of a long-term access key, even an inactive one. */
 export const getAccessKeyInfo: StsRow<GetAccessKeyInfoRequest, GetAccessKeyInfoResponse, null> = {

@@ -1,5 +1,5 @@
 import type { GetCallerIdentityResponse } from '../../../core/shapes/sts.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 
 /** STS API reference, "GetCallerIdentity". Any authenticated caller may use it, regardless of policies. */
 export const getCallerIdentity: StsRow<unknown, GetCallerIdentityResponse, null> = {

@@ -2,7 +2,7 @@ import type { GetFederationTokenRequest, GetFederationTokenResponse } from '../.
 import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
 import { cannotCall } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 
 /** Seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;

@@ -1,7 +1,7 @@
 import type { GetSessionTokenRequest, GetSessionTokenResponse } from '../../../core/shapes/sts.ts';
 import { cannotCall, refuseMfa } from '../errors.ts';
 import { createSession } from '../new-session.ts';
-import type { StsRow } from '../operation-table.ts';
+import type { StsRow } from './index.ts';
 
 /** Seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;

@@ -1,0 +1,24 @@
+/** What init files did at earlier starts: empty rows of table `setting` (docs/formats/store.md). */
+import type { Rows } from '../../database/rows-contract.ts';
+import { defineTable } from '../../database/table.ts';
+
+const stepTable = defineTable<Record<string, never>>({ name: 'setting' });
+
+export interface InitHistory {
+  has(step: string): Promise<boolean>;
+  add(step: string): Promise<void>;
+}
+
+/** The history of a `--dev` server, where a reset must be able to repeat every step. */
+export const noHistory: InitHistory = { has: async () => false, add: async () => undefined };
+
+export function storedHistory(rows: Rows): InitHistory {
+  const has = async (step: string) => (await rows.get(stepTable, `init/${step}`)) !== undefined;
+  return {
+    has,
+    async add(step) {
+      if (await has(step)) return;
+      await rows.commit(stepTable.insert(`init/${step}`, {}));
+    },
+  };
+}

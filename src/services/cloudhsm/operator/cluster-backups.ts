@@ -1,0 +1,189 @@
+/**
+ * Adds HSM clusters to a backup of the server. Keys leave HSMs only in cluster backups, which only HSMs can decrypt. So
+ * each cluster is backed up first, and its newest backup is copied.
+ */
+
+import type { AccountRegion } from '../../../core/ids.ts';
+import { errorOrigin, type Log } from '../../../engine/protocol/log.ts';
+import { HsmError } from '../../../hsm/protocol/errors.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { type BackupRecord, hsmBackupTable } from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
+import { changesOf } from '../cluster/backup-jobs.ts';
+import type { ClusterRecord } from '../cluster.ts';
+import { accountRegionPrefix, keyTable } from '../../kms/key.ts';
+import type { KeyStores } from '../../kms/key-stores.ts';
+
+/** The state of one cluster's keys and of its newest backup. */
+export interface SavedCluster extends AccountRegion {
+  readonly id: string;
+  /** Absent if the cluster has no backup. `created` is in milliseconds since the epoch. */
+  readonly backup?: { readonly id: string; readonly created: number };
+  /** Its HSMs and their backups are on another machine than the server. */
+  readonly elsewhere: boolean;
+  /** Why the cluster cannot be backed up now, and what to do. */
+  readonly problem?: string;
+  /** Users or keys in its HSMs changed since its newest backup. */
+  readonly changed: boolean;
+  /** The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids. */
+  readonly missingKeys: number;
+  readonly firstMissingKeys: readonly string[];
+}
+
+export interface MadeBackups {
+  /**
+   * The backups to copy, newest first: the newest of each cluster, those that never expire, and the source backups of
+   * clusters that have none of their own.
+   */
+  readonly backups: readonly BackupRecord[];
+  /** The remaining backups, used as fallbacks if a cluster's newest backup is damaged. */
+  readonly older: readonly BackupRecord[];
+  /** Why a cluster could not be backed up, keyed by cluster id. */
+  readonly problems: ReadonlyMap<string, string>;
+}
+
+export interface ClusterBackupsParts {
+  readonly cloudHsm: CloudHsm;
+  readonly keyStores: KeyStores;
+  readonly log: Log;
+}
+
+export interface MakeOptions {
+  /** The id of the only cluster to back up. Default: all active clusters. */
+  readonly only?: string;
+  readonly signal?: AbortSignal;
+  /** Called before each cluster with the number of clusters done and the total. */
+  readonly progress?: (done: number, total: number) => void;
+}
+
+/** The manifest and the record of a backup must each fit into a message to the engine, which has at most 1 MiB. */
+const MAX_RECORDED = 100;
+
+/** Backs up HSM clusters, and reports which of their keys are not backed up. */
+export class ClusterBackups {
+  readonly #parts: ClusterBackupsParts;
+  constructor(parts: ClusterBackupsParts) {
+    this.#parts = parts;
+  }
+
+  /** Backs up the clusters one at a time. A failure is recorded in `problems` and does not stop the others. */
+  async make({ only, signal, progress }: MakeOptions = {}): Promise<MadeBackups> {
+    const clusters = await this.#clusters(({ id, state, hsms }) =>
+      only === undefined ? state === 'ACTIVE' && hsms.length > 0 : id === only && state !== 'DELETED',
+    );
+    const problems = new Map<string, string>();
+    for (const [done, cluster] of clusters.entries()) {
+      signal?.throwIfAborted();
+      progress?.(done, clusters.length);
+      const problem = await this.#backUp(cluster);
+      if (problem !== undefined) problems.set(cluster.id, problem);
+    }
+    const ready = await this.#ready();
+    const newest = newestOf(ready);
+    const wanted = new Set([...newest.values()].map(({ id }) => id));
+    // A cluster without a backup of its own can be restored from the one that it was created from.
+    for (const { id, sourceBackupId, hsms } of await this.#clusters())
+      if (!newest.has(id))
+        for (const source of [sourceBackupId, ...hsms.map(({ backupId }) => backupId)])
+          if (source !== undefined) wanted.add(source);
+    const isWanted = ({ id, neverExpires }: BackupRecord) => neverExpires || wanted.has(id);
+    return {
+      backups: ready.filter(isWanted),
+      older: ready.filter((backup) => !isWanted(backup)),
+      problems,
+    };
+  }
+
+  /**
+   * Returns the backup state of each cluster. `made` is the result of a backup that just ran. Without it, missing keys
+   * are searched for only in clusters that have changed.
+   */
+  async describe(made?: Pick<MadeBackups, 'backups' | 'problems'>): Promise<readonly SavedCluster[]> {
+    const newest = newestOf(made?.backups ?? (await this.#ready()));
+    // Deleted clusters count too, because they can be restored from their backups.
+    const clusters = await this.#clusters(({ id, state }) => state !== 'DELETED' || made?.problems.has(id));
+    return Promise.all(
+      clusters.map(async (cluster): Promise<SavedCluster> => {
+        const { account, region, id, elsewhere } = cluster;
+        const backup = newest.get(id);
+        const problem = made === undefined ? this.#problem(cluster) : made.problems.get(id);
+        const changed = await this.#hasChanged(cluster, backup);
+        const missing = made === undefined && !changed ? [] : await this.#keysSince(cluster, backup);
+        return {
+          account,
+          region,
+          id,
+          ...(backup && { backup: { id: backup.id, created: backup.created } }),
+          elsewhere: elsewhere !== undefined,
+          ...(problem !== undefined && { problem }),
+          changed,
+          missingKeys: missing.length,
+          firstMissingKeys: made === undefined ? missing : missing.slice(0, MAX_RECORDED),
+        };
+      }),
+    );
+  }
+
+  /** Returns why the cluster cannot be backed up. An inactive or empty cluster has nothing new to back up. */
+  #problem(cluster: ClusterRecord): string | undefined {
+    const hasHsms = cluster.state === 'ACTIVE' && cluster.hsms.length > 0;
+    return hasHsms ? backupProblem(cluster, this.#parts.cloudHsm.host) : undefined;
+  }
+
+  async #backUp(cluster: ClusterRecord): Promise<string | undefined> {
+    try {
+      await backUpNow(cluster, this.#parts.cloudHsm);
+      return undefined;
+    } catch (error) {
+      if (error instanceof HsmError) return error.message;
+      this.#parts.log('cluster-not-backed-up', { cluster: cluster.id, ...errorOrigin(error) });
+      return 'An internal error; the log has more.';
+    }
+  }
+
+  async #clusters(
+    which: (cluster: ClusterRecord) => boolean | undefined = ({ state }) => state !== 'DELETED',
+  ): Promise<readonly ClusterRecord[]> {
+    const all = await Array.fromAsync(this.#parts.cloudHsm.clusters.everywhere(), ({ value }) => value);
+    return all.filter(which);
+  }
+
+  /** Newest first. */
+  async #ready(): Promise<readonly BackupRecord[]> {
+    const rows = scanAll(this.#parts.cloudHsm.rows, hsmBackupTable, '');
+    const all = await Array.fromAsync(rows, ({ value }) => value);
+    return all.filter(({ state }) => state === 'READY').sort((a, b) => b.created - a.created);
+  }
+
+  async #hasChanged({ state, hsms }: ClusterRecord, backup: BackupRecord | undefined): Promise<boolean> {
+    if (state !== 'ACTIVE') return false;
+    const held = backup?.content?.changes ?? {};
+    const changes = await changesOf(hsms, this.#parts.cloudHsm);
+    return Object.entries(changes).some(([id, made]) => made > (held[id] ?? 0));
+  }
+
+  /** Returns the ids of KMS keys that were created in the HSMs after the backup started. */
+  async #keysSince(cluster: ClusterRecord, backup: BackupRecord | undefined): Promise<readonly string[]> {
+    const stores = (await this.#parts.keyStores.all(cluster)).filter(
+      ({ value }) => value.clusterId === cluster.id,
+    );
+    if (stores.length === 0) return [];
+    const ids = new Set(stores.map(({ value }) => value.id));
+    const keys = scanAll(this.#parts.cloudHsm.rows, keyTable, accountRegionPrefix(cluster));
+    const missing: string[] = [];
+    for await (const { value } of keys) {
+      const { inStore, created, id } = value;
+      if (inStore === undefined || !ids.has(inStore.id)) continue;
+      if (backup === undefined || (inStore.heldSince ?? created) >= backup.created) missing.push(id);
+    }
+    return missing;
+  }
+}
+
+/** Returns the newest backup of each cluster, keyed by its id. `backups` begin with the newest. */
+function newestOf(backups: readonly BackupRecord[]): ReadonlyMap<string, BackupRecord> {
+  const newest = new Map<string, BackupRecord>();
+  for (const backup of backups) if (!newest.has(backup.clusterId)) newest.set(backup.clusterId, backup);
+  return newest;
+}

@@ -1,0 +1,137 @@
+/** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
+
+import { addressText } from '../../../hsm/client/address.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { clusterState, isUsable } from '../cluster/describe.ts';
+import { hsmCommand } from '../cluster/hsm-command.ts';
+import { hsmProblem } from '../cluster/hsm-problem.ts';
+import type { ClusterRecord, HsmRecord } from '../cluster.ts';
+import { addressOf } from '../rules/addresses.ts';
+import type { KeyStoreRecord } from '../../kms/key-store.ts';
+import type { KeyStores } from '../../kms/key-stores.ts';
+import type { ClusterBackups } from './cluster-backups.ts';
+import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import { savedClusterMembers, shownSavedCluster } from './saved-clusters.ts';
+
+const advice = {
+  /** The problem. Absent if there is none. */
+  Problem: text,
+  /** The command that fixes the problem, if there is one. */
+  Command: text,
+} as const;
+const adviceShape = structure(advice, ['Problem', 'Command']);
+const hsm = structure(
+  {
+    HsmId: text,
+    Address: text,
+    /** As the HSM reports it; `unknown` while it does not run. */
+    State: text,
+    ...advice,
+  },
+  ['Problem', 'Command'],
+);
+const cluster = structure(
+  {
+    ...savedClusterMembers,
+    /** As DescribeClusters shows it. */
+    State: text,
+    /** `attended` or `unattended`. */
+    Start: text,
+    Hsms: listOf(hsm),
+  },
+  ['HsmBackupId', 'HsmBackupCreated', 'Problem'],
+);
+const keyStore = structure(
+  {
+    CustomKeyStoreId: text,
+    CustomKeyStoreName: text,
+    AccountId: text,
+    Region: text,
+    ClusterId: text,
+    ConnectionState: text,
+    /** Whether its KMS keys can be used now. */
+    Usable: flag,
+    ...advice,
+  },
+  ['Problem', 'Command'],
+);
+export const hsmStatusMembers = { HsmClusters: listOf(cluster), KeyStores: listOf(keyStore) } as const;
+const hsmStatusShape = structure(hsmStatusMembers);
+
+export type HsmStatus = ValueOf<typeof hsmStatusShape>;
+export type ShownCluster = ValueOf<typeof cluster>;
+export type ShownKeyStore = ValueOf<typeof keyStore>;
+type ShownHsm = ValueOf<typeof hsm>;
+type Advice = ValueOf<typeof adviceShape>;
+
+export interface HsmStatusParts {
+  readonly cloudHsm: CloudHsm;
+  readonly keyStores: KeyStores;
+  readonly clusterBackups: ClusterBackups;
+}
+
+/** Returns the state of the clusters and custom key stores of all accounts. Deleted clusters are omitted. */
+export async function hsmStatus({ cloudHsm, keyStores, clusterBackups }: HsmStatusParts): Promise<HsmStatus> {
+  const rows = await Array.fromAsync(cloudHsm.clusters.everywhere(), ({ value }) => value);
+  const clusters = new Map(rows.map((value) => [value.id, value]));
+  const stores = await Array.fromAsync(keyStores.everywhere(), ({ value }) => value);
+  return {
+    HsmClusters: (await clusterBackups.describe()).flatMap((saved) => {
+      const found = clusters.get(saved.id);
+      return found === undefined ? [] : [{ ...shownSavedCluster(saved), ...shownCluster(found, cloudHsm) }];
+    }),
+    KeyStores: stores.map((store) => shownKeyStore(store, clusters.get(store.clusterId), cloudHsm)),
+  };
+}
+
+const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
+  State: clusterState(of, parts.host).State,
+  Start: of.start,
+  Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
+});
+
+function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {
+  const problem = hsmProblem(of, each, parts.host);
+  const command = hsmCommand(of, each, parts);
+  return {
+    HsmId: each.id,
+    Address: addressText(addressOf(each, parts)),
+    State: parts.host.state(each.id) ?? 'unknown',
+    ...(problem !== undefined && { Problem: problem }),
+    ...(command !== undefined && { Command: command }),
+  };
+}
+
+function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, parts: CloudHsm): ShownKeyStore {
+  const isServed = of?.hsms.some((each) => isUsable(each, parts.host)) ?? false;
+  return {
+    CustomKeyStoreId: store.id,
+    CustomKeyStoreName: store.name,
+    AccountId: store.account,
+    Region: store.region,
+    ClusterId: store.clusterId,
+    ConnectionState: store.state,
+    Usable: store.state === 'CONNECTED' && isServed,
+    ...storeAdvice(store, of, isServed, parts),
+  };
+}
+
+/** A disconnected store needs no advice, because a user disconnected it on purpose. */
+function storeAdvice(
+  { id, region, state, error }: KeyStoreRecord,
+  of: ClusterRecord | undefined,
+  isServed: boolean,
+  parts: CloudHsm,
+): Advice {
+  if (state === 'FAILED')
+    return {
+      Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/custom-key-store.md for that error code, and connect it.`,
+      Command: `aws kms disconnect-custom-key-store --custom-key-store-id ${id} --region ${region}`,
+    };
+  if (isServed || state === 'DISCONNECTED') return {};
+  const command = of?.hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
+  return {
+    Problem: `No HSM of its cluster is available, so ${state === 'CONNECTED' ? 'its keys cannot be used' : `it stays ${state}`}.`,
+    ...(command !== undefined && { Command: command }),
+  };
+}

@@ -1,0 +1,52 @@
+import type { Operation } from '../../../core/call.ts';
+import { ServiceError } from '../../../core/errors.ts';
+import { Directory } from '../../../platform/auth/directory/directory.ts';
+import { putKey } from '../change.ts';
+import { arnOf } from '../key.ts';
+import { keyAccess } from '../key-access.ts';
+import type { Kms } from '../kms.ts';
+import { defaultKeyPolicy } from '../rules/key-policy.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { structure, text } from '../../../platform/service/operator/shapes.ts';
+import { findNamedKey } from './find-key.ts';
+
+/**
+ * Restores the default policy of a key if no principal can change its policy unconditionally. The event is committed
+ * with the change, and journalled under the account that owns the key.
+ */
+export const resetKeyPolicy = (kms: Kms): Operation =>
+  operatorOperation({
+    name: 'ResetKeyPolicy',
+    input: structure({ Key: text }),
+    output: structure({ KeyArn: text }),
+    readOnly: false,
+    audit: ['Key'],
+    async run({ Key }, call) {
+      const stored = await findNamedKey(Key, kms);
+      const { value: key } = stored;
+      const KeyArn = arnOf(key);
+      call.record.resources.push(KeyArn);
+      if (key.manager === 'AWS')
+        throw new ServiceError(
+          'ValidationException',
+          `${KeyArn} is an AWS managed key, whose policy is fixed.`,
+        );
+      const managers = await keyAccess(key, 'kms:PutKeyPolicy', kms, new Directory(kms.rows));
+      const manager = managers.find(({ Conditions }) => Conditions.length === 0);
+      if (manager !== undefined)
+        throw new ServiceError(
+          'ValidationException',
+          `${manager.Principal} can change the policy of ${KeyArn}, so an operator may not reset it.`,
+        );
+      const policy = defaultKeyPolicy(key.account);
+      await kms.events.commit(putKey(stored, { policy }), {
+        ...kms.events.begin(),
+        account: key.account,
+        region: key.region,
+        name: 'ResetKeyPolicy',
+        resources: [KeyArn],
+        additionalEventData: { operator: call.caller.arn, policy },
+      });
+      return { KeyArn };
+    },
+  });

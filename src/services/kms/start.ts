@@ -1,0 +1,151 @@
+/** Connects KMS with engine, database, journal and timers. */
+import type { Region } from '../../core/ids.ts';
+import type { JsonObject } from '../../core/json.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import {
+  principalArn,
+  principalId,
+  toPrincipalArns,
+  toPrincipalIds,
+} from '../../platform/auth/directory/principal-ids.ts';
+import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { Aliases } from './aliases.ts';
+import { AWS_ROOT } from './attestation/aws-root.ts';
+import { Recipients } from './attestation/recipients.ts';
+import { engineBackend, engineMaterialGenerator } from './backends/engine.ts';
+import { engineImports } from './backends/engine-imports.ts';
+import { selectBackend } from './backends/select.ts';
+import type { ServiceEvents } from './events.ts';
+import { Grants } from './grants.ts';
+import { ImportKeys } from './import-keys.ts';
+import type { KeyRecord } from './key.ts';
+import { KeyQuota } from './key-quota.ts';
+import { Keys } from './keys.ts';
+import type { Kms } from './kms.ts';
+import type { LastUsageReader } from './last-usage.ts';
+import {
+  destroyWhenDue,
+  dropImportKeyWhenDue,
+  expireWhenDue,
+  rotateWhenDue,
+} from './maintenance.ts';
+import { Materials } from './materials.ts';
+import { RequestQuotas } from './request-quotas.ts';
+import type { KeyTimer, Timers } from './timers.ts';
+import { accountRegionOf } from '../../platform/service/job-account-region.ts';
+import { type BoundKeyStores, storeTimers } from './key-stores/start.ts';
+
+export interface KmsParts {
+  readonly rows: Rows;
+  /** Makes deleted data unrecoverable from the store. Concurrent calls share one run. */
+  readonly erase: () => Promise<void>;
+  readonly warn: Kms['warn'];
+  readonly engine: Engine;
+  readonly authorizer: Authorizer;
+  readonly events: ServiceEvents;
+  readonly lastUsage: LastUsageReader;
+  readonly keyStores: BoundKeyStores;
+  /** The root certificates (PEM) that attestation documents must chain to. Default: AWS's. */
+  readonly attestationRoots?: string | undefined;
+  /** The limit of customer managed keys of an account in a Region. */
+  readonly keyQuota: () => number;
+  /** Whether the server accepts requests for the Region. */
+  readonly serves: (region: Region) => boolean;
+  readonly takesChosenIds: boolean;
+  /** Whether AWS's request quotas are enforced. Default: no. */
+  readonly limitsRequests?: () => boolean;
+  /** Starts due jobs soon. */
+  readonly wake: () => void;
+}
+
+const ROTATE = 'rotate-key';
+export const DESTROY = 'destroy-key';
+export const EXPIRE = 'expire-key-material';
+const DROP_IMPORT_KEY = 'drop-import-key';
+export const ERASE = 'erase-deleted';
+
+function timer(kind: string, key: KeyRecord, due: number, more: JsonObject = {}): RowsChange {
+  const payload = { account: key.account, region: key.region, keyId: key.id, ...more };
+  return schedule({ id: key.id, kind, due, payload });
+}
+
+const timers: Timers = {
+  ...storeTimers,
+  rotateAt: (key, due) => timer(ROTATE, key, due),
+  destroyAt: (key, due) => timer(DESTROY, key, due),
+  expireAt: (key, materialId, due) => timer(EXPIRE, key, due, { materialId }),
+  dropImportKeyAt: (key, publicKeyHash, due) => timer(DROP_IMPORT_KEY, key, due, { publicKeyHash }),
+  eraseAt: (due) => schedule({ id: 'store', kind: ERASE, due, payload: {} }),
+};
+
+/** Creates the dependencies that KMS operations and jobs receive. */
+export function bindKms(parts: KmsParts): Kms {
+  const { rows, erase, engine, events, lastUsage, keyStores: bound, serves, wake } = parts;
+  const aliases = new Aliases(rows);
+  const { keyStores } = bound;
+  const imports = engineImports(engine);
+  const directory = new Directory(rows);
+  const envelope: Kms['envelope'] = async (plaintext, recipient) => {
+    const made = await engine.call('envelope', { plaintext, recipient });
+    plaintext.fill(0);
+    return made.envelope;
+  };
+  return {
+    rows,
+    authorizer: parts.authorizer,
+    principals: {
+      toIds: (policy) => toPrincipalIds(directory, policy),
+      toArns: (policy) => toPrincipalArns(directory, policy),
+      idOf: (arn) => principalId(directory, arn),
+      arnOf: (id) => principalArn(directory, id),
+    },
+    takesChosenIds: parts.takesChosenIds,
+    aliases,
+    grants: new Grants(rows),
+    keyQuota: new KeyQuota(rows, aliases, parts.keyQuota),
+    keys: new Keys(rows, aliases, keyStores),
+    materials: new Materials(rows),
+    backend: selectBackend(engineBackend(engine), bound.backend, envelope),
+    generator: engineMaterialGenerator(engine),
+    keyStores,
+    storeBackend: bound.backend,
+    clusters: bound.stores.clusters,
+    serves,
+    wake,
+    imports,
+    importKeys: new ImportKeys(rows, imports, timers),
+    lastUsage,
+    events,
+    timers,
+    requestQuotas: new RequestQuotas(parts.limitsRequests ?? (() => false)),
+    recipients: new Recipients(parts.attestationRoots ?? AWS_ROOT),
+    random: async (length, recipient) =>
+      (await engine.call('random', { length, ...(recipient && { recipient }) })).value,
+    envelope,
+    erase,
+    warn: parts.warn,
+  };
+}
+
+/** Returns the handlers, by job kind, for key rotation, destruction, expiry and erasure. */
+export const kmsJobs = (kms: Kms): Readonly<Record<string, JobHandler>> => ({
+  [ROTATE]: { destructive: false, run: (job) => rotateWhenDue(keyOf(job), kms) },
+  [DESTROY]: { destructive: true, run: (job, { now }) => destroyWhenDue(keyOf(job), now, kms) },
+  [EXPIRE]: {
+    destructive: true,
+    run: (job, { now }) => expireWhenDue({ ...keyOf(job), materialId: textOf(job, 'materialId') }, now, kms),
+  },
+  // Not destructive: an expired import key is useless, and a client can request another one.
+  [DROP_IMPORT_KEY]: {
+    destructive: false,
+    run: (job) => dropImportKeyWhenDue({ ...keyOf(job), publicKeyHash: textOf(job, 'publicKeyHash') }, kms),
+  },
+  [ERASE]: { destructive: false, run: () => kms.erase() },
+});
+
+const keyOf = (job: JobRequest): KeyTimer => ({ ...accountRegionOf(job), keyId: textOf(job, 'keyId') });
+
+const textOf = ({ payload }: JobRequest, name: string): string => String(payload[name]);
