@@ -2,23 +2,22 @@
  * Writes docs/compatibility.md from the service model and the operation table: what is built and what is not.
  *   node tools/generate-compatibility.ts
  */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type KeySpecRow, keySpecs } from '../src/core/key-specs.ts';
 import * as cloudHsm from '../src/core/shapes/cloudhsmv2.ts';
-import { metadata as iam, operations as iamOperations } from '../src/core/shapes/iam.ts';
 import { metadata, operations } from '../src/core/shapes/kms.ts';
 import type { OperationModel } from '../src/core/shapes/operation-model.ts';
 import { metadata as tagging } from '../src/core/shapes/resourcegroupstaggingapi.ts';
-import { metadata as sts, operations as stsOperations } from '../src/core/shapes/sts.ts';
-import { operationTable as hsmTable } from '../src/services/cloudhsm/operations/index.ts';
-import { operationTable as iamTable } from '../src/services/iam/operation-table.ts';
-import { operationTable } from '../src/services/kms/operations/index.ts';
+import type { ServiceDefinition } from '../src/platform/service/definition.ts';
+import { cloudHsmService } from '../src/services/cloudhsm/index.ts';
+import { services } from '../src/services/index.ts';
+import { kmsService } from '../src/services/kms/index.ts';
 import { wrappingAlgorithms, wrappingKeySpecs } from '../src/services/kms/rules/import.ts';
 import type { S3Operation } from '../src/services/s3/operation.ts';
 import { operationTable as s3Operations } from '../src/services/s3/operation-table.ts';
 import { refusedSettings } from '../src/services/s3/operations/refused-settings.ts';
-import { operationTable as stsTable } from '../src/services/sts/operations/index.ts';
 import { conditionKeyGaps } from './condition-key-gaps.ts';
 
 const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');
@@ -26,11 +25,14 @@ const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');
 /** Reports whether a member is for external key stores, which are not supported. */
 const isOfExternalStores = (member: string): boolean => member.startsWith('Xks');
 
-function operationLine([name, { input }]: [string, OperationModel]): string {
-  const row = operationTable[name];
+function operationLine(
+  rows: ServiceDefinition['operations'],
+  [name, { input }]: [string, OperationModel],
+): string {
+  const row = rows.find((each) => each.name === name);
   if (row === undefined) return `| ${name} | no | |`;
   const refused = (member: string): boolean =>
-    row.unsupported?.includes(member) === true || isOfExternalStores(member);
+    (row.accepts !== 'all' && !row.accepts.includes(member)) || isOfExternalStores(member);
   const members = Object.keys(input.members).map((member) =>
     refused(member) ? `~~\`${member}\`~~` : `\`${member}\``,
   );
@@ -46,23 +48,37 @@ function keySpecLine([spec, { algorithms, supported }]: [string, KeySpecRow]): s
 
 const supportLine = ([name, built]: [string, boolean]): string => `| \`${name}\` | ${built ? 'yes' : 'no'} |`;
 
+/** The services whose sections say more than their definitions do. */
+const sections: Readonly<Record<string, () => string>> = {
+  kms: kmsSection,
+  cloudhsm: cloudHsmSection,
+  tagging: taggingSection,
+  s3: s3Section,
+};
+
 /** Returns the Markdown text of the page. */
 export function compatibility(): string {
-  const all = Object.entries<OperationModel>(operations);
-  const built = all.filter(([name]) => operationTable[name] !== undefined);
+  const kmsFirst = new Set([kmsService, ...services]);
   return `# Compatibility
 
-\`npm run generate\` generates this page from the service model and the operation table. A test checks that it is up to
+\`npm run generate\` generates this page from the definitions of the services. A test checks that it is up to
 date, and calls each operation on a running server to confirm that it behaves as listed.
 
-## ${metadata.serviceFullName} (${metadata.apiVersion})
+${[...kmsFirst].map((service) => sections[service.name]?.() ?? plainSection(service)).join('\n')}
+${conditionKeySection()}`;
+}
+
+function kmsSection(): string {
+  const all = Object.entries<OperationModel>(operations);
+  const built = kmsService.operations;
+  return `## ${metadata.serviceFullName} (${metadata.apiVersion})
 
 ${built.length} of ${all.length} operations. Crossed-out parameters return \`UnsupportedOperationException\`. No parameter is
 silently ignored.
 
 | operation | built | parameters |
 |---|---|---|
-${all.map(operationLine).join('\n')}
+${all.map((each) => operationLine(kmsService.operations, each)).join('\n')}
 
 ### Keys
 
@@ -140,13 +156,7 @@ Stores of type \`AWS_CLOUDHSM\` are supported, on clusters in the same account a
   account, Region and kind of request, except for ML-KEM keys, whose quotas AWS does not publish.
 - As on AWS, an account may have 100,000 customer managed keys per Region; the setting \`key-quota\` changes this. Keys
   are recounted every 30 seconds, so a destroyed key may count against the quota for that long.
-
-${identitySection(iam, Object.keys(iamOperations), new Set(iamTable.keys()))}
-${identitySection(sts, Object.keys(stsOperations), new Set(Object.keys(stsTable)))}
-${cloudHsmSection()}
-${taggingSection()}
-${s3Section()}
-${conditionKeySection()}`;
+`;
 }
 
 function conditionKeySection(): string {
@@ -169,25 +179,32 @@ values that are not confirmed on AWS.
 `;
 }
 
-function identitySection(
-  { serviceFullName, apiVersion }: { readonly serviceFullName: string; readonly apiVersion: string },
-  all: readonly string[],
-  built: ReadonlySet<string>,
-): string {
-  return `## ${serviceFullName} (${apiVersion})
+function plainSection({ model, operations: rows, errors }: ServiceDefinition): string {
+  const all = Object.values(model.operations);
+  const lines = all.map(({ name, input }) => {
+    const accepts = rows.find((row) => row.name === name)?.accepts;
+    if (accepts === undefined) return `| ${name} | no |`;
+    const refused = Object.keys(input.members).filter(
+      (member) => accepts !== 'all' && !accepts.includes(member),
+    );
+    return `| ${name} | yes${refused.length === 0 ? '' : `, without ${refused.join(', ')}`} |`;
+  });
+  return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
 
-${all.filter((name) => built.has(name)).length} of ${all.length} operations. The others return \`UnsupportedOperation\`.
+${rows.length} of ${all.length} operations. The others return \`${errors.unsupported('').code}\`.
 
 | operation | built |
 |---|---|
-${all.map((name) => `| ${name} | ${built.has(name) ? 'yes' : 'no'} |`).join('\n')}
+${lines.join('\n')}
 `;
 }
 
 function cloudHsmSection(): string {
   const all = Object.entries<OperationModel>(cloudHsm.operations);
-  const lines = all.map(([name]) => `| ${name} | ${hsmTable[name] === undefined ? 'no' : 'yes'} |`);
-  const built = all.filter(([name]) => hsmTable[name] !== undefined);
+  const lines = all.map(
+    ([name]) => `| ${name} | ${cloudHsmService.operations.some((row) => row.name === name) ? 'yes' : 'no'} |`,
+  );
+  const built = all.filter(([name]) => cloudHsmService.operations.some((row) => row.name === name));
   return `## ${cloudHsm.metadata.serviceFullName} (${cloudHsm.metadata.apiVersion})
 
 ${built.length} of ${all.length} operations. The others check signature and input, then return
@@ -222,9 +239,10 @@ ${lines.join('\n')}
 }
 
 function taggingSection(): string {
+  const types = services.flatMap(({ resources }) => resources).filter(({ tags }) => tags !== 'none');
   return `## ${tagging.serviceFullName} (${tagging.apiVersion})
 
-\`GetResources\`, \`GetTagKeys\`, \`GetTagValues\`, \`TagResources\` and \`UntagResources\` work on KMS keys and S3 buckets, over AWS JSON
+\`GetResources\`, \`GetTagKeys\`, \`GetTagValues\`, \`TagResources\` and \`UntagResources\` work on ${types.map(({ type }) => `\`${type}\``).join(', ')}, over AWS JSON
 or Smithy RPC v2 CBOR. To tag a resource the caller needs the right to tag it in its own service, too.
 
 - \`GetResources\` leaves out resources that have lost their last tag, which AWS lists for a while.

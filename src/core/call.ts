@@ -234,5 +234,13 @@ export interface Service {
   readonly name: string;
   /** As in CloudTrail: `kms.amazonaws.com`. */
   readonly eventSource: string;
+  /** The default is AWS's common codes. */
+  readonly faults?: FaultNames;
   readonly operations: ReadonlyMap<string, Operation>;
+}
+
+/** A service's error codes for server faults. */
+export interface FaultNames {
+  readonly internal: string;
+  readonly unavailable: string;
 }

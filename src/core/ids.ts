@@ -103,3 +103,6 @@ export function parseKmsArn(text: string): KmsArn | undefined {
   const [region, account] = [parseRegion(arn.region), parseAccountId(arn.account)];
   return region && account && { region, account, resource: arn.resource };
 }
+
+/** The Region recorded for events that have none. It is also the clients' default unless `regions` is set. */
+export const HOME_REGION = assertDefined(parseRegion('us-east-1'), 'Region');

@@ -32,7 +32,16 @@ export interface DeclaredSince extends Declaration {
   /** The id of the journal entry that records the change. Absent in older rows. */
   readonly event?: string;
 }
-export const declarationTable = defineTable<DeclaredSince>({ name: 'declaration' });
+
+/** Declarations for the custody report, by time: `<time>`. */
+export const declarationTable = defineTable<DeclaredSince>({
+  name: 'declaration',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 
 /**
  * Returns the journal entries whose rows are missing. The server never deletes these rows, so the store was edited or

@@ -8,7 +8,6 @@ import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
 import { acknowledgeClock } from './operations/acknowledge-clock.ts';
 import { createAccessKey } from './operations/create-access-key.ts';
 import { createAccount } from './operations/create-account.ts';
-import { findAliases } from '../services/kms/operator/find-aliases.ts';
 import { getStatus } from './operations/get-status.ts';
 import { listAccessKeys } from './operations/list-access-keys.ts';
 import { listAccounts } from './operations/list-accounts.ts';
@@ -26,7 +25,7 @@ export function operatorService(parts: OperatorParts, more: readonly Operation[]
     createAccessKey(parts),
     listAccessKeys(parts),
     updateAccessKey(parts),
-    findAliases(parts),
+
     acknowledgeClock(parts),
     ...more,
   ];

@@ -16,7 +16,7 @@ import { FIRST_ACCOUNT, newAccount } from '../platform/auth/accounts.ts';
 import { enforcementFrom } from '../platform/auth/enforcement.ts';
 import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
-import { defineTable, joinChanges } from '../platform/database/table.ts';
+import { joinChanges, settingTable } from '../platform/database/table.ts';
 import { keepClientConfig, writeClientConfig } from './client-config.ts';
 
 export interface FirstStartParts {
@@ -38,7 +38,7 @@ interface FirstKey {
   /** The files were written. From then on they belong to the user. */
   readonly written: boolean;
 }
-const firstKeyTable = defineTable<FirstKey>({ name: 'setting' });
+const firstKeyTable = settingTable.as<FirstKey>();
 
 const ACCOUNT_NAME = 'default';
 const ROW_ID = 'first-access-key';

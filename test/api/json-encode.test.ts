@@ -7,20 +7,22 @@ import { compileDecoder } from '../../src/platform/api/json/decode.ts';
 import { compileEncoder } from '../../src/platform/api/json/encode.ts';
 
 test('blobs are base64, timestamps epoch seconds, absent members left out', () => {
-  const encode = compileEncoder(operations.CreateKey.output);
+  const encode = compileEncoder(operations.CreateKey.output ?? assert.fail());
   const text = encode({
     KeyMetadata: { KeyId: 'a"b', CreationDate: 1_700_000_000_250, Enabled: true, Description: undefined },
     Unknown: 1,
   });
   assert.equal(text, '{"KeyMetadata":{"KeyId":"a\\"b","CreationDate":1700000000.25,"Enabled":true}}');
   assert.equal(
-    compileEncoder(operations.Encrypt.output)({ CiphertextBlob: new Uint8Array([1, 2, 3]).subarray(1) }),
+    compileEncoder(operations.Encrypt.output ?? assert.fail())({
+      CiphertextBlob: new Uint8Array([1, 2, 3]).subarray(1),
+    }),
     '{"CiphertextBlob":"AgM="}',
   );
 });
 
 test('a value that does not fit its shape is an internal error', () => {
-  const encode = compileEncoder(operations.Encrypt.output);
+  const encode = compileEncoder(operations.Encrypt.output ?? assert.fail());
   for (const output of [null, { KeyId: 1 }, { CiphertextBlob: 'text' }]) {
     assert.throws(() => encode(output), TypeError);
   }

@@ -7,9 +7,9 @@ import { EngineError } from '../../src/engine/protocol/messages.ts';
 import type { BodyStream } from '../../src/platform/api/http/body-stream.ts';
 import { StoreError } from '../../src/platform/database/contract.ts';
 import type { Rows, RowsChange } from '../../src/platform/database/rows-contract.ts';
-import { defineTable } from '../../src/platform/database/table.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
 
-export const noteTable = defineTable<{ readonly Text: string | undefined }>({ name: 'setting' });
+export const noteTable = untypedTable('setting').as<{ readonly Text: string | undefined }>();
 
 type NotesCall = Call<RowsChange>;
 interface NoteInput {

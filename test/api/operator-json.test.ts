@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { assertDefined, parseAccountId, parseRegion } from '../../src/core/ids.ts';
-import { faultNames, toServiceError } from '../../src/platform/api/errors.ts';
+import { commonFaults, toServiceError } from '../../src/platform/api/errors.ts';
 import { OperatorJson, operatorCaller } from '../../src/platform/api/operator-json.ts';
 import { JournalError } from '../../src/platform/audit/contract.ts';
 import { StoreError } from '../../src/platform/database/contract.ts';
@@ -11,7 +11,7 @@ const region = assertDefined(parseRegion('us-east-1'), 'Region');
 const service = { name: 'lockholm', eventSource: 'lockholm', operations: new Map() };
 const protocol = new OperatorJson(service, operatorCaller(1, account), region);
 const told = (cause: Error): string =>
-  JSON.parse(String(protocol.errorReply(toServiceError(cause, faultNames('lockholm'))).body)).message;
+  JSON.parse(String(protocol.errorReply(toServiceError(cause, commonFaults)).body)).message;
 
 test('an operator is told that the disk is full, and what to do', () => {
   const full = 'The journal cannot be written: no space (ENOSPC). Make room.';

@@ -5,7 +5,7 @@ import { FIRST_ACCOUNT } from '../../src/platform/auth/accounts.ts';
 import { Directory } from '../../src/platform/auth/directory/directory.ts';
 import type { User } from '../../src/platform/auth/directory/entity.ts';
 import type { Iam } from '../../src/services/iam/iam.ts';
-import { iamService } from '../../src/services/iam/service.ts';
+import { iamService } from '../../src/services/iam/index.ts';
 import { openWorld } from './world.ts';
 
 test('a user who is renamed during a lookup is not found under the old name', async (t) => {

@@ -1,16 +1,18 @@
 /** Tagged resources of every type, and requests for every action with all members that have a condition key. */
+
 import { generateKeyPairSync, hash } from 'node:crypto';
 import { operations as hsmModel } from '../../src/core/shapes/cloudhsmv2.ts';
 import { operations as iamModel } from '../../src/core/shapes/iam.ts';
 import { operations as kmsModel } from '../../src/core/shapes/kms.ts';
 import type { OperationModel } from '../../src/core/shapes/operation-model.ts';
 import { operations as stsModel } from '../../src/core/shapes/sts.ts';
-import { operationTable as hsmTable } from '../../src/services/cloudhsm/operations/index.ts';
+import { cloudHsmService } from '../../src/services/cloudhsm/index.ts';
 import { operationTable as iamTable } from '../../src/services/iam/operation-table.ts';
-import { operationTable as kmsTable } from '../../src/services/kms/operations/index.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
+import * as kmsOperations from '../../src/services/kms/operations/index.ts';
 import type { S3Operation } from '../../src/services/s3/operation.ts';
 import { operationTable as s3Table } from '../../src/services/s3/operation-table.ts';
-import { operationTable as stsTable } from '../../src/services/sts/operations/index.ts';
+import { stsService } from '../../src/services/sts/index.ts';
 import type { Reachable } from '../clients/environment.ts';
 import { type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
 import { type AnyCall, policyOf, succeeded } from '../support/any-service.ts';
@@ -75,7 +77,7 @@ export async function cloudHsmSamples(call: AnyCall, server: Reachable): Promise
     return samplesOf(call, {
       service: 'cloudhsm',
       model: hsmModel,
-      built: Object.keys(hsmTable),
+      built: cloudHsmService.operations.map(({ name }) => name),
       members: {
         ClusterId,
         HsmId,
@@ -139,7 +141,9 @@ export const stsSamples = (call: AnyCall): Sample[] =>
   samplesOf(call, {
     service: 'sts',
     model: stsModel,
-    built: Object.keys(stsTable).filter((name) => name !== 'AssumeRoleWithWebIdentity'),
+    built: stsService.operations
+      .map(({ name }) => name)
+      .filter((name) => name !== 'AssumeRoleWithWebIdentity'),
     members: {
       RoleArn: `${IAM}:role/sample`,
       RoleSessionName: 'sample',
@@ -182,14 +186,14 @@ export async function kmsSamples(
       AttestationDocument: hypervisor.document({ publicKey, registers, platform }).toString('base64'),
     },
   }));
-  const takingAliases = Object.entries(kmsTable).filter(
-    ([, row]) => row.kind === 'key' && row.forms === 'any',
+  const takingAliases = Object.values(kmsOperations).filter(
+    ({ rule: row }) => row.kind === 'key' && row.forms === 'any',
   );
   const service = 'logs.amazonaws.com';
   return samplesOf(call, {
     service: 'kms',
     model: kmsModel,
-    built: Object.keys(kmsTable),
+    built: kmsService.operations.map(({ name }) => name),
     members: {
       ...key,
       ...alias,
@@ -205,7 +209,7 @@ export async function kmsSamples(
       DryRun: true,
     },
     variants: {
-      ...Object.fromEntries(takingAliases.map(([name]) => [name, attested])),
+      ...Object.fromEntries(takingAliases.map(({ name }) => [name, attested])),
       Decrypt: attested,
       GenerateRandom: attested,
       CreateGrant: [

@@ -10,10 +10,10 @@ import {
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
-import type { ListedKeyAccess } from '../../src/services/kms/operator/list-key-access.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
+import type { ListedKeyAccess } from '../../src/services/kms/operator/list-key-access.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';

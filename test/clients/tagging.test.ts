@@ -1,4 +1,5 @@
 /** The tagging API with the AWS SDK for JavaScript, which speaks Smithy RPC v2 CBOR to it. */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { CreateKeyCommand, type KMSClient, PutKeyPolicyCommand } from '@aws-sdk/client-kms';
@@ -22,8 +23,9 @@ import {
 } from '@aws-sdk/client-s3';
 import type { Call } from '../../src/core/call.ts';
 import { FairQueue } from '../../src/core/fair-queue.ts';
+import { buildService } from '../../src/platform/service/build.ts';
 import { distinctTagsCache } from '../../src/services/tagging/distinct-tags.ts';
-import { taggingService } from '../../src/services/tagging/service.ts';
+import { taggingService } from '../../src/services/tagging/index.ts';
 import type { ResourceSource } from '../../src/services/tagging/tagging.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { kmsClient, readCredentials } from './environment.ts';
@@ -112,7 +114,7 @@ test('paging through a long list does not rescan it for every page', async () =>
     },
     named: () => undefined,
   };
-  const service = taggingService({
+  const service = buildService(taggingService, {
     sources: [source],
     searches: new FairQueue(1),
     distinctTags: distinctTagsCache(),

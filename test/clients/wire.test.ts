@@ -1,8 +1,9 @@
 /** Each operation's answer as it is on the wire: its exact fields, or an empty body; and the form of errors. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
-import { operationTable } from '../../src/services/kms/operations/index.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { oaep } from '../support/wrapping.ts';
 import { answering, checkReply, type Fields, uuid } from './answers.ts';
@@ -354,5 +355,5 @@ const elsewhere = [
 
 test('every operation was called', () => {
   const all = [...called, ...withCluster, ...elsewhere];
-  assert.deepEqual(all.sort(), Object.keys(operationTable).sort());
+  assert.deepEqual(all.sort(), kmsService.operations.map(({ name }) => name).sort());
 });

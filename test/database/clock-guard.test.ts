@@ -4,7 +4,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows } from '../../src/platform/database/rows-contract.ts';
-import { defineTable } from '../../src/platform/database/table.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
 import { isLocked } from '../../src/services/s3/model/lock.ts';
 import { deleteRow, overwriteRow } from '../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
@@ -23,7 +23,7 @@ describe('the last known time in the store', () => {
   afterEach(() => opened.destroy());
 
   const guard = (lastTime = 0) => new ClockGuard({ rows, lastTime: () => lastTime });
-  const row = () => rows.get(defineTable<{ readonly known: number }>({ name: 'setting' }), 'clock-guard');
+  const row = () => rows.get(untypedTable('setting').as<{ readonly known: number }>(), 'clock-guard');
 
   it('costs no more than one write an hour', async () => {
     const which = guard();

@@ -4,7 +4,7 @@ import type { Row, Store, TableName } from '../../src/platform/database/contract
 import { macText } from '../../src/platform/database/row-content.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { type FrontRows, RowError } from '../../src/platform/database/rows-contract.ts';
-import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
 import { deleteRow } from '../support/rows.ts';
 import { isCode } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
@@ -14,7 +14,7 @@ interface Value {
   readonly name: string;
   readonly nested?: { readonly list: readonly number[] };
 }
-const values = defineTable<Value>({ name: 'key' });
+const values = untypedTable('key').as<Value>();
 
 /** The store with reads that can be held back, and counted. */
 class HeldReads {
@@ -95,12 +95,12 @@ describe('authenticated rows', () => {
     await rows.commit(untypedTable('key').insert('a', value));
     const { content } = await stored('a');
     assert.equal(Buffer.from(content).toString(), '{"a":"ü","nested":{"list":[2,1]},"z":1}');
-    const cached = rows.peek(defineTable<typeof value>({ name: 'key' }), 'a');
+    const cached = rows.peek(untypedTable('key').as<typeof value>(), 'a');
     assert.equal(cached?.version, 1);
     assert.deepEqual(cached?.value, JSON.parse(Buffer.from(content).toString()));
     assert(cached && Object.isFrozen(cached) && Object.isFrozen(cached.value.nested.list));
     value.nested.list.push(3);
-    assert.equal(rows.peek(defineTable<typeof value>({ name: 'key' }), 'a')?.value.nested.list.length, 2);
+    assert.equal(rows.peek(untypedTable('key').as<typeof value>(), 'a')?.value.nested.list.length, 2);
     assert.equal(held.reads, 0);
   });
 

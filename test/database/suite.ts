@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import type { Row, Store, TableName } from '../../src/platform/database/contract.ts';
+import type { Row, Store } from '../../src/platform/database/contract.ts';
 import { feed, outbox } from './feed-suite.ts';
 import { event, ids, isCode, type OpenStore, plain, row } from './fixtures.ts';
 
@@ -95,7 +95,7 @@ function versions(store: () => Store): void {
       store().commit({ put: [row('a', 0)] }),
       store().commit({ put: [row('a', 1.5)] }),
       store().commit({ put: [row('a'), row('a', 2)] }),
-      store().commit({ put: [row('a', 1, 'x', 'nowhere' as TableName)] }),
+      store().commit({ put: [row('a', 1, 'x', 'no where')] }),
       store().scan('key', '', { limit: 0 }),
       store().changes('-1', 1),
       store().changes('1e3', 1),

@@ -12,8 +12,9 @@ import { encodeBinding } from '../../src/engine/protocol/binding.ts';
 import { EngineClient, type EngineClientOptions } from '../../src/engine/protocol/client.ts';
 import type { Lane } from '../../src/engine/protocol/ipc.ts';
 import type { EndedSession } from '../../src/engine/protocol/session-counters.ts';
-import { faultNames, statusOf, toServiceError } from '../../src/platform/api/errors.ts';
+import { statusOf, toServiceError } from '../../src/platform/api/errors.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
 import { createKey, keyBinding } from '../support/bindings.ts';
 import { rounds, seeded } from '../support/random.ts';
 
@@ -254,7 +255,7 @@ test('generating an RSA key gets more time, and KMS reports a timeout as a 503',
   const failed: string[] = [];
   const create = (keySpec: string) =>
     client.call('createMaterial', { binding: encodeBinding({ ...keyBinding, keySpec }) }).catch((thrown) => {
-      const error = toServiceError(thrown, faultNames('kms'));
+      const error = toServiceError(thrown, kmsService.errors);
       failed.push(`${keySpec} ${statusOf(error)} ${error.code}`);
     });
   const [rsa, symmetric] = [create('RSA_4096'), create('SYMMETRIC_DEFAULT')];

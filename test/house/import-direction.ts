@@ -1,5 +1,7 @@
 /** The order of imports, which CONTRIBUTING.md explains in "Layout". */
+
 import { posix } from 'node:path';
+import { services } from '../../src/services/index.ts';
 
 /** A folder of src/ imports only itself and those before it. */
 export const order = [
@@ -12,12 +14,9 @@ export const order = [
   'platform/auth',
   'platform/api',
   'hsm-host',
-  'services/iam',
-  'services/sts',
-  'services/kms',
-  'services/cloudhsm',
-  'services/s3',
-  'services/tagging',
+  'platform/service',
+  ...services.map(({ name }) => `services/${name}`),
+  'services',
   'custody',
   'operator',
   'cli',

@@ -82,7 +82,7 @@ test('a rotation of the domain key re-encrypts the stored password', async () =>
   const [found] = await rows.scan(keyStoreTable, '', { limit: 1 });
   assert.ok(row && found);
   assert.ok(tokenTables.includes('store-credential'));
-  assert.deepEqual(await bindingOf['store-credential'](row, rows), credentialBinding(found.value));
+  assert.deepEqual(await bindingOf('store-credential', row, rows), credentialBinding(found.value));
 });
 
 test('a replaced password is erased from the files of the database', async () => {

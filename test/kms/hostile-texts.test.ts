@@ -1,12 +1,13 @@
 /** Every text in the input of every operation, as a hostile client would send it: none may end in an internal error. */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import type { ServiceError } from '../../src/core/errors.ts';
 import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import { operations as cloudHsmShapes } from '../../src/core/shapes/cloudhsmv2.ts';
 import { operations as kmsShapes } from '../../src/core/shapes/kms.ts';
-import { operationTable as cloudHsmOperations } from '../../src/services/cloudhsm/operations/index.ts';
-import { operationTable as kmsOperations } from '../../src/services/kms/operations/index.ts';
+import { cloudHsmService } from '../../src/services/cloudhsm/index.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
 import { startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 
@@ -107,12 +108,17 @@ test('KMS operations handle hostile strings', async () => {
     DestinationKeyId: KeyId,
     AliasName: 'alias/a',
   };
-  const tried = await tryAll(kmsShapes, Object.keys(kmsOperations), known, kms.call);
+  const tried = await tryAll(
+    kmsShapes,
+    kmsService.operations.map(({ name }) => name),
+    known,
+    kms.call,
+  );
   assert.ok(tried > 500, String(tried));
 });
 
 test('CloudHSM operations handle hostile strings', async () => {
-  const names = Object.keys(cloudHsmOperations);
+  const names = cloudHsmService.operations.map(({ name }) => name);
   const tried = await tryAll(cloudHsmShapes, names, { HsmType: 'hsm1.medium' }, cloudHsm.call);
   assert.ok(tried > 100, String(tried));
 });

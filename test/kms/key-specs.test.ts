@@ -1,10 +1,11 @@
 /** Every key spec with every operation that uses keys: what fits works, the rest is refused in the service's words. */
+
 import assert from 'node:assert/strict';
 import { createHmac, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { type KeySpecRow, keySpecs, supportedSpec } from '../../src/core/key-specs.ts';
 import type { KeySpec } from '../../src/core/shapes/kms.ts';
-import { operationTable } from '../../src/services/kms/operations/index.ts';
+import * as kmsOperations from '../../src/services/kms/operations/index.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { importing } from './importing.ts';
 
@@ -68,10 +69,10 @@ const uses: Readonly<Record<string, Use>> = {
 };
 
 test('the tests cover every operation that uses a key', () => {
-  const using = Object.entries(operationTable).filter(
-    ([, row]) => row.kind === 'key' && row.usage !== undefined,
+  const using = Object.values(kmsOperations).filter(
+    ({ rule: row }) => row.kind === 'key' && row.usage !== undefined,
   );
-  assert.deepEqual(using.map(([name]) => name).sort(), Object.keys(uses).sort());
+  assert.deepEqual(using.map(({ name }) => name).sort(), Object.keys(uses).sort());
   assert.equal(Object.keys(keySpecs).length, 20);
 });
 

@@ -1,4 +1,5 @@
 /** Answers that were recorded from the service, in test/vectors/kms-answers.jsonl: ours are the same. */
+
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +10,7 @@ import { operations } from '../../src/core/shapes/kms.ts';
 import type { OperationModel } from '../../src/core/shapes/operation-model.ts';
 import { compileDecoder } from '../../src/platform/api/json/decode.ts';
 import { compileEncoder } from '../../src/platform/api/json/encode.ts';
-import { operationTable } from '../../src/services/kms/operations/index.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { neededFor, Situation } from './recorded.ts';
 
@@ -38,7 +39,7 @@ const recorded = readFileSync(file, 'utf8')
   .map((line) => JSON.parse(line) as Recorded);
 
 const isBuilt = (name: string): boolean =>
-  operationTable[name] !== undefined || supportedSpec(name) !== undefined;
+  kmsService.operations.some((row) => row.name === name) || supportedSpec(name) !== undefined;
 /** Operations that are not built check their input too. */
 const isOfInput = ({ message }: Recorded): boolean => message?.includes('validation error') ?? false;
 const needed = (each: Recorded): readonly string[] => [

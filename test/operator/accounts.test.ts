@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { encodeBinding } from '../../src/engine/protocol/binding.ts';
-import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { accessKeyBinding, accessKeyTable } from '../../src/platform/auth/access-keys.ts';
+import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { startOperator, type TestOperator, UID } from '../support/operator.ts';
 
 interface Key {

@@ -11,9 +11,12 @@ import { type AccountId, assertDefined, parseAccountId } from '../../src/core/id
 import { hsmCertificate, newKey, signingRequest, signWith } from '../../src/hsm/certificates.ts';
 import { decodeReceipt, encodeReceipt, RECEIPT_PREFIX } from '../../src/hsm/protocol/receipts.ts';
 import { keyUsages, wrapMechanisms } from '../../src/hsm/protocol/values.ts';
-import { type AddedReceipt, addExportReceipt } from '../../src/services/cloudhsm/operator/add-export-receipt.ts';
 import { type ClusterRecord, clusterRowId } from '../../src/services/cloudhsm/cluster.ts';
 import { Clusters } from '../../src/services/cloudhsm/clusters.ts';
+import {
+  type AddedReceipt,
+  addExportReceipt,
+} from '../../src/services/cloudhsm/operator/add-export-receipt.ts';
 import { exportsOf, findExportReceipt } from '../../src/services/kms/export-receipts.ts';
 import { lockholm } from '../support/command-line.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';

@@ -1,4 +1,5 @@
 /** The parts of a front around real engines, store and journal in a temporary data folder; no network. */
+
 import { randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +17,6 @@ import { journalPath, storePath } from '../../src/operator/data-files.ts';
 import { Domain } from '../../src/operator/domain-keys/domain.ts';
 import { reloadingEngine } from '../../src/operator/domain-keys/reloading-engine.ts';
 import { ROTATION_JOB, rotationJob } from '../../src/operator/domain-keys/rotation.ts';
-import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import type { OperatorParts } from '../../src/operator/parts.ts';
 import { commitWithEvent } from '../../src/operator/server-event.ts';
 import { operatorService } from '../../src/operator/service.ts';
@@ -40,15 +40,17 @@ import { JobRunner } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { FrontRows, RowsChange } from '../../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { clusterTimers } from '../../src/services/cloudhsm/start.ts';
-import { bindKeyStores } from '../../src/services/kms/key-stores/start.ts';
-import { bindKms } from '../../src/services/kms/start.ts';
+import { buildService } from '../../src/platform/service/build.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
-import { iamService } from '../../src/services/iam/behaviour.ts';
+import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
+import { clusterTimers } from '../../src/services/cloudhsm/start.ts';
+import { iamService } from '../../src/services/iam/index.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
 import type { KeyRecord } from '../../src/services/kms/key.ts';
+import { bindKeyStores } from '../../src/services/kms/key-stores/start.ts';
 import type { Kms } from '../../src/services/kms/kms.ts';
 import { newKey, SYMMETRIC } from '../../src/services/kms/new-key.ts';
-import { kmsService } from '../../src/services/kms/behaviour.ts';
+import { bindKms } from '../../src/services/kms/start.ts';
 import { startEngines, type TestEngines } from '../support/engines.ts';
 import { noClusters } from '../support/kms.ts';
 
@@ -128,7 +130,7 @@ export async function startNode(
     await journal.close();
     await store.close();
   };
-  const events = serviceEvents({ ...parts, rows });
+  const events = serviceEvents('kms.amazonaws.com', { ...parts, rows });
   const erase = coalesceRuns(() => store.erase());
   const keyStores = bindKeyStores({ ...noClusters, rows, engine, events, clock, erase });
   const lastUsage = { trackingStart: 0, get: () => undefined };
@@ -282,7 +284,7 @@ const STAFF = operatorCaller(0, OPERATOR_ACCOUNT);
 
 /** A call of KMS. */
 export const call = (node: TestNode, name: string, request: object): Promise<unknown> =>
-  perform(node, kmsService(node.kms), name, ROOT, request);
+  perform(node, buildService(kmsService, node.kms), name, ROOT, request);
 
 /** A call of IAM by the account's root. */
 export function callIam(
@@ -299,7 +301,7 @@ export function callIam(
     clock: parts.clock,
     lastUse: async () => undefined,
   };
-  return perform(node, iamService(iam), name, ROOT, request);
+  return perform(node, buildService(iamService, iam), name, ROOT, request);
 }
 
 /** A call over the operator's socket, of an operation that needs no more than rows. */

@@ -2,6 +2,7 @@
  * CloudHSM with real engines, store, journal, host and HSMs. Everything except engines and HSMs runs in this process.
  * Tests call it through the pipeline, with a clock that they can advance.
  */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -24,9 +25,11 @@ import { JobRunner } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
-import { bindCloudHsm, cloudHsmJobs } from '../../src/services/cloudhsm/start.ts';
+import { buildService } from '../../src/platform/service/build.ts';
+import { serviceEvents } from '../../src/platform/service/events.ts';
 import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
-import { cloudHsmService } from '../../src/services/cloudhsm/service.ts';
+import { cloudHsmService } from '../../src/services/cloudhsm/index.ts';
+import { bindCloudHsm, cloudHsmJobs } from '../../src/services/cloudhsm/start.ts';
 import { ADMIN, HSM_PORT, SUBNETS, waitFor, ZONES } from './cloudhsm.ts';
 import type { CustomerCa } from './customer-ca.ts';
 import { startEngines } from './engines.ts';
@@ -80,7 +83,13 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   });
   const settings = { hsmNetwork: '127.97', hsmPort: 2223 };
   const warn = (event: string, facts: object) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`);
-  const { cloudHsm, reconciler } = bindCloudHsm({ ...common, host: client, settings, warn });
+  const { cloudHsm, reconciler } = bindCloudHsm({
+    ...common,
+    events: serviceEvents('cloudhsm.amazonaws.com', common),
+    host: client,
+    settings,
+    warn,
+  });
   const log = new JsonLog('error', (line) => process.stderr.write(line));
   const pipeline = new Pipeline({
     ...common,
@@ -88,7 +97,9 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
     log,
     clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
   });
-  const bound = new Map(bindOperations(cloudHsmService(cloudHsm)).map((each) => [each.operation.name, each]));
+  const bound = new Map(
+    bindOperations(buildService(cloudHsmService, cloudHsm)).map((each) => [each.operation.name, each]),
+  );
   const guard = new ClockGuard({ rows, lastTime: () => journal.lastTime });
   return {
     parts: cloudHsm,

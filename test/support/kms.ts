@@ -1,4 +1,5 @@
 /** KMS on real engines, store and journal, called through the pipeline, with a clock that tests can move. */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,12 +20,13 @@ import { JobRunner } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/services/kms/key-stores/start.ts';
-import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
+import { buildService } from '../../src/platform/service/build.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
+import { kmsService } from '../../src/services/kms/index.ts';
 import type { StoreParts } from '../../src/services/kms/key-stores/cloudhsm/stores.ts';
+import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/services/kms/key-stores/start.ts';
 import type { Kms } from '../../src/services/kms/kms.ts';
-import { kmsService } from '../../src/services/kms/behaviour.ts';
+import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
 import { startEngines } from './engines.ts';
 
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account');
@@ -102,7 +104,7 @@ export async function startKms({
   const encodeEvent = createEncoder('test');
   const dropped: string[] = [];
   const journalled = (id: string): void => void dropped.push(id);
-  const events = serviceEvents({ encodeEvent, rows, journal, clock, journalled });
+  const events = serviceEvents('kms.amazonaws.com', { encodeEvent, rows, journal, clock, journalled });
   const erase = coalesceRuns(() => store.erase());
   const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
   const kms = bindKms({
@@ -136,7 +138,9 @@ export async function startKms({
     log,
     journalled,
   });
-  const bound = new Map(bindOperations(kmsService(kms)).map((each) => [each.operation.name, each]));
+  const bound = new Map(
+    bindOperations(buildService(kmsService, kms)).map((each) => [each.operation.name, each]),
+  );
 
   const call: TestKms['call'] = (operation, input = {}, options = {}) =>
     pipeline.invoke({

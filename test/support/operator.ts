@@ -11,7 +11,6 @@ import { assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { EngineWatch } from '../../src/operator/engine-watch.ts';
-import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import type { OperatorParts } from '../../src/operator/parts.ts';
 import type { EventParts } from '../../src/operator/server-event.ts';
 import { operatorService } from '../../src/operator/service.ts';
@@ -28,6 +27,7 @@ import { type JobHandler, JobRunner } from '../../src/platform/database/job-runn
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { startEngines, type TestEngines } from './engines.ts';
 
 export const UID = 4321;

@@ -5,10 +5,10 @@
  */
 import { join } from 'node:path';
 import { didYouMean } from '../../core/did-you-mean.ts';
-import type { FoundAliases } from '../../services/kms/operator/find-aliases.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import type { FoundAliases } from '../../services/kms/operator/find-aliases.ts';
 import { Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 

@@ -2,7 +2,7 @@
 
 import type { Shape, StructureShape } from '../shape.ts';
 
-import type { OperationModel } from './operation-model.ts';
+import { operationModel as op } from './operation-model.ts';
 
 export const metadata = {
   apiVersion: '2017-04-28',
@@ -678,54 +678,82 @@ const untagResourceRequest: StructureShape = {
 const untagResourceResponse = tagResourceResponse;
 
 export const operations = {
-  CopyBackupToRegion: {
-    name: 'CopyBackupToRegion',
-    input: copyBackupToRegionRequest,
-    output: copyBackupToRegionResponse,
-  },
-  CreateCluster: { name: 'CreateCluster', input: createClusterRequest, output: createClusterResponse },
-  CreateHsm: { name: 'CreateHsm', input: createHsmRequest, output: createHsmResponse },
-  DeleteBackup: { name: 'DeleteBackup', input: deleteBackupRequest, output: deleteBackupResponse },
-  DeleteCluster: { name: 'DeleteCluster', input: deleteClusterRequest, output: deleteClusterResponse },
-  DeleteHsm: { name: 'DeleteHsm', input: deleteHsmRequest, output: deleteHsmResponse },
-  DeleteResourcePolicy: {
-    name: 'DeleteResourcePolicy',
-    input: deleteResourcePolicyRequest,
-    output: deleteResourcePolicyResponse,
-  },
-  DescribeBackups: {
-    name: 'DescribeBackups',
-    input: describeBackupsRequest,
-    output: describeBackupsResponse,
-  },
-  DescribeClusters: {
-    name: 'DescribeClusters',
-    input: describeClustersRequest,
-    output: describeClustersResponse,
-  },
-  GetResourcePolicy: {
-    name: 'GetResourcePolicy',
-    input: getResourcePolicyRequest,
-    output: getResourcePolicyResponse,
-  },
-  InitializeCluster: {
-    name: 'InitializeCluster',
-    input: initializeClusterRequest,
-    output: initializeClusterResponse,
-  },
-  ListTags: { name: 'ListTags', input: listTagsRequest, output: listTagsResponse },
-  ModifyBackupAttributes: {
-    name: 'ModifyBackupAttributes',
-    input: modifyBackupAttributesRequest,
-    output: modifyBackupAttributesResponse,
-  },
-  ModifyCluster: { name: 'ModifyCluster', input: modifyClusterRequest, output: modifyClusterResponse },
-  PutResourcePolicy: {
-    name: 'PutResourcePolicy',
-    input: putResourcePolicyRequest,
-    output: putResourcePolicyResponse,
-  },
-  RestoreBackup: { name: 'RestoreBackup', input: restoreBackupRequest, output: restoreBackupResponse },
-  TagResource: { name: 'TagResource', input: tagResourceRequest, output: tagResourceResponse },
-  UntagResource: { name: 'UntagResource', input: untagResourceRequest, output: untagResourceResponse },
-} as const satisfies Readonly<Record<string, OperationModel>>;
+  CopyBackupToRegion: op<CopyBackupToRegionRequest, CopyBackupToRegionResponse>(
+    'CopyBackupToRegion',
+    copyBackupToRegionRequest,
+    copyBackupToRegionResponse,
+  ),
+  CreateCluster: op<CreateClusterRequest, CreateClusterResponse>(
+    'CreateCluster',
+    createClusterRequest,
+    createClusterResponse,
+  ),
+  CreateHsm: op<CreateHsmRequest, CreateHsmResponse>('CreateHsm', createHsmRequest, createHsmResponse),
+  DeleteBackup: op<DeleteBackupRequest, DeleteBackupResponse>(
+    'DeleteBackup',
+    deleteBackupRequest,
+    deleteBackupResponse,
+  ),
+  DeleteCluster: op<DeleteClusterRequest, DeleteClusterResponse>(
+    'DeleteCluster',
+    deleteClusterRequest,
+    deleteClusterResponse,
+  ),
+  DeleteHsm: op<DeleteHsmRequest, DeleteHsmResponse>('DeleteHsm', deleteHsmRequest, deleteHsmResponse),
+  DeleteResourcePolicy: op<DeleteResourcePolicyRequest, DeleteResourcePolicyResponse>(
+    'DeleteResourcePolicy',
+    deleteResourcePolicyRequest,
+    deleteResourcePolicyResponse,
+  ),
+  DescribeBackups: op<DescribeBackupsRequest, DescribeBackupsResponse>(
+    'DescribeBackups',
+    describeBackupsRequest,
+    describeBackupsResponse,
+  ),
+  DescribeClusters: op<DescribeClustersRequest, DescribeClustersResponse>(
+    'DescribeClusters',
+    describeClustersRequest,
+    describeClustersResponse,
+  ),
+  GetResourcePolicy: op<GetResourcePolicyRequest, GetResourcePolicyResponse>(
+    'GetResourcePolicy',
+    getResourcePolicyRequest,
+    getResourcePolicyResponse,
+  ),
+  InitializeCluster: op<InitializeClusterRequest, InitializeClusterResponse>(
+    'InitializeCluster',
+    initializeClusterRequest,
+    initializeClusterResponse,
+  ),
+  ListTags: op<ListTagsRequest, ListTagsResponse>('ListTags', listTagsRequest, listTagsResponse),
+  ModifyBackupAttributes: op<ModifyBackupAttributesRequest, ModifyBackupAttributesResponse>(
+    'ModifyBackupAttributes',
+    modifyBackupAttributesRequest,
+    modifyBackupAttributesResponse,
+  ),
+  ModifyCluster: op<ModifyClusterRequest, ModifyClusterResponse>(
+    'ModifyCluster',
+    modifyClusterRequest,
+    modifyClusterResponse,
+  ),
+  PutResourcePolicy: op<PutResourcePolicyRequest, PutResourcePolicyResponse>(
+    'PutResourcePolicy',
+    putResourcePolicyRequest,
+    putResourcePolicyResponse,
+  ),
+  RestoreBackup: op<RestoreBackupRequest, RestoreBackupResponse>(
+    'RestoreBackup',
+    restoreBackupRequest,
+    restoreBackupResponse,
+  ),
+  TagResource: op<TagResourceRequest, TagResourceResponse>(
+    'TagResource',
+    tagResourceRequest,
+    tagResourceResponse,
+  ),
+  UntagResource: op<UntagResourceRequest, UntagResourceResponse>(
+    'UntagResource',
+    untagResourceRequest,
+    untagResourceResponse,
+  ),
+} as const;

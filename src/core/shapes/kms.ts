@@ -2,7 +2,7 @@
 
 import type { Shape, StructureShape } from '../shape.ts';
 
-import type { OperationModel } from './operation-model.ts';
+import { operationModel as op } from './operation-model.ts';
 
 export const metadata = {
   apiVersion: '2014-11-01',
@@ -2404,152 +2404,210 @@ const verifyMacResponse: StructureShape = {
 };
 
 export const operations = {
-  CancelKeyDeletion: {
-    name: 'CancelKeyDeletion',
-    input: cancelKeyDeletionRequest,
-    output: cancelKeyDeletionResponse,
-  },
-  ConnectCustomKeyStore: {
-    name: 'ConnectCustomKeyStore',
-    input: connectCustomKeyStoreRequest,
-    output: connectCustomKeyStoreResponse,
-  },
-  CreateAlias: { name: 'CreateAlias', input: createAliasRequest, output: null },
-  CreateCustomKeyStore: {
-    name: 'CreateCustomKeyStore',
-    input: createCustomKeyStoreRequest,
-    output: createCustomKeyStoreResponse,
-  },
-  CreateGrant: { name: 'CreateGrant', input: createGrantRequest, output: createGrantResponse },
-  CreateKey: { name: 'CreateKey', input: createKeyRequest, output: createKeyResponse },
-  Decapsulate: { name: 'Decapsulate', input: decapsulateRequest, output: decapsulateResponse },
-  Decrypt: { name: 'Decrypt', input: decryptRequest, output: decryptResponse },
-  DeleteAlias: { name: 'DeleteAlias', input: deleteAliasRequest, output: null },
-  DeleteCustomKeyStore: {
-    name: 'DeleteCustomKeyStore',
-    input: deleteCustomKeyStoreRequest,
-    output: deleteCustomKeyStoreResponse,
-  },
-  DeleteImportedKeyMaterial: {
-    name: 'DeleteImportedKeyMaterial',
-    input: deleteImportedKeyMaterialRequest,
-    output: deleteImportedKeyMaterialResponse,
-  },
-  DeriveSharedSecret: {
-    name: 'DeriveSharedSecret',
-    input: deriveSharedSecretRequest,
-    output: deriveSharedSecretResponse,
-  },
-  DescribeCustomKeyStores: {
-    name: 'DescribeCustomKeyStores',
-    input: describeCustomKeyStoresRequest,
-    output: describeCustomKeyStoresResponse,
-  },
-  DescribeKey: { name: 'DescribeKey', input: describeKeyRequest, output: describeKeyResponse },
-  DisableKey: { name: 'DisableKey', input: disableKeyRequest, output: null },
-  DisableKeyRotation: { name: 'DisableKeyRotation', input: disableKeyRotationRequest, output: null },
-  DisconnectCustomKeyStore: {
-    name: 'DisconnectCustomKeyStore',
-    input: disconnectCustomKeyStoreRequest,
-    output: disconnectCustomKeyStoreResponse,
-  },
-  EnableKey: { name: 'EnableKey', input: enableKeyRequest, output: null },
-  EnableKeyRotation: { name: 'EnableKeyRotation', input: enableKeyRotationRequest, output: null },
-  Encapsulate: { name: 'Encapsulate', input: encapsulateRequest, output: encapsulateResponse },
-  Encrypt: { name: 'Encrypt', input: encryptRequest, output: encryptResponse },
-  GenerateDataKey: {
-    name: 'GenerateDataKey',
-    input: generateDataKeyRequest,
-    output: generateDataKeyResponse,
-  },
-  GenerateDataKeyPair: {
-    name: 'GenerateDataKeyPair',
-    input: generateDataKeyPairRequest,
-    output: generateDataKeyPairResponse,
-  },
-  GenerateDataKeyPairWithoutPlaintext: {
-    name: 'GenerateDataKeyPairWithoutPlaintext',
-    input: generateDataKeyPairWithoutPlaintextRequest,
-    output: generateDataKeyPairWithoutPlaintextResponse,
-  },
-  GenerateDataKeyWithoutPlaintext: {
-    name: 'GenerateDataKeyWithoutPlaintext',
-    input: generateDataKeyWithoutPlaintextRequest,
-    output: generateDataKeyWithoutPlaintextResponse,
-  },
-  GenerateMac: { name: 'GenerateMac', input: generateMacRequest, output: generateMacResponse },
-  GenerateRandom: { name: 'GenerateRandom', input: generateRandomRequest, output: generateRandomResponse },
-  GetKeyLastUsage: {
-    name: 'GetKeyLastUsage',
-    input: getKeyLastUsageRequest,
-    output: getKeyLastUsageResponse,
-  },
-  GetKeyPolicy: { name: 'GetKeyPolicy', input: getKeyPolicyRequest, output: getKeyPolicyResponse },
-  GetKeyRotationStatus: {
-    name: 'GetKeyRotationStatus',
-    input: getKeyRotationStatusRequest,
-    output: getKeyRotationStatusResponse,
-  },
-  GetParametersForImport: {
-    name: 'GetParametersForImport',
-    input: getParametersForImportRequest,
-    output: getParametersForImportResponse,
-  },
-  GetPublicKey: { name: 'GetPublicKey', input: getPublicKeyRequest, output: getPublicKeyResponse },
-  ImportKeyMaterial: {
-    name: 'ImportKeyMaterial',
-    input: importKeyMaterialRequest,
-    output: importKeyMaterialResponse,
-  },
-  ListAliases: { name: 'ListAliases', input: listAliasesRequest, output: listAliasesResponse },
-  ListGrants: { name: 'ListGrants', input: listGrantsRequest, output: listGrantsResponse },
-  ListKeyPolicies: {
-    name: 'ListKeyPolicies',
-    input: listKeyPoliciesRequest,
-    output: listKeyPoliciesResponse,
-  },
-  ListKeyRotations: {
-    name: 'ListKeyRotations',
-    input: listKeyRotationsRequest,
-    output: listKeyRotationsResponse,
-  },
-  ListKeys: { name: 'ListKeys', input: listKeysRequest, output: listKeysResponse },
-  ListResourceTags: {
-    name: 'ListResourceTags',
-    input: listResourceTagsRequest,
-    output: listResourceTagsResponse,
-  },
-  ListRetirableGrants: {
-    name: 'ListRetirableGrants',
-    input: listRetirableGrantsRequest,
-    output: listGrantsResponse,
-  },
-  PutKeyPolicy: { name: 'PutKeyPolicy', input: putKeyPolicyRequest, output: null },
-  ReEncrypt: { name: 'ReEncrypt', input: reEncryptRequest, output: reEncryptResponse },
-  ReplicateKey: { name: 'ReplicateKey', input: replicateKeyRequest, output: replicateKeyResponse },
-  RetireGrant: { name: 'RetireGrant', input: retireGrantRequest, output: null },
-  RevokeGrant: { name: 'RevokeGrant', input: revokeGrantRequest, output: null },
-  RotateKeyOnDemand: {
-    name: 'RotateKeyOnDemand',
-    input: rotateKeyOnDemandRequest,
-    output: rotateKeyOnDemandResponse,
-  },
-  ScheduleKeyDeletion: {
-    name: 'ScheduleKeyDeletion',
-    input: scheduleKeyDeletionRequest,
-    output: scheduleKeyDeletionResponse,
-  },
-  Sign: { name: 'Sign', input: signRequest, output: signResponse },
-  TagResource: { name: 'TagResource', input: tagResourceRequest, output: null },
-  UntagResource: { name: 'UntagResource', input: untagResourceRequest, output: null },
-  UpdateAlias: { name: 'UpdateAlias', input: updateAliasRequest, output: null },
-  UpdateCustomKeyStore: {
-    name: 'UpdateCustomKeyStore',
-    input: updateCustomKeyStoreRequest,
-    output: updateCustomKeyStoreResponse,
-  },
-  UpdateKeyDescription: { name: 'UpdateKeyDescription', input: updateKeyDescriptionRequest, output: null },
-  UpdatePrimaryRegion: { name: 'UpdatePrimaryRegion', input: updatePrimaryRegionRequest, output: null },
-  Verify: { name: 'Verify', input: verifyRequest, output: verifyResponse },
-  VerifyMac: { name: 'VerifyMac', input: verifyMacRequest, output: verifyMacResponse },
-} as const satisfies Readonly<Record<string, OperationModel>>;
+  CancelKeyDeletion: op<CancelKeyDeletionRequest, CancelKeyDeletionResponse>(
+    'CancelKeyDeletion',
+    cancelKeyDeletionRequest,
+    cancelKeyDeletionResponse,
+  ),
+  ConnectCustomKeyStore: op<ConnectCustomKeyStoreRequest, ConnectCustomKeyStoreResponse>(
+    'ConnectCustomKeyStore',
+    connectCustomKeyStoreRequest,
+    connectCustomKeyStoreResponse,
+  ),
+  CreateAlias: op<CreateAliasRequest, void>('CreateAlias', createAliasRequest, null),
+  CreateCustomKeyStore: op<CreateCustomKeyStoreRequest, CreateCustomKeyStoreResponse>(
+    'CreateCustomKeyStore',
+    createCustomKeyStoreRequest,
+    createCustomKeyStoreResponse,
+  ),
+  CreateGrant: op<CreateGrantRequest, CreateGrantResponse>(
+    'CreateGrant',
+    createGrantRequest,
+    createGrantResponse,
+  ),
+  CreateKey: op<CreateKeyRequest, CreateKeyResponse>('CreateKey', createKeyRequest, createKeyResponse),
+  Decapsulate: op<DecapsulateRequest, DecapsulateResponse>(
+    'Decapsulate',
+    decapsulateRequest,
+    decapsulateResponse,
+  ),
+  Decrypt: op<DecryptRequest, DecryptResponse>('Decrypt', decryptRequest, decryptResponse),
+  DeleteAlias: op<DeleteAliasRequest, void>('DeleteAlias', deleteAliasRequest, null),
+  DeleteCustomKeyStore: op<DeleteCustomKeyStoreRequest, DeleteCustomKeyStoreResponse>(
+    'DeleteCustomKeyStore',
+    deleteCustomKeyStoreRequest,
+    deleteCustomKeyStoreResponse,
+  ),
+  DeleteImportedKeyMaterial: op<DeleteImportedKeyMaterialRequest, DeleteImportedKeyMaterialResponse>(
+    'DeleteImportedKeyMaterial',
+    deleteImportedKeyMaterialRequest,
+    deleteImportedKeyMaterialResponse,
+  ),
+  DeriveSharedSecret: op<DeriveSharedSecretRequest, DeriveSharedSecretResponse>(
+    'DeriveSharedSecret',
+    deriveSharedSecretRequest,
+    deriveSharedSecretResponse,
+  ),
+  DescribeCustomKeyStores: op<DescribeCustomKeyStoresRequest, DescribeCustomKeyStoresResponse>(
+    'DescribeCustomKeyStores',
+    describeCustomKeyStoresRequest,
+    describeCustomKeyStoresResponse,
+  ),
+  DescribeKey: op<DescribeKeyRequest, DescribeKeyResponse>(
+    'DescribeKey',
+    describeKeyRequest,
+    describeKeyResponse,
+  ),
+  DisableKey: op<DisableKeyRequest, void>('DisableKey', disableKeyRequest, null),
+  DisableKeyRotation: op<DisableKeyRotationRequest, void>(
+    'DisableKeyRotation',
+    disableKeyRotationRequest,
+    null,
+  ),
+  DisconnectCustomKeyStore: op<DisconnectCustomKeyStoreRequest, DisconnectCustomKeyStoreResponse>(
+    'DisconnectCustomKeyStore',
+    disconnectCustomKeyStoreRequest,
+    disconnectCustomKeyStoreResponse,
+  ),
+  EnableKey: op<EnableKeyRequest, void>('EnableKey', enableKeyRequest, null),
+  EnableKeyRotation: op<EnableKeyRotationRequest, void>('EnableKeyRotation', enableKeyRotationRequest, null),
+  Encapsulate: op<EncapsulateRequest, EncapsulateResponse>(
+    'Encapsulate',
+    encapsulateRequest,
+    encapsulateResponse,
+  ),
+  Encrypt: op<EncryptRequest, EncryptResponse>('Encrypt', encryptRequest, encryptResponse),
+  GenerateDataKey: op<GenerateDataKeyRequest, GenerateDataKeyResponse>(
+    'GenerateDataKey',
+    generateDataKeyRequest,
+    generateDataKeyResponse,
+  ),
+  GenerateDataKeyPair: op<GenerateDataKeyPairRequest, GenerateDataKeyPairResponse>(
+    'GenerateDataKeyPair',
+    generateDataKeyPairRequest,
+    generateDataKeyPairResponse,
+  ),
+  GenerateDataKeyPairWithoutPlaintext: op<
+    GenerateDataKeyPairWithoutPlaintextRequest,
+    GenerateDataKeyPairWithoutPlaintextResponse
+  >(
+    'GenerateDataKeyPairWithoutPlaintext',
+    generateDataKeyPairWithoutPlaintextRequest,
+    generateDataKeyPairWithoutPlaintextResponse,
+  ),
+  GenerateDataKeyWithoutPlaintext: op<
+    GenerateDataKeyWithoutPlaintextRequest,
+    GenerateDataKeyWithoutPlaintextResponse
+  >(
+    'GenerateDataKeyWithoutPlaintext',
+    generateDataKeyWithoutPlaintextRequest,
+    generateDataKeyWithoutPlaintextResponse,
+  ),
+  GenerateMac: op<GenerateMacRequest, GenerateMacResponse>(
+    'GenerateMac',
+    generateMacRequest,
+    generateMacResponse,
+  ),
+  GenerateRandom: op<GenerateRandomRequest, GenerateRandomResponse>(
+    'GenerateRandom',
+    generateRandomRequest,
+    generateRandomResponse,
+  ),
+  GetKeyLastUsage: op<GetKeyLastUsageRequest, GetKeyLastUsageResponse>(
+    'GetKeyLastUsage',
+    getKeyLastUsageRequest,
+    getKeyLastUsageResponse,
+  ),
+  GetKeyPolicy: op<GetKeyPolicyRequest, GetKeyPolicyResponse>(
+    'GetKeyPolicy',
+    getKeyPolicyRequest,
+    getKeyPolicyResponse,
+  ),
+  GetKeyRotationStatus: op<GetKeyRotationStatusRequest, GetKeyRotationStatusResponse>(
+    'GetKeyRotationStatus',
+    getKeyRotationStatusRequest,
+    getKeyRotationStatusResponse,
+  ),
+  GetParametersForImport: op<GetParametersForImportRequest, GetParametersForImportResponse>(
+    'GetParametersForImport',
+    getParametersForImportRequest,
+    getParametersForImportResponse,
+  ),
+  GetPublicKey: op<GetPublicKeyRequest, GetPublicKeyResponse>(
+    'GetPublicKey',
+    getPublicKeyRequest,
+    getPublicKeyResponse,
+  ),
+  ImportKeyMaterial: op<ImportKeyMaterialRequest, ImportKeyMaterialResponse>(
+    'ImportKeyMaterial',
+    importKeyMaterialRequest,
+    importKeyMaterialResponse,
+  ),
+  ListAliases: op<ListAliasesRequest, ListAliasesResponse>(
+    'ListAliases',
+    listAliasesRequest,
+    listAliasesResponse,
+  ),
+  ListGrants: op<ListGrantsRequest, ListGrantsResponse>('ListGrants', listGrantsRequest, listGrantsResponse),
+  ListKeyPolicies: op<ListKeyPoliciesRequest, ListKeyPoliciesResponse>(
+    'ListKeyPolicies',
+    listKeyPoliciesRequest,
+    listKeyPoliciesResponse,
+  ),
+  ListKeyRotations: op<ListKeyRotationsRequest, ListKeyRotationsResponse>(
+    'ListKeyRotations',
+    listKeyRotationsRequest,
+    listKeyRotationsResponse,
+  ),
+  ListKeys: op<ListKeysRequest, ListKeysResponse>('ListKeys', listKeysRequest, listKeysResponse),
+  ListResourceTags: op<ListResourceTagsRequest, ListResourceTagsResponse>(
+    'ListResourceTags',
+    listResourceTagsRequest,
+    listResourceTagsResponse,
+  ),
+  ListRetirableGrants: op<ListRetirableGrantsRequest, ListGrantsResponse>(
+    'ListRetirableGrants',
+    listRetirableGrantsRequest,
+    listGrantsResponse,
+  ),
+  PutKeyPolicy: op<PutKeyPolicyRequest, void>('PutKeyPolicy', putKeyPolicyRequest, null),
+  ReEncrypt: op<ReEncryptRequest, ReEncryptResponse>('ReEncrypt', reEncryptRequest, reEncryptResponse),
+  ReplicateKey: op<ReplicateKeyRequest, ReplicateKeyResponse>(
+    'ReplicateKey',
+    replicateKeyRequest,
+    replicateKeyResponse,
+  ),
+  RetireGrant: op<RetireGrantRequest, void>('RetireGrant', retireGrantRequest, null),
+  RevokeGrant: op<RevokeGrantRequest, void>('RevokeGrant', revokeGrantRequest, null),
+  RotateKeyOnDemand: op<RotateKeyOnDemandRequest, RotateKeyOnDemandResponse>(
+    'RotateKeyOnDemand',
+    rotateKeyOnDemandRequest,
+    rotateKeyOnDemandResponse,
+  ),
+  ScheduleKeyDeletion: op<ScheduleKeyDeletionRequest, ScheduleKeyDeletionResponse>(
+    'ScheduleKeyDeletion',
+    scheduleKeyDeletionRequest,
+    scheduleKeyDeletionResponse,
+  ),
+  Sign: op<SignRequest, SignResponse>('Sign', signRequest, signResponse),
+  TagResource: op<TagResourceRequest, void>('TagResource', tagResourceRequest, null),
+  UntagResource: op<UntagResourceRequest, void>('UntagResource', untagResourceRequest, null),
+  UpdateAlias: op<UpdateAliasRequest, void>('UpdateAlias', updateAliasRequest, null),
+  UpdateCustomKeyStore: op<UpdateCustomKeyStoreRequest, UpdateCustomKeyStoreResponse>(
+    'UpdateCustomKeyStore',
+    updateCustomKeyStoreRequest,
+    updateCustomKeyStoreResponse,
+  ),
+  UpdateKeyDescription: op<UpdateKeyDescriptionRequest, void>(
+    'UpdateKeyDescription',
+    updateKeyDescriptionRequest,
+    null,
+  ),
+  UpdatePrimaryRegion: op<UpdatePrimaryRegionRequest, void>(
+    'UpdatePrimaryRegion',
+    updatePrimaryRegionRequest,
+    null,
+  ),
+  Verify: op<VerifyRequest, VerifyResponse>('Verify', verifyRequest, verifyResponse),
+  VerifyMac: op<VerifyMacRequest, VerifyMacResponse>('VerifyMac', verifyMacRequest, verifyMacResponse),
+} as const;

@@ -2,7 +2,7 @@
 
 import type { Shape, StructureShape } from '../shape.ts';
 
-import type { OperationModel } from './operation-model.ts';
+import { operationModel as op } from './operation-model.ts';
 
 export const metadata = {
   apiVersion: '2017-01-26',
@@ -243,9 +243,25 @@ const untagResourcesInput: StructureShape = {
 const untagResourcesOutput = tagResourcesOutput;
 
 export const operations = {
-  GetResources: { name: 'GetResources', input: getResourcesInput, output: getResourcesOutput },
-  GetTagKeys: { name: 'GetTagKeys', input: getTagKeysInput, output: getTagKeysOutput },
-  GetTagValues: { name: 'GetTagValues', input: getTagValuesInput, output: getTagValuesOutput },
-  TagResources: { name: 'TagResources', input: tagResourcesInput, output: tagResourcesOutput },
-  UntagResources: { name: 'UntagResources', input: untagResourcesInput, output: untagResourcesOutput },
-} as const satisfies Readonly<Record<string, OperationModel>>;
+  GetResources: op<GetResourcesInput, GetResourcesOutput>(
+    'GetResources',
+    getResourcesInput,
+    getResourcesOutput,
+  ),
+  GetTagKeys: op<GetTagKeysInput, GetTagKeysOutput>('GetTagKeys', getTagKeysInput, getTagKeysOutput),
+  GetTagValues: op<GetTagValuesInput, GetTagValuesOutput>(
+    'GetTagValues',
+    getTagValuesInput,
+    getTagValuesOutput,
+  ),
+  TagResources: op<TagResourcesInput, TagResourcesOutput>(
+    'TagResources',
+    tagResourcesInput,
+    tagResourcesOutput,
+  ),
+  UntagResources: op<UntagResourcesInput, UntagResourcesOutput>(
+    'UntagResources',
+    untagResourcesInput,
+    untagResourcesOutput,
+  ),
+} as const;

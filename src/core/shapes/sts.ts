@@ -2,7 +2,7 @@
 
 import type { Shape, StructureShape } from '../shape.ts';
 
-import type { OperationModel } from './operation-model.ts';
+import { operationModel as op } from './operation-model.ts';
 
 export const metadata = {
   apiVersion: '2011-06-15',
@@ -873,67 +873,71 @@ const issueWorkloadIdentityContextResponse: StructureShape = {
 };
 
 export const operations = {
-  AssumeRole: { name: 'AssumeRole', input: assumeRoleRequest, output: assumeRoleResponse },
-  AssumeRoleWithSAML: {
-    name: 'AssumeRoleWithSAML',
-    input: assumeRoleWithSAMLRequest,
-    output: assumeRoleWithSAMLResponse,
-  },
-  AssumeRoleWithWebIdentity: {
-    name: 'AssumeRoleWithWebIdentity',
-    input: assumeRoleWithWebIdentityRequest,
-    output: assumeRoleWithWebIdentityResponse,
-  },
-  AssumeRoot: { name: 'AssumeRoot', input: assumeRootRequest, output: assumeRootResponse },
-  DecodeAuthorizationMessage: {
-    name: 'DecodeAuthorizationMessage',
-    input: decodeAuthorizationMessageRequest,
-    output: decodeAuthorizationMessageResponse,
-  },
-  GetAccessKeyInfo: {
-    name: 'GetAccessKeyInfo',
-    input: getAccessKeyInfoRequest,
-    output: getAccessKeyInfoResponse,
-  },
-  GetCallerIdentity: {
-    name: 'GetCallerIdentity',
-    input: getCallerIdentityRequest,
-    output: getCallerIdentityResponse,
-  },
-  GetCertificate: { name: 'GetCertificate', input: getCertificateRequest, output: getCertificateResponse },
-  GetDelegatedAccessToken: {
-    name: 'GetDelegatedAccessToken',
-    input: getDelegatedAccessTokenRequest,
-    output: getDelegatedAccessTokenResponse,
-  },
-  GetFederationToken: {
-    name: 'GetFederationToken',
-    input: getFederationTokenRequest,
-    output: getFederationTokenResponse,
-  },
-  GetScopedCredentials: {
-    name: 'GetScopedCredentials',
-    input: getScopedCredentialsRequest,
-    output: getScopedCredentialsResponse,
-  },
-  GetSessionToken: {
-    name: 'GetSessionToken',
-    input: getSessionTokenRequest,
-    output: getSessionTokenResponse,
-  },
-  GetTrustBundles: {
-    name: 'GetTrustBundles',
-    input: getTrustBundlesRequest,
-    output: getTrustBundlesResponse,
-  },
-  GetWebIdentityToken: {
-    name: 'GetWebIdentityToken',
-    input: getWebIdentityTokenRequest,
-    output: getWebIdentityTokenResponse,
-  },
-  IssueWorkloadIdentityContext: {
-    name: 'IssueWorkloadIdentityContext',
-    input: issueWorkloadIdentityContextRequest,
-    output: issueWorkloadIdentityContextResponse,
-  },
-} as const satisfies Readonly<Record<string, OperationModel>>;
+  AssumeRole: op<AssumeRoleRequest, AssumeRoleResponse>('AssumeRole', assumeRoleRequest, assumeRoleResponse),
+  AssumeRoleWithSAML: op<AssumeRoleWithSAMLRequest, AssumeRoleWithSAMLResponse>(
+    'AssumeRoleWithSAML',
+    assumeRoleWithSAMLRequest,
+    assumeRoleWithSAMLResponse,
+  ),
+  AssumeRoleWithWebIdentity: op<AssumeRoleWithWebIdentityRequest, AssumeRoleWithWebIdentityResponse>(
+    'AssumeRoleWithWebIdentity',
+    assumeRoleWithWebIdentityRequest,
+    assumeRoleWithWebIdentityResponse,
+  ),
+  AssumeRoot: op<AssumeRootRequest, AssumeRootResponse>('AssumeRoot', assumeRootRequest, assumeRootResponse),
+  DecodeAuthorizationMessage: op<DecodeAuthorizationMessageRequest, DecodeAuthorizationMessageResponse>(
+    'DecodeAuthorizationMessage',
+    decodeAuthorizationMessageRequest,
+    decodeAuthorizationMessageResponse,
+  ),
+  GetAccessKeyInfo: op<GetAccessKeyInfoRequest, GetAccessKeyInfoResponse>(
+    'GetAccessKeyInfo',
+    getAccessKeyInfoRequest,
+    getAccessKeyInfoResponse,
+  ),
+  GetCallerIdentity: op<GetCallerIdentityRequest, GetCallerIdentityResponse>(
+    'GetCallerIdentity',
+    getCallerIdentityRequest,
+    getCallerIdentityResponse,
+  ),
+  GetCertificate: op<GetCertificateRequest, GetCertificateResponse>(
+    'GetCertificate',
+    getCertificateRequest,
+    getCertificateResponse,
+  ),
+  GetDelegatedAccessToken: op<GetDelegatedAccessTokenRequest, GetDelegatedAccessTokenResponse>(
+    'GetDelegatedAccessToken',
+    getDelegatedAccessTokenRequest,
+    getDelegatedAccessTokenResponse,
+  ),
+  GetFederationToken: op<GetFederationTokenRequest, GetFederationTokenResponse>(
+    'GetFederationToken',
+    getFederationTokenRequest,
+    getFederationTokenResponse,
+  ),
+  GetScopedCredentials: op<GetScopedCredentialsRequest, GetScopedCredentialsResponse>(
+    'GetScopedCredentials',
+    getScopedCredentialsRequest,
+    getScopedCredentialsResponse,
+  ),
+  GetSessionToken: op<GetSessionTokenRequest, GetSessionTokenResponse>(
+    'GetSessionToken',
+    getSessionTokenRequest,
+    getSessionTokenResponse,
+  ),
+  GetTrustBundles: op<GetTrustBundlesRequest, GetTrustBundlesResponse>(
+    'GetTrustBundles',
+    getTrustBundlesRequest,
+    getTrustBundlesResponse,
+  ),
+  GetWebIdentityToken: op<GetWebIdentityTokenRequest, GetWebIdentityTokenResponse>(
+    'GetWebIdentityToken',
+    getWebIdentityTokenRequest,
+    getWebIdentityTokenResponse,
+  ),
+  IssueWorkloadIdentityContext: op<IssueWorkloadIdentityContextRequest, IssueWorkloadIdentityContextResponse>(
+    'IssueWorkloadIdentityContext',
+    issueWorkloadIdentityContextRequest,
+    issueWorkloadIdentityContextResponse,
+  ),
+} as const;

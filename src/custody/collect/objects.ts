@@ -72,7 +72,7 @@ async function countVersions(
 /**
  * Fills in the material id of a key in HSMs. KMS does not return it to callers, but such a key has only one material.
  */
-async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<ObjectsUnder> {
+export async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<ObjectsUnder> {
   if (under.key === undefined || !under.material.startsWith('arn:')) return under;
   const [material = under.material] = (await lineageOf(rows, under.key)).keys();
   return { ...under, material };

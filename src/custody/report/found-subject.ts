@@ -5,7 +5,15 @@ import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
 import type { Question } from '../collect/collector.ts';
 import type { ObjectsUnder } from '../collect/objects.ts';
 
-export const subjectKinds = ['key', 'bucket', 'object', 's3-root', 'hsm-cluster', 'hsm-key'] as const;
+export const subjectKinds = [
+  'key',
+  'bucket',
+  'object',
+  's3-root',
+  'hsm-cluster',
+  'hsm-key',
+  'resource',
+] as const;
 export type SubjectKind = (typeof subjectKinds)[number];
 
 export interface FoundSubject extends Question {

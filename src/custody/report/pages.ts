@@ -1,12 +1,13 @@
-/** Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, then HSM clusters. */
+/** Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, HSM clusters, other resources. */
 
 import { keyArn } from '../../core/ids.ts';
 import type { TableName } from '../../platform/database/contract.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
 import { keyRowId, keyTable } from '../../services/kms/key.ts';
 import type { KeyName } from '../collect/key-history.ts';
 import { bucketName, sseS3Name } from '../collect/names.ts';
+import { encryptedTypes } from './resource-subjects.ts';
 import { keyInRow } from './subjects.ts';
 
 export interface SubjectPage {
@@ -16,8 +17,15 @@ export interface SubjectPage {
   readonly next?: string;
 }
 
-const stages = ['key', 'lineage', 's3-root', 'bucket', 'hsm-cluster'] as const satisfies readonly TableName[];
-type Stage = (typeof stages)[number];
+const stages = [
+  'key',
+  'lineage',
+  's3-root',
+  'bucket',
+  'hsm-cluster',
+  ...encryptedTypes.map(({ table }) => table.name),
+];
+type Stage = TableName;
 /** The number of lineage rows scanned per page. Each material of a destroyed key has several. */
 const LINEAGE_PAGE = 500;
 
@@ -32,12 +40,7 @@ export async function pageOfSubjects(
   const [stage, after] = parseCursor(cursor);
   const size = stage === 'lineage' ? LINEAGE_PAGE : limit;
   const found = await rows.scan(untypedTable(stage), '', { limit: size, ...(after === '' ? {} : { after }) });
-  const names = await namesOf(
-    rows,
-    stage,
-    found.map(({ id }) => id),
-    after,
-  );
+  const names = await namesOf(rows, stage, found, after);
   const next = found.length === size ? `${stage}:${found.at(-1)?.id}` : nextStageCursor(stage);
   return { names, ...(next === undefined ? {} : { next }) };
 }
@@ -56,9 +59,12 @@ function nextStageCursor(stage: Stage): string | undefined {
 async function namesOf(
   rows: Rows,
   stage: Stage,
-  ids: readonly string[],
+  found: readonly Stored<object>[],
   after: string,
 ): Promise<readonly string[]> {
+  const type = encryptedTypes.find(({ table }) => table.name === stage);
+  if (type !== undefined) return found.map(type.nameOf).map((at) => type.arn(at, at.name));
+  const ids = found.map(({ id }) => id);
   if (stage === 's3-root') return ids.map(sseS3Name);
   if (stage === 'bucket') return ids.map(bucketName);
   if (stage === 'hsm-cluster') return ids.map((id) => id.split('/')[2] ?? '');

@@ -17,18 +17,13 @@ import { regionsOf } from '../../services/kms/related-keys.ts';
 import { isBucketName, isKey } from '../../services/s3/model/names.ts';
 import { bucketTable } from '../../services/s3/model/rows.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
-import {
-  customerKeyHistory,
-  type KeyHistory,
-  type KeyName,
-  kmsKeyHistory,
-  s3RootHistory,
-} from '../collect/key-history.ts';
+import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { bucketName, customerKeysName, objectName } from '../collect/names.ts';
 import { contentsOf, keyNameOf } from '../collect/objects.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { findInHsms } from './hsm-subjects.ts';
 import { suggestNames } from './name-suggestions.ts';
+import { distinctKeys, findResource } from './resource-subjects.ts';
 
 /**
  * Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket name, `sse-s3:ACCOUNT`, a
@@ -38,8 +33,8 @@ import { suggestNames } from './name-suggestions.ts';
 export async function findSubject(rows: Rows, text: string): Promise<FoundSubject> {
   if (text.startsWith('s3://')) return findStored(rows, text.slice('s3://'.length));
   if (text.startsWith('sse-s3:')) return findRoot(rows, text.slice('sse-s3:'.length));
-  const inHsms = await findInHsms(rows, text);
-  if (inHsms !== undefined) return inHsms;
+  const found = (await findResource(rows, text)) ?? (await findInHsms(rows, text));
+  if (found !== undefined) return found;
   const names = await keyNames(rows, text);
   const [name, ...others] = names;
   if (others.length > 0)
@@ -177,7 +172,3 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
     bucketKeys: [bucketKey],
   };
 }
-
-const distinctKeys = (keys: readonly KeyHistory[]): readonly KeyHistory[] => [
-  ...new Map(keys.map((key) => [key.nameInFacts, key])).values(),
-];

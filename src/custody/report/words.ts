@@ -24,6 +24,7 @@ const kindWords: Readonly<Record<SubjectKind, string>> = {
   key: 'key',
   bucket: 'bucket',
   object: 'object',
+  resource: 'resource',
   's3-root': 'S3 root of the account',
   'hsm-cluster': 'HSM cluster',
   'hsm-key': 'key of an HSM cluster',

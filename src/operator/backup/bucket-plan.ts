@@ -6,7 +6,6 @@
 import type { JsonObject } from '../../core/json.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
-import { S3_PRINCIPAL } from '../../platform/service/data-keys.ts';
 import {
   blockOf,
   blockOfBucket,
@@ -16,6 +15,7 @@ import {
   stricterBlock,
 } from '../../services/s3/model/buckets/public-access.ts';
 import { type BucketLock, parseMode } from '../../services/s3/model/lock.ts';
+import { S3_PRINCIPAL } from '../../services/s3/model/names.ts';
 import type { BucketRow, StoredBucket } from '../../services/s3/model/rows.ts';
 
 /** A way in which a restored bucket differs from what its owner set last. */

@@ -28,7 +28,16 @@ export interface BackupRecord {
   /** Only when failed. */
   readonly failure?: string;
 }
-export const backupTable = defineTable<BackupRecord>({ name: 'backup' });
+
+/** Records of backups: when and where each was made, and what is in it. */
+export const backupTable = defineTable<BackupRecord>({
+  name: 'backup',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 export interface Deletion {
   /** Milliseconds since the epoch. */
   readonly time: number;

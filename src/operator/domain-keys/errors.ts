@@ -1,6 +1,5 @@
 /** Errors that make the domain state unusable. Each message includes advice for the operator. */
 
-import { CodedError } from '../../core/errors.ts';
 import type { EngineError } from '../../engine/protocol/messages.ts';
 
 /**

@@ -7,7 +7,7 @@
 import type { Journal, JournalEntry } from '../../platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { defineTable } from '../../platform/database/table.ts';
+import { settingTable } from '../../platform/database/table.ts';
 
 export const STATE_EVENT = 'DomainStateChanged';
 
@@ -23,7 +23,7 @@ interface Checkpoint extends RecordedState {
   /** Entries before this one are accounted for. */
   readonly index: number;
 }
-const checkpointTable = defineTable<Checkpoint>({ name: 'setting' });
+const checkpointTable = settingTable.as<Checkpoint>();
 
 const NONE: Checkpoint = { index: 0, epoch: 0, sha256: '', at: 0 };
 /** The number of entries between checkpoints. Reading this many takes a fraction of a second. */

@@ -3,22 +3,31 @@
  * so concurrent changes are not lost. A row inserted behind the cursor already uses the current key (token-guard.ts).
  */
 
+import { assertDefined } from '../../core/ids.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { type Engine, EngineError, type EngineErrorCode } from '../../engine/protocol/messages.ts';
 import { domainKeyOf } from '../../engine/protocol/token-header.ts';
 import { isConflict } from '../../platform/database/conflict.ts';
+import type { TableName } from '../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { bindingOf, type TokenRow, type TokenTable, tokenOf, tokenTable, tokenTables } from './token-rows.ts';
+import { bindingOf, type TokenRow, tokenOf, tokenTable, tokenTables } from './token-rows.ts';
 
 export interface RewrapCursor {
-  readonly table: TokenTable;
+  readonly table: TableName;
+  /** The finished tables. They are named, because an update may add or reorder tables during a rotation. */
+  readonly done?: readonly TableName[];
   /** Rows up to this id are done. */
   readonly after: string;
   readonly seen: number;
   readonly rewrapped: number;
 }
-export const firstCursor: RewrapCursor = { table: tokenTables[0], after: '', seen: 0, rewrapped: 0 };
+export const firstCursor: RewrapCursor = {
+  table: assertDefined(tokenTables[0], 'table'),
+  after: '',
+  seen: 0,
+  rewrapped: 0,
+};
 
 export interface RewrapParts {
   readonly rows: Rows;
@@ -48,7 +57,7 @@ export async function rewrapPage(
     try {
       const rewrapped = await rewrapRows(cursor.table, page, parts);
       return {
-        table: cursor.table,
+        ...cursor,
         after: last.id,
         seen: cursor.seen + page.length,
         rewrapped: cursor.rewrapped + rewrapped,
@@ -62,12 +71,13 @@ export async function rewrapPage(
 }
 
 function nextTable(cursor: RewrapCursor): RewrapCursor | undefined {
-  const table = tokenTables[tokenTables.indexOf(cursor.table) + 1];
-  return table && { ...cursor, table, after: '' };
+  const done = [...(cursor.done ?? []), cursor.table];
+  const table = tokenTables.find((name) => !done.includes(name));
+  return table === undefined ? undefined : { ...cursor, done, table, after: '' };
 }
 
 async function rewrapRows(
-  table: TokenTable,
+  table: TableName,
   page: readonly Stored<TokenRow>[],
   { rows, engine, target }: RewrapParts,
 ): Promise<number> {
@@ -91,7 +101,7 @@ const refusals: Partial<Readonly<Record<EngineErrorCode, string>>> = {
 };
 
 async function rewrapTokens(
-  table: TokenTable,
+  table: TableName,
   old: readonly Stored<TokenRow>[],
   engine: Engine,
   tokens: readonly { readonly binding: Uint8Array; readonly token: Uint8Array }[],
@@ -106,8 +116,8 @@ async function rewrapTokens(
   }
 }
 
-async function encodedBinding(table: TokenTable, row: Stored<TokenRow>, rows: Rows): Promise<Uint8Array> {
-  const binding = await bindingOf[table](row, rows);
+async function encodedBinding(table: TableName, row: Stored<TokenRow>, rows: Rows): Promise<Uint8Array> {
+  const binding = await bindingOf(table, row, rows);
   if (binding === undefined)
     throw new TokenError(`row ${table} ${row.id} belongs to a key that does not exist`);
   return encodeBinding(binding);
@@ -124,6 +134,6 @@ export class TokenError extends Error {
 
 const isRowError = (error: unknown): boolean => error instanceof TokenError || isConflict(error);
 
-function missing(table: TokenTable, id: string): never {
+function missing(table: TableName, id: string): never {
   throw new Error(`the engine gave no token for row ${table} ${id}`);
 }

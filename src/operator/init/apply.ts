@@ -2,17 +2,16 @@
  * Brings a server to the state that init files describe: creates what is missing, updates what differs, deletes
  * nothing. Identities come first, because key and bucket policies may refer to identities in other documents.
  */
+
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, type Region } from '../../core/ids.ts';
 import { FIRST_ACCOUNT } from '../../platform/auth/accounts.ts';
-import { applyBucket, applyObject } from '../../services/s3/init.ts';
 import { InitCalls, type InitCallsParts } from '../../platform/service/init/calls.ts';
+import type { InitHistory } from '../../platform/service/init/history.ts';
 import { InitError } from './error.ts';
 import type { InitPart, InitPath } from './file.ts';
-import type { InitHistory } from '../../platform/service/init/history.ts';
-import { applyPolicy, applyRole, applyUser } from '../../services/iam/init.ts';
-import { applyKey } from '../../services/kms/init.ts';
+import { itemsOf, sections } from './schema.ts';
 
 export interface InitParts extends InitCallsParts {
   /** Whether the server runs with `--dev`, which lets a file choose the ids of keys and access keys. */
@@ -54,33 +53,27 @@ export async function applyInit(documents: readonly InitPart[], parts: InitParts
     calls: callsOf(part, parts),
   }));
   if (!parts.dev) for (const part of documents) refuseChosenIds(part);
-  for (const { part, calls } of all) {
-    const { document } = part;
-    await parts.ensureAccount(calls.account, document['account-name']);
-    await applyEach(part, 'policies', document.policies, (policy) => applyPolicy(policy, calls));
-    await applyEach(part, 'users', document.users, (user) => applyUser(user, calls));
-  }
-  for (const { part, calls } of all)
-    await applyEach(part, 'roles', part.document.roles, (role) => applyRole(role, calls));
-  for (const { part, calls } of all)
-    await applyEach(part, 'keys', part.document.keys, (key) =>
-      applyKey(key, inRegion(calls, key.region), history),
-    );
-  for (const { part, calls } of all)
-    await applyEach(part, 'buckets', part.document.buckets, async (bucket, path) => {
-      const there = inRegion(calls, bucket.region);
-      await applyBucket(bucket, there);
-      await applyEach(part, [...path, 'objects'], bucket.objects, (object) =>
-        applyObject(bucket.name, object, part.folder, there),
+  for (const { part, calls } of all) await parts.ensureAccount(calls.account, part.document['account-name']);
+  for (const section of sections)
+    for (const { part, calls } of all)
+      await applyEach(part, section.name, itemsOf(part.document, section), (item, path) =>
+        section.apply(item, inRegion(calls, item.region), {
+          history,
+          folder: part.folder,
+          each: (list, items, apply) => applyEach(part, [...path, list], items, apply),
+        }),
       );
-    });
   for (const part of documents) await history.add(appliedStep(part));
 }
 
-/** Key material is left out of the hash, so that the database cannot be used to test guesses of it. */
+/** Secrets are left out of the hash, so that the database cannot be used to test guesses of them. */
 function appliedStep({ document }: InitPart): string {
-  const keys = document.keys?.map(({ material: _, ...key }) => key);
-  return `applied/${hash('sha256', JSON.stringify({ ...document, keys }), 'hex')}`;
+  const shown: Record<string, unknown> = { ...document };
+  for (const section of sections.filter(({ name }) => name in document)) {
+    const hidden = Object.fromEntries(section.secrets.map((member) => [member, undefined]));
+    shown[section.name] = itemsOf(document, section).map((item) => ({ ...item, ...hidden }));
+  }
+  return `applied/${hash('sha256', JSON.stringify(shown), 'hex')}`;
 }
 
 function callsOf({ document }: InitPart, parts: InitParts): InitCalls {
@@ -113,15 +106,14 @@ async function applyEach<Item>(
   }
 }
 
-function refuseChosenIds({ document: { keys = [], users = [] }, place }: InitPart): void {
-  const problems = [
-    ...keys.flatMap(({ id }, i) =>
-      id === undefined ? [] : [`${place(['keys', i, 'id'])}: the id of a key`],
+function refuseChosenIds({ document, place }: InitPart): void {
+  const problems = sections.flatMap((section) =>
+    itemsOf(document, section).flatMap((item, i) =>
+      Object.entries(section.devOnly)
+        .filter(([member]) => member in item)
+        .map(([member, what]) => `${place([section.name, i, member])}: ${what}`),
     ),
-    ...users.flatMap(({ 'access-keys': ids }, i) =>
-      ids === undefined ? [] : [`${place(['users', i, 'access-keys'])}: the id of an access key`],
-    ),
-  ];
+  );
   if (problems.length > 0)
     throw new InitError(problems.map((problem) => `${problem} can be chosen only with --dev`));
 }

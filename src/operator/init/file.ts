@@ -2,8 +2,9 @@
  * Reads init files: YAML, or JSON, with one document for each account. Everything that can be known without a server is
  * checked here, and each problem names its line.
  */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import {
   type Document,
   isNode,
@@ -14,12 +15,9 @@ import {
   type Scalar,
   visit,
 } from 'yaml';
-import { ServiceError } from '../../core/errors.ts';
-import { type SchemaProblem, schemaProblems } from '../../core/schema.ts';
-import { type Attachment, PolicyError, readPolicy } from '../../platform/auth/policy/document.ts';
-import { requireIdentityPolicy } from '../../services/iam/identity-policy.ts';
+import { schemaProblems } from '../../core/schema.ts';
 import { InitError } from './error.ts';
-import { type InitDocument, initSchema } from './schema.ts';
+import { type InitDocument, initSchema, itemsOf, sections } from './schema.ts';
 
 export type InitPath = readonly (string | number)[];
 
@@ -103,65 +101,13 @@ function offsetOf(document: Document<ParsedNode>, path: InitPath): number {
 
 function problemsOf({ document, folder, place }: InitPart): readonly string[] {
   const wrong = schemaProblems(initSchema, document);
-  const found = wrong.length > 0 ? wrong : [...policyProblems(document), ...otherProblems(document, folder)];
+  const found =
+    wrong.length > 0
+      ? wrong
+      : sections.flatMap((section) =>
+          itemsOf(document, section).flatMap((item, i) => [
+            ...section.problems(item, [section.name, `${i}`], folder),
+          ]),
+        );
   return found.map(({ path, message }) => `${place(path)}: ${message}`);
 }
-
-/** The policies of a document, with their places in it. */
-function* policiesOf({
-  policies = [],
-  users = [],
-  roles = [],
-  keys = [],
-  buckets = [],
-}: InitDocument): Generator<readonly [path: readonly string[], policy: unknown, attachment: Attachment]> {
-  for (const [i, { document }] of policies.entries())
-    yield [['policies', `${i}`, 'document'], document, 'identity'];
-  for (const [kind, holders] of Object.entries({ users, roles }))
-    for (const [i, holder] of holders.entries())
-      for (const [name, policy] of Object.entries(holder.policies ?? {}))
-        yield [[kind, `${i}`, 'policies', name], policy, 'identity'];
-  for (const [i, { trust }] of roles.entries()) yield [['roles', `${i}`, 'trust'], trust, 'trust'];
-  for (const [i, { policy }] of keys.entries())
-    if (policy !== undefined) yield [['keys', `${i}`, 'policy'], policy, 'key'];
-  for (const [i, { policy }] of buckets.entries())
-    if (policy !== undefined) yield [['buckets', `${i}`, 'policy'], policy, 'resource'];
-}
-
-const kindOf = ([holder]: readonly string[]): 'managed' | 'inline' =>
-  holder === 'policies' ? 'managed' : 'inline';
-
-const policyProblems = (document: InitDocument): readonly SchemaProblem[] =>
-  [...policiesOf(document)].flatMap(([path, policy, attachment]) => {
-    try {
-      readPolicy(policy, attachment);
-      // IAM applies stricter checks when it stores a policy, so run those too.
-      if (attachment === 'identity') requireIdentityPolicy(JSON.stringify(policy), kindOf(path), Infinity);
-      return [];
-    } catch (error) {
-      if (!(error instanceof PolicyError || error instanceof ServiceError)) throw error;
-      return [{ path, message: `${path.join('.')}: ${error.message}` }];
-    }
-  });
-
-function* otherProblems({ keys = [], buckets = [] }: InitDocument, folder: string): Generator<SchemaProblem> {
-  for (const [i, { aliases = [], id }] of keys.entries())
-    if (aliases.length === 0 && id === undefined)
-      yield {
-        path: ['keys', `${i}`],
-        message: `keys.${i} needs an alias or an id, to identify it on later starts`,
-      };
-  for (const [i, { objects = [] }] of buckets.entries())
-    for (const [j, { text, base64, file }] of objects.entries()) {
-      const path = ['buckets', `${i}`, 'objects', `${j}`];
-      if ([text, base64, file].filter((given) => given !== undefined).length !== 1)
-        yield { path, message: `${path.join('.')} needs one of text, base64 and file` };
-      else if (file !== undefined && !isFile(resolve(folder, file)))
-        yield {
-          path: [...path, 'file'],
-          message: `${path.join('.')}: there is no file ${resolve(folder, file)}`,
-        };
-    }
-}
-
-const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;

@@ -1,8 +1,8 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../parts.ts';
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import type { OperatorParts } from '../parts.ts';
 
 /** Records that an operator confirmed the server's clock, so that destructive jobs resume. */
 export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts): Operation =>

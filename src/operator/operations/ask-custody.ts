@@ -2,7 +2,14 @@ import type { Operation } from '../../core/call.ts';
 import { abilities } from '../../custody/report/read-access.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import { flag, listOf, oneOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import {
+  flag,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
 import { refuseUnknown, subject } from './report-custody.ts';
 
 export type CustodyAnswer = ValueOf<typeof output>;

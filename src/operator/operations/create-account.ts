@@ -5,8 +5,8 @@ import { getAccount, newAccount, newAccountId } from '../../platform/auth/accoun
 import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../parts.ts';
 import { accountId, displayName, structure, text } from '../../platform/service/operator/shapes.ts';
+import type { OperatorParts } from '../parts.ts';
 import { accessKeySecret, secretOf } from './access-key-secret.ts';
 
 /**

@@ -1,10 +1,10 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import type { Backups } from '../backup/backups.ts';
-import { BackupError } from '../backup/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure, text } from '../../platform/service/operator/shapes.ts';
+import type { Backups } from '../backup/backups.ts';
+import { BackupError } from '../backup/errors.ts';
 
 export interface BackupOperationParts {
   readonly backups: Backups;

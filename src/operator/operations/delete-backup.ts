@@ -1,10 +1,10 @@
 import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { flag, structure } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../backup/errors.ts';
 import { type BackupRecord, backupTable } from '../backup/record.ts';
 import { removeBackup } from '../backup/remove.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import { flag, structure } from '../../platform/service/operator/shapes.ts';
 import type { BackupOperationParts } from './create-backup.ts';
 import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
 

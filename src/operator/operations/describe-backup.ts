@@ -1,12 +1,20 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import {
+  count,
+  isoTime,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
+import { savedClusterShape, shownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
 import { type BackupRecord, getBackup } from '../backup/record.ts';
 import type { BackupProgress } from '../backup/write.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import { count, isoTime, listOf, oneOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import type { BackupOperationParts } from './create-backup.ts';
-import { savedClusterShape, shownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
 
 export type BackupDescription = ValueOf<typeof backupShape>;
 

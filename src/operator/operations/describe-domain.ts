@@ -1,8 +1,15 @@
 import type { Operation } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { type RotationStatus, rotationStatus } from '../domain-keys/rotation.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import { count, isoTime, listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import {
+  count,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
+import { type RotationStatus, rotationStatus } from '../domain-keys/rotation.ts';
 import type { DomainOperationParts } from './rotate-domain-key.ts';
 
 export type DomainDescription = ValueOf<typeof output>;

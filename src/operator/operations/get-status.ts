@@ -5,9 +5,17 @@ import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { JobStatus } from '../../platform/database/job-runner.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../parts.ts';
-import { count, flag, isoTime, listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import {
+  count,
+  flag,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/operator/hsm-status.ts';
+import type { OperatorParts } from '../parts.ts';
 
 export type Status = ValueOf<typeof output>;
 

@@ -4,10 +4,19 @@ import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { getAccount } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../parts.ts';
-import { accessKeyId, accountId, isoTime, listOf, oneOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import {
+  accessKeyId,
+  accountId,
+  isoTime,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
+import type { OperatorParts } from '../parts.ts';
 
 export type ListedAccessKeys = ValueOf<typeof output>;
 

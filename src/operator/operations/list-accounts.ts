@@ -1,8 +1,8 @@
 import type { Operation } from '../../core/call.ts';
 import { listAccounts as allAccounts } from '../../platform/auth/accounts.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../parts.ts';
 import { accountId, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
+import type { OperatorParts } from '../parts.ts';
 
 /** Lists all accounts in one response, without paging. */
 export const listAccounts = ({ rows }: OperatorParts): Operation =>

@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
-import { listBackups as allBackups } from '../backup/record.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure } from '../../platform/service/operator/shapes.ts';
+import { listBackups as allBackups } from '../backup/record.ts';
 import type { BackupOperationParts } from './create-backup.ts';
 import { backupShape, shownBackup } from './describe-backup.ts';
 

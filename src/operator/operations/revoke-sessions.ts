@@ -1,7 +1,7 @@
 import type { Operation } from '../../core/call.ts';
-import type { Domain } from '../domain-keys/domain.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { count, structure } from '../../platform/service/operator/shapes.ts';
+import type { Domain } from '../domain-keys/domain.ts';
 
 /** Ends the STS sessions of all accounts. When it returns, the change is durable and in force. */
 export const revokeSessions = (domain: Domain): Operation =>

@@ -2,10 +2,10 @@ import type { Operation } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import type { Domain } from '../domain-keys/domain.ts';
-import { rotationStatus, scheduleRotation } from '../domain-keys/rotation.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { count, structure } from '../../platform/service/operator/shapes.ts';
+import type { Domain } from '../domain-keys/domain.ts';
+import { rotationStatus, scheduleRotation } from '../domain-keys/rotation.ts';
 
 export interface DomainOperationParts {
   readonly domain: Domain;

@@ -1,9 +1,9 @@
 import type { Operation } from '../../core/call.ts';
 import { type AccessKey, accessKeyTable } from '../../platform/auth/access-keys.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../parts.ts';
-import { accessKeyId, displayName, structure, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import { noSuchAccessKey } from '../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { accessKeyId, displayName, structure, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import type { OperatorParts } from '../parts.ts';
 
 export type UpdatedAccessKey = ValueOf<typeof output>;
 

@@ -2,33 +2,14 @@
  * Converts what an operation throws to the error that the client sees. Details of internal errors stay in its `cause`.
  */
 
+import type { FaultNames } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { EngineError } from '../../engine/protocol/messages.ts';
 import { isConflict } from '../database/conflict.ts';
 import type { Admission } from './journal-budget.ts';
 
-/** A service's error codes for server faults. */
-export interface FaultNames {
-  readonly internal: string;
-  readonly unavailable: string;
-}
-
-/** KeyUnavailableException would blame a key, and operations such as CreateKey do not have it. */
-const kmsFaults: FaultNames = { internal: 'KMSInternalException', unavailable: 'DependencyTimeoutException' };
-const cloudHsmFaults: FaultNames = {
-  internal: 'CloudHsmInternalFailureException',
-  unavailable: 'CloudHsmServiceException',
-};
-const commonFaults: FaultNames = { internal: 'InternalFailure', unavailable: 'ServiceUnavailable' };
-
-const faultsByService: ReadonlyMap<string, FaultNames> = new Map([
-  ['kms', kmsFaults],
-  ['cloudhsm', cloudHsmFaults],
-  ['tagging', { internal: 'InternalServiceException', unavailable: 'InternalServiceException' }],
-]);
-
-/** Returns the service's own codes, or AWS's common codes if it has none. */
-export const faultNames = (service: string): FaultNames => faultsByService.get(service) ?? commonFaults;
+/** The codes of services that have none of their own. */
+export const commonFaults: FaultNames = { internal: 'InternalFailure', unavailable: 'ServiceUnavailable' };
 
 /** Errors of the engine after which a retry may succeed. */
 const transientCodes: readonly string[] = ['unavailable', 'sealed'];

@@ -73,7 +73,7 @@ export interface InternalRequest {
 
 /** The maximum number of changes queued for one row, which is a few seconds of work for the store. */
 const MAX_WAITING = 1000;
-const NEWEST_TLS = '1.3';
+export const NEWEST_TLS = '1.3';
 const UNWRITABLE = 'the journal cannot be written';
 
 interface Arrival {

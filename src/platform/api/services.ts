@@ -1,6 +1,7 @@
-import type { Operation, Service } from '../../core/call.ts';
+import type { FaultNames, Operation, Service } from '../../core/call.ts';
+import { assertDefined } from '../../core/ids.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
-import { type FaultNames, faultNames } from './errors.ts';
+import { commonFaults } from './errors.ts';
 import { compileValidator } from './json/validate.ts';
 
 /** The members of an input or output. */
@@ -15,14 +16,17 @@ export interface BoundOperation {
   validate(input: Fields): void;
 }
 
-/** Compiles a validator for each operation of a service. Throws TypeError if one is listed under a wrong name. */
+/** Compiles the validator of an operation. Throws TypeError if it is listed under a wrong name. */
+export function bindOperation(service: Service, name: string): BoundOperation {
+  const operation = assertDefined(service.operations.get(name), 'operation');
+  if (name !== operation.name) throw new TypeError(`operation ${operation.name} is listed as ${name}`);
+  return {
+    service,
+    operation,
+    faults: service.faults ?? commonFaults,
+    validate: compileValidator(operation.input),
+  };
+}
+
 export const bindOperations = (service: Service): readonly BoundOperation[] =>
-  [...service.operations].map(([name, operation]) => {
-    if (name !== operation.name) throw new TypeError(`operation ${operation.name} is listed as ${name}`);
-    return {
-      service,
-      operation,
-      faults: faultNames(service.name),
-      validate: compileValidator(operation.input),
-    };
-  });
+  [...service.operations.keys()].map((name) => bindOperation(service, name));

@@ -7,7 +7,7 @@
  */
 
 import type { Rows } from '../database/rows-contract.ts';
-import { defineTable } from '../database/table.ts';
+import { settingTable } from '../database/table.ts';
 import type { JournalEntry } from './contract.ts';
 import { entryFacts, entryTime } from './entry.ts';
 import type { FileJournal } from './journal/journal.ts';
@@ -33,7 +33,7 @@ interface StoredList {
   readonly index: number;
   readonly entries: readonly DeclarationsEntry[];
 }
-const listTable = defineTable<StoredList>({ name: 'setting' });
+const listTable = settingTable.as<StoredList>();
 
 const STORE_MS = 60_000;
 

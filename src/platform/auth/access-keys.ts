@@ -11,6 +11,7 @@ import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { RowsChange, Stored } from '../database/rows-contract.ts';
 import { defineTable, joinChanges } from '../database/table.ts';
+import { FIRST_ACCOUNT } from './accounts.ts';
 import type { Directory } from './directory/directory.ts';
 import { entityArn, type User } from './directory/entity.ts';
 
@@ -29,7 +30,16 @@ export interface AccessKey {
   /** Base64. */
   readonly token: string;
 }
-export const accessKeyTable = defineTable<AccessKey>({ name: 'access-key' });
+
+export const accessKeyTable = defineTable<AccessKey>({
+  name: 'access-key',
+  sinceSchema: 1,
+  backup: 'sync',
+  // The credentials file has a root access key of the first account.
+  onReset: { keeps: ({ value }) => value.type === 'Root' && value.account === FIRST_ACCOUNT },
+  token: { binding: ({ id, value }) => accessKeyBinding(id, value) },
+  files: 'none',
+});
 
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const RANDOM_CHARACTERS = 16;

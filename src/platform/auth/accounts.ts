@@ -19,7 +19,16 @@ export interface Account {
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
-export const accountTable = defineTable<Account>({ name: 'account' });
+
+export const accountTable = defineTable<Account>({
+  name: 'account',
+  sinceSchema: 1,
+  backup: 'sync',
+  // The credentials file has a root access key of the first account.
+  onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },
+  token: 'none',
+  files: 'none',
+});
 
 /** The account that a server creates at its first start. */
 export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'account');

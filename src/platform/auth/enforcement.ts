@@ -4,7 +4,7 @@
  */
 
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
-import { defineTable } from '../database/table.ts';
+import { settingTable } from '../database/table.ts';
 
 const ROW_ID = 'policy-enforcement';
 
@@ -12,7 +12,7 @@ interface Since {
   /** Milliseconds since the epoch. */
   readonly since: number;
 }
-const enforcementTable = defineTable<Since>({ name: 'setting' });
+const enforcementTable = settingTable.as<Since>();
 
 /** Returns the row that turns enforcement on, for the caller to commit. */
 export const enforcementFrom = (since: number): RowsChange => enforcementTable.insert(ROW_ID, { since });

@@ -49,7 +49,7 @@ const indexes = new WeakMap<AnyTags, Index>();
 
 const indexOf = (tags: AnyTags): Index =>
   indexes.getOrInsertComputed(tags, () => {
-    const entries = entriesOf(tags);
+    const entries = tagEntries(tags);
     const values = new Map<string, string[]>();
     for (const [key, value] of entries) values.getOrInsert(key.toLowerCase(), []).push(value);
     return { keys: entries.length === 0 ? undefined : entries.map(([key]) => key), values };
@@ -57,7 +57,7 @@ const indexOf = (tags: AnyTags): Index =>
 
 const isList = (tags: AnyTags): tags is Extract<AnyTags, readonly unknown[]> => Array.isArray(tags);
 
-const entriesOf = (tags: AnyTags): readonly (readonly [key: string, value: string])[] =>
+export const tagEntries = (tags: AnyTags): readonly (readonly [key: string, value: string])[] =>
   isList(tags)
     ? tags.map((tag) => ('Key' in tag ? [tag.Key, tag.Value] : [tag.TagKey, tag.TagValue]))
     : Object.entries(tags);

@@ -2,18 +2,18 @@
  * Checks that every store makes before it reads or writes. A malformed change is a programming error, so these
  * functions throw RangeError, not StoreError.
  */
-import { eventsOf, type RowRef, type StoreChange, type TableName, tables } from './contract.ts';
+import { eventsOf, type RowRef, type StoreChange, type TableName } from './contract.ts';
 
 /**
  * Enough for a bucket name, the longest S3 key as encoded in version rows, and a version. PostgreSQL limits an index
  * entry to 2,704 bytes.
  */
 const ID_BYTES = 2304;
-const known: ReadonlySet<string> = new Set(tables);
+const TABLE_NAME = /^[a-z][a-z0-9-]{0,62}$/;
 
-/** Throws unless the table is listed in `tables`. */
+/** Throws unless the name is well formed. */
 export function checkTable(table: TableName): void {
-  if (!known.has(table)) throw new RangeError(`unknown table ${table}`);
+  if (!TABLE_NAME.test(table)) throw new RangeError(`invalid table name ${table}`);
 }
 
 /** Whether an id can be stored. Lone surrogates have no UTF-8 encoding, and PostgreSQL text cannot contain NUL. */

@@ -11,7 +11,7 @@
 import { DAY_MS } from '../../core/clock.ts';
 import { ignoreConflict } from './conflict.ts';
 import type { Rows, RowsChange, Stored } from './rows-contract.ts';
-import { defineTable, untypedTable } from './table.ts';
+import { settingTable, untypedTable } from './table.ts';
 
 /** Milliseconds since the epoch. */
 export interface ClockDoubt {
@@ -27,7 +27,7 @@ interface GuardRow {
   readonly known: number;
 }
 
-const guardTable = defineTable<GuardRow>({ name: 'setting' });
+const guardTable = settingTable.as<GuardRow>();
 const ROW_ID = 'clock-guard';
 /** The row is updated at this interval, not with every reading of the clock. */
 const MARK_MS = 3_600_000;

@@ -6,78 +6,9 @@
  * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id begins with the
  * prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in byte order.
  */
-import { CodedError } from '../../core/errors.ts';
 
-export const tables = [
-  /** Sealed domain state, one row. Not authenticated by MAC: it authenticates itself. */
-  'domain',
-  'account',
-  'access-key',
-  /** Users, groups, roles, managed policies and other IAM entities, by unique id. */
-  'iam',
-  /** Their names: `<account>/<kind>/<name in lower case>`. A deleted name keeps its row. */
-  'iam-name',
-  'key',
-  /** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
-  'material',
-  /** Tokens of private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
-  'import-key',
-  'alias',
-  /** Aliases by key: `<account>/<region>/<key id>/<alias name>`. */
-  'alias-by-key',
-  /** Grants of keys: `<account>/<region>/<key id>/<grant id>`. */
-  'grant',
-  /** The grants that a principal has on a key: `<account>/<region>/<key id>/<principal>`. */
-  'grant-by-grantee',
-  /** Grants by retiring principal: `<region>/<principal>/<account>/<key id>/<grant id>`. */
-  'grant-by-retirer',
-  /** Append-only lineage records of key material. */
-  'lineage',
-  /** Signed statements of HSMs about keys that were exported from them: `<account>/<SHA-256 of the wrapped bytes>`. */
-  'export-receipt',
-  /** The token of an account's S3 root: `<account>`. */
-  's3-root',
-  /** Buckets, by their name. */
-  'bucket',
-  /** Buckets by owner: `<account>/<bucket>`. */
-  'bucket-by-account',
-  /** Block Public Access for all buckets of an account: `<account>`. */
-  'public-access-block',
-  /** The current version of each object: `<bucket>/<key>`. */
-  'object',
-  /** Their older versions, and delete markers: services/s3/model/versions/version-rows.ts. */
-  'object-version',
-  /** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
-  'upload',
-  /** Their parts: `<row of the upload>/<part number>`. */
-  'upload-part',
-  /** HSM clusters: `<account>/<region>/<cluster id>`. */
-  'hsm-cluster',
-  /** Backups of HSM clusters: `<account>/<region>/<backup id>`. */
-  'hsm-backup',
-  /** Addresses that HSMs listen on. */
-  'hsm-address',
-  /**
-   * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
-   */
-  'hsm-limit',
-  /** Custom key stores: `<account>/<region>/<store id>`. */
-  'key-store',
-  /** Written with every change of the set of custom key stores in `<account>/<region>`. */
-  'key-store-limit',
-  /** Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`. */
-  'store-credential',
-  /** Durable background jobs and timers. */
-  'job',
-  /** Derived from the journal, rebuilt from it when lost. */
-  'last-usage',
-  /** Declarations for the custody report, by time: `<time>`. */
-  'declaration',
-  /** Records of backups: when and where each was made, and what is in it. */
-  'backup',
-  'setting',
-] as const;
-export type TableName = (typeof tables)[number];
+/** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
+export type TableName = string;
 
 /**
  * Tables whose rows refer to object content. Content that no row refers to is removed; parts of unfinished uploads are

@@ -25,7 +25,16 @@ export interface JobRecord extends JobRequest {
   readonly failures: number;
   readonly lease: { readonly owner: string; readonly until: number } | null;
 }
-export const jobTable = defineTable<JobRecord>({ name: 'job' });
+
+/** Durable background jobs and timers. */
+export const jobTable = defineTable<JobRecord>({
+  name: 'job',
+  sinceSchema: 1,
+  backup: 'async',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 
 const KIND = /^[a-z][a-z0-9-]{0,62}$/;
 const DUE_DIGITS = 15;

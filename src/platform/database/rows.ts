@@ -9,7 +9,6 @@ import {
   type Store,
   StoreError,
   type TableName,
-  tables,
 } from './contract.ts';
 import { outboxRow } from './outbox-row.ts';
 import { decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
@@ -43,7 +42,8 @@ export async function openRows(
 class AuthenticatedRows implements FrontRows {
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;
-  readonly #tables: ReadonlyMap<TableName, RowTable>;
+  readonly #tables = new Map<TableName, RowTable>();
+  readonly #limits: CacheLimits;
   #position: string;
   #refreshing: Promise<string> | undefined;
 
@@ -51,9 +51,7 @@ class AuthenticatedRows implements FrontRows {
     this.#store = store;
     this.#authenticator = authenticator;
     this.#position = position;
-    this.#tables = new Map(
-      tables.filter((name) => name !== 'domain').map((name) => [name, new RowTable(limits)]),
-    );
+    this.#limits = limits;
   }
 
   peek<T>({ name: table }: Table<T>, id: string): Stored<T> | undefined {
@@ -184,8 +182,9 @@ class AuthenticatedRows implements FrontRows {
 
   #table(table: TableName): RowTable {
     const found = this.#tables.get(table);
-    if (!found) throw new RangeError(`table ${table} has no authenticated rows`);
-    return found;
+    if (found !== undefined) return found;
+    if (table === 'domain') throw new RangeError(`table ${table} has no authenticated rows`);
+    return this.#tables.getOrInsert(table, new RowTable(this.#limits));
   }
 }
 

@@ -2,12 +2,16 @@
  * Typed tables. A table object gives reads their row type, and builds every change. A change of an existing row takes
  * the row as it was read, so a commit cannot replace a row that its caller never saw.
  */
+
+import type { MaybePromise } from '../../core/maybe-promise.ts';
+import type { Binding } from '../../engine/protocol/binding.ts';
 import type { IdRange, TableName } from './contract.ts';
-import type { RowsChange, Stored } from './rows-contract.ts';
+import type { Rows, RowsChange, Stored } from './rows-contract.ts';
 
 /** The methods write nothing. They return a change for `Rows.commit`, which conflicts unless its condition holds. */
-export interface Table<Row> {
-  readonly name: TableName;
+export interface Table<Row> extends TableDefinition<Row> {
+  /** Returns this table with another row type, for a table whose ids distinguish several. */
+  as<Other extends object>(): Table<Other>;
   /** Creates a row, which must not exist. */
   insert(id: string, value: Row): RowsChange;
   /** Replaces a row, which must be unchanged. */
@@ -30,16 +34,40 @@ export interface Index<Row> extends Table<Row> {
   deleteWith(owner: RowsChange, ...ids: readonly string[]): RowsChange;
 }
 
-export interface TableDefinition {
-  /** Several definitions share a name if the ids in that table distinguish several row types. */
+/** No member is optional, so that a table cannot be left out of backups, resets or rotations by accident. */
+export interface TableDefinition<Row> {
   readonly name: TableName;
+  /** The first schema version that has the table. A Lockholm that knows only older ones refuses the database. */
+  readonly sinceSchema: number;
+  /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
+  readonly backup: 'sync' | 'async' | 'never';
+  /** What the reset of a `--dev` server does with the rows. */
+  readonly onReset: 'clear' | 'keep' | { keeps(row: Stored<Row>): boolean };
+  /**
+   * For rows whose member `token` is an engine token in base64, which is rewrapped when the domain key rotates. The
+   * binding is undefined if the row's owner is gone. A data key from KMS is not a token.
+   */
+  readonly token: { binding(row: Stored<Row>, rows: Rows): MaybePromise<Binding | undefined> } | 'none';
+  /** The content outside the database that a row refers to. */
+  readonly files: { of(row: Row): readonly FileRef[] } | 'none';
+}
+
+export interface FileRef {
+  /** Relative to the data folder. */
+  readonly path: string;
+  /** In bytes. */
+  readonly range: { readonly at: number; readonly size: number } | 'whole';
+  /** Whether the content names more files, which the service's `content.listedFiles` returns. */
+  readonly isList: boolean;
 }
 
 /** Defines a table. Put the definition beside its row type. */
-export function defineTable<Row extends object>({ name: table }: TableDefinition): Table<Row> {
+export function defineTable<Row extends object>(definition: TableDefinition<Row>): Table<Row> {
+  const table = definition.name;
   const upsert: Table<Row>['upsert'] = (id, read, value) => ({ put: [{ table, id, read, value }] });
   return {
-    name: table,
+    ...definition,
+    as: <Other extends object>() => defineTable<Other>(definition as TableDefinition<object>),
     insert: (id, value) => upsert(id, undefined, value),
     update: (read, value) => upsert(read.id, read, value),
     upsert,
@@ -51,14 +79,18 @@ export function defineTable<Row extends object>({ name: table }: TableDefinition
 }
 
 /** Defines an index. Put the definition beside the table that it points to. */
-export const defineIndex = <Row extends object>(definition: TableDefinition): Index<Row> => ({
+export const defineIndex = <Row extends object>(definition: TableDefinition<Row>): Index<Row> => ({
   ...defineTable<Row>(definition),
   deleteWith: (owner, ...ids) =>
     joinChanges(owner, { delete: ids.map((id) => ({ table: definition.name, id, read: 'index-entry' })) }),
 });
 
-/** Returns a table for code that does not interpret its rows. */
-export const untypedTable = (name: TableName): Table<object> => defineTable({ name });
+/** Returns a table for code that does not interpret its rows. It has the properties of the server's own records. */
+export const untypedTable = (name: TableName): Table<object> =>
+  defineTable({ name, sinceSchema: 1, backup: 'sync', onReset: 'keep', token: 'none', files: 'none' });
+
+/** Single records of the server, each with an id and a row type of its own. */
+export const settingTable = untypedTable('setting');
 
 /** Merges the rows and conditions of changes, so that they commit atomically. Pass a long list as an array. */
 export function joinChanges(...changes: readonly (RowsChange | readonly RowsChange[])[]): RowsChange {

@@ -1,15 +1,15 @@
-/** Data keys for SSE-KMS. */
-import type { Call, Caller } from '../../core/call.ts';
+/** Data keys from KMS, with which services encrypt what they store. */
+
+import type { Call } from '../../core/call.ts';
 import type { EncryptionContext } from '../../core/encryption-context.ts';
-import type { Region } from '../../core/ids.ts';
+import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../core/gcm.ts';
 
 type CallFacts = Pick<Call, 'caller' | 'region'>;
 
 /** The pipeline's `invoke` for an operation of KMS. Rejects with ServiceError. */
 export type InvokeKms = (
   operation: 'GenerateDataKey' | 'Decrypt',
-  caller: Caller,
-  region: Region,
+  call: CallFacts,
   input: Readonly<Record<string, unknown>>,
 ) => Promise<unknown>;
 
@@ -27,12 +27,19 @@ interface Generated {
   readonly KeyMaterialId?: string;
 }
 
-export const S3_PRINCIPAL = 's3.amazonaws.com';
+/** A value that is encrypted under a data key of its own, in a form that a row can hold. */
+export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
+  /** The data key as KMS encrypted it, in base64. */
+  readonly wrapped: string;
+  /** The AES-256-GCM ciphertext and tag, in base64. The key is used once, so the nonce is fixed. */
+  readonly ciphertext: string;
+}
 
-/** Calls KMS on behalf of the S3 caller, in the Region of the bucket, so that the caller's permissions apply. */
-export class KmsKeys {
+const NO_AAD = Buffer.alloc(0);
+
+/** Calls KMS on behalf of a service's caller, in the Region of the call, so that the caller's permissions apply. */
+export class DataKeys {
   readonly #invoke: InvokeKms;
-  readonly #callers = new WeakMap<Caller, Caller>();
 
   constructor(invoke: InvokeKms) {
     this.#invoke = invoke;
@@ -41,7 +48,7 @@ export class KmsKeys {
   /** Generates a 32-byte data key, which the caller erases. `key` is any key identifier that KMS accepts. */
   async generate(call: CallFacts, key: string, context: EncryptionContext): Promise<KmsDataKey> {
     const input = { KeyId: key, KeySpec: 'AES_256', EncryptionContext: context };
-    const made = (await this.#invoke('GenerateDataKey', this.#viaS3(call), call.region, input)) as Generated;
+    const made = (await this.#invoke('GenerateDataKey', call, input)) as Generated;
     return {
       plaintext: made.Plaintext,
       wrapped: made.CiphertextBlob,
@@ -58,16 +65,37 @@ export class KmsKeys {
     context: EncryptionContext,
   ): Promise<Uint8Array> {
     const input = { KeyId: keyArn, CiphertextBlob: wrapped, EncryptionContext: context };
-    const opened = await this.#invoke('Decrypt', this.#viaS3(call), call.region, input);
+    const opened = await this.#invoke('Decrypt', call, input);
     return (opened as { readonly Plaintext: Uint8Array }).Plaintext;
   }
 
-  /** Marks the caller as invoked by S3. The result is reused because the journal caches callers by object identity. */
-  #viaS3({ caller }: CallFacts): Caller {
-    const known = this.#callers.get(caller);
-    if (known !== undefined) return known;
-    const made = Object.freeze({ ...caller, invokedBy: S3_PRINCIPAL });
-    this.#callers.set(caller, made);
-    return made;
+  /** Encrypts a small value. `context` MUST identify the resource, so that the value is useless in another row. */
+  async encrypt(
+    call: CallFacts,
+    key: string,
+    context: EncryptionContext,
+    value: Uint8Array,
+  ): Promise<EncryptedValue> {
+    const { plaintext, wrapped, ...under } = await this.generate(call, key, context);
+    const { ciphertext, tag } = gcmEncrypt(plaintext, FIXED_NONCE, NO_AAD, value);
+    plaintext.fill(0);
+    return {
+      ...under,
+      wrapped: Buffer.from(wrapped).toString('base64'),
+      ciphertext: Buffer.concat([ciphertext, tag]).toString('base64'),
+    };
+  }
+
+  async decrypt(call: CallFacts, value: EncryptedValue, context: EncryptionContext): Promise<Uint8Array> {
+    const key = await this.unwrap(call, value.keyArn, Buffer.from(value.wrapped, 'base64'), context);
+    const opened = gcmOpen(key, FIXED_NONCE, NO_AAD, Buffer.from(value.ciphertext, 'base64'));
+    key.fill(0);
+    if (opened === undefined) throw new Error('an encrypted value is damaged');
+    return opened;
+  }
+
+  /** Returns data keys whose calls pass through `wrap`, which can translate the errors of KMS. */
+  through(wrap: (invoke: InvokeKms) => InvokeKms): DataKeys {
+    return new DataKeys(wrap(this.#invoke));
   }
 }

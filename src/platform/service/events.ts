@@ -1,16 +1,16 @@
 /**
- * Changes that KMS, CloudHSM and S3 make without a request (create, rotate, destroy keys), journalled as service
+ * Changes that services make without a request (create, rotate, destroy keys), journalled as service
  * events of CloudTrail.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
-import type { AccountId } from '../../core/ids.ts';
+import type { AccountId, AccountRegion } from '../../core/ids.ts';
+import type { JsonObject } from '../../core/json.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
-import type { ServiceEvent, ServiceEvents } from '../../services/kms/events.ts';
 
-const KMS = 'kms.amazonaws.com';
 /** CloudTrail has this instead of address and user agent for actions of AWS itself. */
 const INTERNAL = 'AWS Internal';
 
@@ -29,24 +29,31 @@ export interface ServiceEventParts {
   readonly clock: Clock;
   /** Called when the outbox row of the event may be deleted. */
   readonly journalled: (eventId: string) => void;
-  /** The event source as in CloudTrail; KMS if absent. */
-  readonly source?: string;
 }
 
-/** The events of a service with its own event names. */
-type EventsOf<Name extends string> = Pick<ServiceEvents, 'begin'> & {
-  commit(change: RowsChange, event: Omit<ServiceEvent, 'name'> & { readonly name: Name }): Promise<void>;
-};
+export interface EventStart {
+  readonly eventId: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+}
+
+export interface ServiceEvent<Name extends string> extends EventStart, AccountRegion {
+  readonly name: Name;
+  readonly resources: readonly string[];
+  readonly additionalEventData: JsonObject;
+}
+
+export interface EventsOf<Name extends string> {
+  begin(): EventStart;
+  /** Makes the change and its journal entry durable together, as a call's `commit` does. */
+  commit(change: RowsChange, event: ServiceEvent<Name>): Promise<void>;
+}
 
 /** Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the event. */
-export function serviceEvents<Name extends string = ServiceEvent['name']>({
-  encodeEvent,
-  rows,
-  journal,
-  clock,
-  journalled,
-  source = KMS,
-}: ServiceEventParts): EventsOf<Name> {
+export function serviceEvents(
+  source: string,
+  { encodeEvent, rows, journal, clock, journalled }: ServiceEventParts,
+): EventsOf<string> {
   return {
     begin: () => ({ eventId: randomUUID(), time: clock.now() }),
     async commit(change, { eventId, time, account, region, name, resources, additionalEventData }) {

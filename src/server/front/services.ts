@@ -1,57 +1,85 @@
 /** The services behind the front's APIs. */
-import { readFile } from 'node:fs/promises';
+
 import { lockholmVersion } from '../../cli/version.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import { Backups } from '../../operator/backup/backups.ts';
-import { ClusterBackups } from '../../services/cloudhsm/operator/cluster-backups.ts';
 import { finishRestore } from '../../operator/backup/finish-restore.ts';
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
+import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
+import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
+import { JournalBudget } from '../../platform/api/journal-budget.ts';
+import { Pipeline } from '../../platform/api/pipeline.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
+import { ClockGuard } from '../../platform/database/clock-guard.ts';
+import { freeSpace } from '../../platform/database/disk-space.ts';
 import { createEraser } from '../../platform/database/eraser.ts';
-import { bindCloudHsm } from '../../services/cloudhsm/start.ts';
-import { startJobs } from './jobs.ts';
-import { bindKeyStores } from '../../services/kms/key-stores/start.ts';
-import { bindKms } from '../../services/kms/start.ts';
-import { serviceEvents } from '../../platform/service/events.ts';
+import type { JobHandler } from '../../platform/database/job-runner.ts';
+import { JobRunner } from '../../platform/database/job-runner.ts';
+import { ServiceHost } from '../../platform/service/host.ts';
+import type { SharedPlatform } from '../../platform/service/platform.ts';
+import { cloudHsmService } from '../../services/cloudhsm/index.ts';
+import { services } from '../../services/index.ts';
+import { kmsService } from '../../services/kms/index.ts';
+import { s3Service } from '../../services/s3/index.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
-/** Starts KMS, CloudHSM, key stores, backups and jobs. A pending restore is completed before any of them is used. */
+/** Starts the services, backups and jobs. A pending restore is completed before any of them is used. */
 export async function startServices(
   { settings, live, log, clock, closing }: StartContext,
   { store, node, audit, events }: StoreAndJournal,
   { engine, domain, rows, restore }: Unsealed,
   hsmHost: HostClient,
 ) {
-  const { data, regions } = settings;
-  const { lastUsage, lastTimeFound } = audit;
+  const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
-  const { cloudHsm, clusters, reconciler } = bindCloudHsm({ ...events, rows, host: hsmHost, settings, warn });
+
   closing.defer(() => hsmHost.close());
-  const own = serviceEvents({ ...events, rows });
+
   const { erase, problem: erasureProblem } = createEraser(store, erasureFailedPath(data), warn);
-  const keyStores = bindKeyStores({ rows, engine, events: own, clusters, clock, warn, erase });
-  closing.defer(() => keyStores.stores.connections.stop());
+
   let wake = (): void => undefined;
   const authorizer = new PolicyAuthorizer({ rows, bindsRoot: (): boolean => enforcement.isOn });
-  const kms = bindKms({
-    authorizer,
-    rows,
-    erase,
-    warn,
-    engine,
-    events: own,
-    lastUsage,
-    keyStores,
-    takesChosenIds: settings.dev,
-    keyQuota: () => live.current.keyQuota,
-    attestationRoots: await readOptional(settings.attestationRoots),
-    limitsRequests: () => live.current.requestQuotas === 'aws',
-    serves: (region) => regions.length === 0 || regions.includes(region),
-    wake: () => wake(),
+
+  const budget = new JournalBudget({
+    bytesPerDay: () => live.current.journalBudget,
+    freeBytes: () => freeSpace(journalPath(data)).bytes,
+    clock,
+    log,
   });
+  const pipeline = new Pipeline({
+    ...events,
+    budget,
+    rows,
+    authorizer,
+    log,
+    clientOf: clientOf(addressMatcher(settings.trustedProxies)),
+  });
+  const { lastTimeFound } = audit;
+  const guard = new ClockGuard({ rows, lastTime: () => lastTimeFound });
+  const deferred: (() => void)[] = [];
+  const shared: SharedPlatform = {
+    rows,
+    clock,
+    guard,
+    log,
+    engine,
+    hsmHost,
+    authorizer,
+    audit,
+    live,
+    closing,
+    erase,
+    sessionKeys: () => domain.inForce.sessionKeys,
+    wakeJobs: () => wake(),
+    onReady: (work) => void deferred.push(work),
+  };
+  const host = new ServiceHost({ services, shared, events: { ...events, rows }, pipeline });
+  // A restore needs these two, and the others must not see its rows before it is complete.
+  const kms = await host.use(kmsService);
+  const cloudHsm = await host.use(cloudHsmService);
   if (restore !== undefined) {
     const facts = await finishRestore(restore, {
       ...events,
@@ -64,7 +92,8 @@ export async function startServices(
   }
   // A restore can turn enforcement on, so it is read afterwards.
   const enforcement = await openEnforcement(rows);
-  const clusterBackups = new ClusterBackups({ cloudHsm, keyStores: keyStores.keyStores, log: warn });
+  for (const service of services) await host.use(service);
+  const { s3 } = await host.use(s3Service);
   const source = {
     store,
     engine,
@@ -72,24 +101,21 @@ export async function startServices(
     data,
     journalFolder: journalPath(data),
     lockholm: lockholmVersion(),
-    clusters: clusterBackups,
+    clusters: cloudHsm.clusterBackups,
   };
   const backups = new Backups({ ...events, ...source, rows, log: warn });
   await backups.recover();
   closing.defer(() => backups.stop());
-  closing.defer(() => reconciler.stop());
-  const { guard, runner } = startJobs({
-    rows,
-    engine,
-    domain,
-    kms,
-    keyStores: keyStores.stores,
-    cloudHsm,
-    clock,
-    node,
-    lastTimeFound,
-    log,
-  });
+  const handlers: Record<string, JobHandler> = {
+    [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase }),
+  };
+  for (const { definition, started } of host.running)
+    for (const [kind, handler] of Object.entries(definition.jobs(started))) {
+      if (Object.hasOwn(handlers, kind)) throw new Error(`two services have jobs of kind ${kind}`);
+      handlers[kind] = handler;
+    }
+  const runner = new JobRunner({ rows, clock, guard, owner: node, handlers, log: warn });
+  runner.start();
   wake = () => void runner.poll();
   closing.defer(() => runner.stop());
   const rotation = {
@@ -102,23 +128,8 @@ export async function startServices(
     },
   };
   closing.defer(startRotationSchedule(rotation));
-  void reconciler.reconcileAll();
-  void keyStores.stores.connections.warm();
-  return {
-    authorizer,
-    kms,
-    cloudHsm,
-    clusters,
-    reconciler,
-    clusterBackups,
-    backups,
-    guard,
-    runner,
-    erasureProblem,
-  };
+  for (const work of deferred) work();
+  return { host, pipeline, budget, kms, cloudHsm, s3, backups, guard, runner, erasureProblem };
 }
-
-const readOptional = async (path: string | null): Promise<string | undefined> =>
-  path === null ? undefined : readFile(path, 'utf8');
 
 export type Services = Awaited<ReturnType<typeof startServices>>;

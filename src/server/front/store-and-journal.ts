@@ -1,16 +1,17 @@
 /** The first step of starting the front, which needs no engine. */
+
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '../../core/clock.ts';
-import { assertDefined, parseRegion } from '../../core/ids.ts';
+import { HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
-import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { openAudit } from '../../platform/audit/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
+import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { LiveSettings } from './live-settings.ts';
 
@@ -26,8 +27,6 @@ export interface StartContext {
   readonly closing: AsyncDisposableStack;
 }
 
-/** The Region recorded for events that have none. It is also the clients' default unless `regions` is set. */
-export const HOME_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
 /** How long to wait for the lock, which a killed front may hold for a moment longer. */
 const LOCK_WAIT_MS = 5_000;
 

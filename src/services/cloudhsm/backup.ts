@@ -41,7 +41,16 @@ export interface BackupRecord extends AccountRegion {
   /** Set when the backup is READY. */
   readonly content?: BackupContent;
 }
-export const hsmBackupTable = defineTable<BackupRecord>({ name: 'hsm-backup' });
+
+/** Backups of HSM clusters: `<account>/<region>/<backup id>`. */
+export const hsmBackupTable = defineTable<BackupRecord>({
+  name: 'hsm-backup',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 export type StoredBackup = Stored<BackupRecord>;
 
 export const backupRowId = (accountRegion: AccountRegion, id: string): string =>

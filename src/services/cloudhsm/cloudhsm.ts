@@ -1,8 +1,11 @@
-/** The services that the operations of CloudHSM v2 use. `server/` composes them. */
+/** The services that the operations of CloudHSM v2 use. */
+
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
+import type * as model from '../../core/shapes/cloudhsmv2.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
 import type { Backups } from './backups.ts';
 import type { Clusters } from './clusters.ts';
 import type { ClusterEvents } from './events.ts';
@@ -28,3 +31,5 @@ export interface CloudHsm {
   /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */
   reconcile(cluster: string): void;
 }
+
+export const operation = operationsOf<typeof model, CloudHsm>();

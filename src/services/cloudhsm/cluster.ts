@@ -82,12 +82,30 @@ export interface ClusterRecord extends AccountRegion {
   /** When the next daily backup is due; set since the activation. */
   readonly nextBackup?: number;
 }
-export const clusterTable = defineTable<ClusterRecord>({ name: 'hsm-cluster' });
+
+/** HSM clusters: `<account>/<region>/<cluster id>`. */
+export const clusterTable = defineTable<ClusterRecord>({
+  name: 'hsm-cluster',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 export type StoredCluster = Stored<ClusterRecord>;
 
 /** Returns the prefix shared by the row ids of an account's clusters and backups in one Region. */
 export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
-export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({ name: 'hsm-address' });
+
+/** Addresses that HSMs listen on. */
+export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
+  name: 'hsm-address',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 
 export const clusterRowId = (accountRegion: AccountRegion, id: string): string =>
   accountRegionPrefix(accountRegion) + id;

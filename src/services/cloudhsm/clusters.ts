@@ -7,7 +7,17 @@ import { defineTable } from '../../platform/database/table.ts';
 import { accountRegionPrefix, clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
 
-const limitTable = defineTable<Record<string, never>>({ name: 'hsm-limit' });
+/**
+ * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
+ */
+export const hsmLimitTable = defineTable<Record<string, never>>({
+  name: 'hsm-limit',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 
 /** Looks up cluster rows. It never writes: callers commit the changes. */
 export class Clusters {
@@ -42,12 +52,12 @@ export class Clusters {
   async counted({ account, region }: AccountRegion): Promise<Counted> {
     const id = `${account}/${region}`;
     // Read this row before the clusters, so that a commit between the two reads causes a conflict.
-    const limit = await this.#rows.get(limitTable, id);
+    const limit = await this.#rows.get(hsmLimitTable, id);
     const present = (await this.all({ account, region })).filter(({ value }) => value.state !== 'DELETED');
     return {
       clusters: present.length,
       hsms: present.reduce((sum, { value }) => sum + value.hsms.length, 0),
-      change: limitTable.upsert(id, limit, {}),
+      change: hsmLimitTable.upsert(id, limit, {}),
     };
   }
 }

@@ -1,40 +1,33 @@
 /** Connects CloudHSM with database, journal, jobs and the host of the HSMs. */
 
+import type { Clock } from '../../core/clock.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import type { EventsOf } from '../../platform/service/events.ts';
+import { accountRegionOf } from '../../platform/service/job-account-region.ts';
+import type { Platform, ServiceSettings } from '../../platform/service/platform.ts';
+import { kmsService } from '../kms/index.ts';
 import { Backups } from './backups.ts';
 import type { CloudHsm } from './cloudhsm.ts';
-import {
-  backUpDaily,
-  destroyBackup,
-  expireBackups,
-  makeBackup,
-} from './cluster/backup-jobs.ts';
-import {
-  finishCreation,
-  finishDeletion,
-  finishInitialization,
-  removeHsm,
-} from './cluster/jobs.ts';
+import { backUpDaily, destroyBackup, expireBackups, makeBackup } from './cluster/backup-jobs.ts';
+import { finishCreation, finishDeletion, finishInitialization, removeHsm } from './cluster/jobs.ts';
 import { Reconciler, type Warn } from './cluster/reconciler.ts';
 import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
+import { ClusterBackups } from './operator/cluster-backups.ts';
 import type { BackupTimer, ClusterTimer, ClusterTimers, HsmTimer } from './timers.ts';
-import type { Settings } from '../../server/settings/settings.ts';
-import { accountRegionOf } from '../../platform/service/job-account-region.ts';
-import { type ServiceEventParts, serviceEvents } from '../../platform/service/events.ts';
 
-export interface CloudHsmParts extends ServiceEventParts {
+export interface CloudHsmParts {
+  readonly clock: Clock;
+  readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
   readonly host: HostClient;
-  readonly settings: Pick<Settings, 'hsmNetwork' | 'hsmPort'>;
+  readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort'>;
   readonly warn: Warn;
 }
-
-const SOURCE = 'cloudhsm.amazonaws.com';
 
 const CREATE_CLUSTER = 'hsm-create-cluster';
 const INITIALIZE_CLUSTER = 'hsm-initialize-cluster';
@@ -64,8 +57,7 @@ function timer(kind: string, id: string, { account, region, ...of }: AccountRegi
 }
 
 /** Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no HSM. */
-export function bindCloudHsm({ rows, host, settings, warn, ...events }: CloudHsmParts) {
-  const own = serviceEvents<ClusterEventName>({ ...events, rows, source: SOURCE });
+export function bindCloudHsm({ rows, host, settings, warn, clock, events: own }: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
     rows,
     clusters: new Clusters(rows),
@@ -73,7 +65,7 @@ export function bindCloudHsm({ rows, host, settings, warn, ...events }: CloudHsm
     host,
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },
     timers: clusterTimers,
-    clock: events.clock,
+    clock,
     network: { prefix: settings.hsmNetwork, port: settings.hsmPort },
     reconcile: (cluster) => reconciler.reconcile(cluster),
   };
@@ -103,3 +95,20 @@ const backupOf = (job: JobRequest): BackupTimer => ({
   ...accountRegionOf(job),
   backupId: String(job.payload.backupId),
 });
+
+/** Starts CloudHSM, and offers its clusters to the custom key stores of KMS. */
+export async function startCloudHsm(platform: Platform) {
+  const { log, hsmHost: host, live } = platform;
+  const warn: Warn = (event, facts) => log.warn(event, facts);
+  const { useClusters, keyStores } = await platform.use(kmsService);
+  const {
+    cloudHsm,
+    clusters: directory,
+    reconciler,
+  } = bindCloudHsm({ ...platform, host, settings: live.current, warn });
+  useClusters(directory);
+  platform.closing.defer(() => reconciler.stop());
+  platform.onReady(() => void reconciler.reconcileAll());
+  const clusterBackups = new ClusterBackups({ cloudHsm, keyStores, log: warn });
+  return { ...cloudHsm, directory, reconciler, clusterBackups };
+}

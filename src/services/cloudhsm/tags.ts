@@ -1,4 +1,5 @@
 /** Tags of clusters and backups, and the one that chooses how a cluster's HSMs start. */
+
 import type { Tag } from '../../core/shapes/cloudhsmv2.ts';
 import { MAX_TAGS, tagMerger, tagValidator } from '../../core/tags.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
@@ -6,7 +7,7 @@ import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { putBackup } from './backup.ts';
 import { putCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
-import type { Tagged } from './handler.ts';
+import type { Tagged } from './resources.ts';
 
 /** `attended` or `unattended`, given to CreateCluster: docs/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';

@@ -1,15 +1,13 @@
-/** AWS IAM: combines the service model and the operation table into a service for the pipeline. */
+/** Determines which permissions each IAM operation needs. */
 
-import type { Caller, Operation, Service } from '../../core/call.ts';
+import type { Caller } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { assertDefined, parseRegion } from '../../core/ids.ts';
-import type { JsonObject } from '../../core/json.ts';
-import { serviceOperations } from '../../core/service-operations.ts';
 import { operations as model } from '../../core/shapes/iam.ts';
-import type { OperationModel } from '../../core/shapes/operation-model.ts';
 import { CallDirectory } from '../../platform/auth/directory/directory.ts';
+import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
 import { type Conditional, iamConditions } from './conditions.ts';
-import type { OperationRow } from './handler.ts';
+import type { IamRow } from './handler.ts';
 import type { Iam, IamCall } from './iam.ts';
 import { operationTable } from './operation-table.ts';
 
@@ -19,24 +17,19 @@ import { operationTable } from './operation-table.ts';
  */
 const IAM_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
 
-/** Creates the service. Operations that are not implemented fail with UnsupportedOperation. */
-export const iamService = (iam: Iam): Service => ({
-  name: 'iam',
-  eventSource: 'iam.amazonaws.com',
-  operations: serviceOperations({
-    model,
-    table: operationTable,
-    build: (shapes, row) => build(shapes, row, iam),
-    unsupported: (name) => new ServiceError('UnsupportedOperation', `${name} is not supported.`),
-  }),
-});
-
-function build({ name, input, output }: OperationModel, row: OperationRow, shared: Iam): Operation {
-  return {
+/** The journal shows every input member, so an operation with a sensitive one stops the start. */
+export const operations = [...operationTable].map(
+  ([name, row]): OperationRow<Iam> => ({
     name,
-    input,
-    output,
     readOnly: row.readOnly,
+    accepts: 'all',
+    audit: Object.keys(model[name as keyof typeof model].input.members),
+    bind: (iam) => behaviourOf(name, row, iam),
+  }),
+);
+
+function behaviourOf(name: string, row: IamRow, shared: Iam): Behaviour {
+  return {
     async resolve(given, call) {
       refuseOwnSession(call.caller);
       const iam: Iam = { ...shared, directory: new CallDirectory(shared.rows) };
@@ -58,9 +51,7 @@ function build({ name, input, output }: OperationModel, row: OperationRow, share
       }
       return { resolved: iam, targets };
     },
-    run: (given, call, iam) => row.run(given as never, call as IamCall, iam as Iam),
-    // No input member is secret, so all are logged. CloudTrail lower-cases the first letter of their names.
-    audit: (given) => shown(given as JsonObject),
+    run: (given, call, iam: Iam) => row.run(given as never, call as IamCall, iam),
   };
 }
 
@@ -75,8 +66,3 @@ function refuseOwnSession({ session }: Caller): void {
       'Credentials of GetSessionToken and GetFederationToken cannot call IAM: use an access key or a role.',
     );
 }
-
-const shown = (input: JsonObject): JsonObject =>
-  Object.fromEntries(
-    Object.entries(input).map(([name, value]) => [name.charAt(0).toLowerCase() + name.slice(1), value]),
-  );

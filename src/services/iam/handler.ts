@@ -1,9 +1,9 @@
 /** Builds the rows of IAM's operation table. A row has the resource to authorise and the function to run. */
+
 import type { Json } from '../../core/json.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { type EntityKind, entityArn, type StoredEntity } from '../../platform/auth/directory/entity.ts';
 import type { Iam, IamCall } from './iam.ts';
-
-type MaybePromise<T> = T | Promise<T>;
 
 export interface AdditionalPermission {
   readonly action: string;
@@ -14,7 +14,7 @@ export interface AdditionalPermission {
   readonly values?: Readonly<Record<string, string>>;
 }
 
-export interface OperationRow {
+export interface IamRow {
   readonly readOnly: boolean;
   /** Returns the ARN of the entity in the input, whether or not it exists; `*` for account-wide operations. */
   resource(input: never, call: IamCall, iam: Iam): MaybePromise<string>;
@@ -26,7 +26,7 @@ export interface OperationRow {
 type Run<Input, Output> = (input: Input, call: IamCall, iam: Iam) => MaybePromise<Output>;
 
 /** Defines an account-wide operation, which is authorised against the resource `*`. */
-export const onAccount = <Input, Output>(readOnly: boolean, run: Run<Input, Output>): OperationRow => ({
+export const onAccount = <Input, Output>(readOnly: boolean, run: Run<Input, Output>): IamRow => ({
   readOnly,
   resource: () => '*',
   run,
@@ -37,7 +37,7 @@ export const onNew = <Input extends { readonly Path?: string | undefined }, Outp
   kind: EntityKind,
   member: keyof Input & string,
   run: Run<Input, Output>,
-): OperationRow => ({
+): IamRow => ({
   readOnly: false,
   resource: (input: Input, { account }: IamCall) =>
     entityArn(kind, { account, path: input.Path ?? '/', name: String(input[member]) }),
@@ -61,7 +61,7 @@ export const onNamed = <Kind extends EntityKind, Input, Output>(
   member: keyof Input & string,
   readOnly: boolean,
   run: (input: Input, entity: StoredEntity<Kind>, call: IamCall, iam: Iam) => MaybePromise<Output>,
-): OperationRow => ({
+): IamRow => ({
   readOnly,
   resource: (input: Input, call: IamCall, iam: Iam) => arnOfNamed(call, iam, kind, String(input[member])),
   async run(input: Input, call: IamCall, iam: Iam) {

@@ -1,4 +1,4 @@
-/** The dependencies of IAM operations, which `server/` provides. */
+/** The dependencies of IAM operations. */
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';

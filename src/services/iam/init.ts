@@ -1,8 +1,111 @@
 /** Managed policies, users and roles of an init file. */
+
+import Type, { type Static } from 'typebox';
 import type { Fields } from '../../platform/api/services.ts';
 import { type InitCalls, ignoreErrors } from '../../platform/service/init/calls.ts';
-import { isDifferentPolicy, listOfTags, newTags, type ShownTag } from '../../platform/service/init/compare.ts';
-import type { InitPolicy, InitRole, InitUser } from '../../operator/init/schema.ts';
+import {
+  isDifferentPolicy,
+  listOfTags,
+  newTags,
+  type ShownTag,
+} from '../../platform/service/init/compare.ts';
+import type { InitSection } from '../../platform/service/init/section.ts';
+import { members, policy, policyProblems, tags } from '../../platform/service/init/section.ts';
+import { requireIdentityPolicy } from './identity-policy.ts';
+
+const path = Type.Optional(Type.String({ pattern: '^/([!-~]*/)?$' }));
+
+const attached = Type.Optional(
+  Type.Array(Type.String(), {
+    description: 'Managed policies: names of those of the account, or ARNs.',
+  }),
+);
+const inline = Type.Optional(
+  Type.Record(Type.String(), policy('A policy document.'), { description: 'Inline policies, by name.' }),
+);
+
+const managedPolicy = Type.Object(
+  {
+    name: Type.String(),
+    path,
+    description: Type.Optional(Type.String()),
+    document: policy('The policy document. A changed one becomes a new default version.'),
+    tags,
+  },
+  members,
+);
+
+const user = Type.Object(
+  {
+    name: Type.String(),
+    path,
+    attached,
+    policies: inline,
+    tags,
+    'access-keys': Type.Optional(
+      Type.Array(Type.String({ pattern: '^\\w{16,128}$' }), {
+        description: 'Ids of its access keys. Only with --dev, where any secret is accepted.',
+      }),
+    ),
+  },
+  members,
+);
+
+const role = Type.Object(
+  {
+    name: Type.String(),
+    path,
+    description: Type.Optional(Type.String()),
+    trust: policy('The policy that says who may assume the role.'),
+    attached,
+    policies: inline,
+    tags,
+  },
+  members,
+);
+
+type InitPolicy = Static<typeof managedPolicy>;
+type InitUser = Static<typeof user>;
+type InitRole = Static<typeof role>;
+
+/** IAM applies stricter checks when it stores a policy, so run those too. */
+const identityProblems = (at: readonly string[], document: unknown, kind: 'managed' | 'inline') =>
+  policyProblems(at, document, 'identity', (text) => requireIdentityPolicy(text, kind, Infinity));
+
+const inlineProblems = ({ policies = {} }: InitUser | InitRole, at: readonly string[]) =>
+  Object.entries(policies).flatMap(([name, each]) =>
+    identityProblems([...at, 'policies', name], each, 'inline'),
+  );
+
+export const sections: readonly [InitSection<InitPolicy>, InitSection<InitUser>, InitSection<InitRole>] = [
+  {
+    name: 'policies',
+    item: managedPolicy,
+    secrets: [],
+    devOnly: {},
+    problems: ({ document }, at) => identityProblems([...at, 'document'], document, 'managed'),
+    apply: applyPolicy,
+  },
+  {
+    name: 'users',
+    item: user,
+    secrets: [],
+    devOnly: { 'access-keys': 'the id of an access key' },
+    problems: inlineProblems,
+    apply: applyUser,
+  },
+  {
+    name: 'roles',
+    item: role,
+    secrets: [],
+    devOnly: {},
+    problems: (item, at) => [
+      ...inlineProblems(item, at),
+      ...policyProblems([...at, 'trust'], item.trust, 'trust'),
+    ],
+    apply: applyRole,
+  },
+];
 
 const ABSENT = ['NoSuchEntity'];
 
@@ -11,7 +114,7 @@ const policyArn = ({ account }: InitCalls, name: string): string =>
   name.startsWith('arn:') ? name : `arn:aws:iam::${account}:policy/${name}`;
 
 /** Creates or updates a managed policy. A changed document becomes the new default version. */
-export async function applyPolicy(wanted: InitPolicy, calls: InitCalls): Promise<void> {
+async function applyPolicy(wanted: InitPolicy, calls: InitCalls): Promise<void> {
   const { name, path = '/', description, document, tags } = wanted;
   const PolicyArn = `arn:aws:iam::${calls.account}:policy${path}${name}`;
   const PolicyDocument = JSON.stringify(document);
@@ -38,7 +141,7 @@ export async function applyPolicy(wanted: InitPolicy, calls: InitCalls): Promise
 }
 
 /** Creates the user if it is missing, then applies its tags, policies and access keys. */
-export async function applyUser(wanted: InitUser, calls: InitCalls): Promise<void> {
+async function applyUser(wanted: InitUser, calls: InitCalls): Promise<void> {
   const { name: UserName, path = '/', tags } = wanted;
   const found = await ignoreErrors(
     ABSENT,
@@ -65,7 +168,7 @@ async function applyAccessKeys(UserName: string, wanted: readonly string[], call
 }
 
 /** Creates the role if it is missing, then applies its trust policy, tags and policies. */
-export async function applyRole(wanted: InitRole, calls: InitCalls): Promise<void> {
+async function applyRole(wanted: InitRole, calls: InitCalls): Promise<void> {
   const { name: RoleName, path = '/', description, trust, tags } = wanted;
   const document = JSON.stringify(trust);
   const found = await ignoreErrors(

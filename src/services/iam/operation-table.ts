@@ -2,7 +2,7 @@
 
 import { ServiceError } from '../../core/errors.ts';
 import { requirePolicy } from '../../platform/auth/directory/policy-reference.ts';
-import { arnOfNamed, type OperationRow } from './handler.ts';
+import { arnOfNamed, type IamRow } from './handler.ts';
 import * as accessKeys from './operations/access-keys.ts';
 import * as account from './operations/account.ts';
 import { boundaryOperations, policyOperations } from './operations/entity-policies.ts';
@@ -30,8 +30,8 @@ const families = [
 ];
 
 /** Derives operation names from a module's exports: `createUser` implements CreateUser. */
-const byOperationName = (family: object): readonly (readonly [string, OperationRow])[] =>
-  Object.entries(family as Readonly<Record<string, OperationRow>>)
+const byOperationName = (family: object): readonly (readonly [string, IamRow])[] =>
+  Object.entries(family as Readonly<Record<string, IamRow>>)
     .filter(([, row]) => typeof row === 'object' && 'run' in row)
     .map(([name, row]) => [name.charAt(0).toUpperCase() + name.slice(1), row]);
 
@@ -71,7 +71,7 @@ const taggedPolicy = tagOperations({
   },
 });
 
-export const operationTable: ReadonlyMap<string, OperationRow> = new Map([
+export const operationTable: ReadonlyMap<string, IamRow> = new Map([
   ...families.flatMap(byOperationName),
   ...Object.entries({
     ...policyOperations('User'),

@@ -4,11 +4,11 @@
  */
 
 import type { AccountRegion, AliasName, KeyId } from '../../core/ids.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineIndex, defineTable, joinChanges } from '../../platform/database/table.ts';
 import { accountRegionPrefix } from './key.ts';
-import type { MaybePromise } from './kms.ts';
 
 export interface AliasRecord {
   readonly name: AliasName;
@@ -17,7 +17,15 @@ export interface AliasRecord {
   readonly created: number;
   readonly updated: number;
 }
-export const aliasTable = defineTable<AliasRecord>({ name: 'alias' });
+
+export const aliasTable = defineTable<AliasRecord>({
+  name: 'alias',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 export type StoredAlias = Stored<AliasRecord>;
 
 const aliasRowId = (accountRegion: AccountRegion, name: string): string =>
@@ -27,7 +35,16 @@ const aliasByKeyRowId = (accountRegion: AccountRegion, key: KeyId, name: string)
 const keyPrefix = (accountRegion: AccountRegion, key: KeyId): string =>
   `${accountRegionPrefix(accountRegion)}${key}/`;
 type NamedAlias = Pick<AliasRecord, 'name'>;
-export const aliasesByKey = defineIndex<NamedAlias>({ name: 'alias-by-key' });
+
+/** Aliases by key: `<account>/<region>/<key id>/<alias name>`. */
+export const aliasesByKey = defineIndex<NamedAlias>({
+  name: 'alias-by-key',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 /** Reads aliases by name or by target key. */
 export class Aliases {

@@ -1,18 +1,9 @@
-/**
- * Joins the service model, the operation table and the parts of KMS into the service that the request pipeline
- * drives. Refuses to start when model and table disagree.
- */
-import type { Call, Operation, Resolution, Service } from '../../core/call.ts';
+/** Resolves and checks what the row of a KMS operation declares. With a cached key, no step waits. */
+import type { Call, Operation, Resolution } from '../../core/call.ts';
 import type { Json } from '../../core/json.ts';
-import { requestParameters } from '../../core/request-parameters.ts';
-import { serviceOperations } from '../../core/service-operations.ts';
-import { operations as model } from '../../core/shapes/kms.ts';
-import type { OperationModel } from '../../core/shapes/operation-model.ts';
-import { unsupported } from './errors.ts';
-import type { AccountRow, CustomRow, KeyRow, KeyTarget, OperationRow, StoreRow } from './handler.ts';
+import type { AccountRow, CustomRow, KeyRow, KeyTarget, KmsRow, StoreRow } from './handler.ts';
 import { arnOf } from './key.ts';
 import type { Kms, KmsCall } from './kms.ts';
-import { operationTable } from './operations/index.ts';
 import { conditionValues } from './rules/condition-values.ts';
 import { type FoundKey, findKey, keyTarget, requireFound } from './rules/find-key.ts';
 import { grantCheckFor } from './rules/grant-matching.ts';
@@ -20,37 +11,19 @@ import { requireKey } from './rules/key-rule.ts';
 
 type Input = Readonly<Record<string, Json>>;
 
-/** Creates the KMS service. Throws if the table names an operation or input member that the model lacks. */
-export const kmsService = (kms: Kms): Service => ({
-  name: 'kms',
-  eventSource: 'kms.amazonaws.com',
-  operations: serviceOperations({
-    model,
-    table: new Map(Object.entries(operationTable)),
-    build: (shapes, row) => build(shapes, row, kms),
-    unsupported: (name) => unsupported(`${name} is not supported yet.`),
-  }),
-});
+export const kmsBehaviour = (row: KmsRow, kms: Kms): Behaviour<unknown> =>
+  withinQuotas(behaviourOf(row, kms), kms);
 
-function build({ name, input, output }: OperationModel, row: OperationRow, kms: Kms): Operation {
-  for (const member of membersOf(row))
-    if (!Object.hasOwn(input.members, member))
-      throw new Error(`operation ${name} names member ${member}, which its input shape lacks`);
-  const wire = { name, input, output, readOnly: row.readOnly, audit: requestParameters(input, row.audit) };
-  return { ...wire, ...withinQuotas(behaviourOf(row, kms), kms) } as Operation;
-}
-
-function behaviourOf(row: OperationRow, kms: Kms): Behaviour<unknown> {
-  const refuse = refusalOf(row);
+function behaviourOf(row: KmsRow, kms: Kms): Behaviour<unknown> {
   switch (row.kind) {
     case 'key':
-      return withFurtherTargets(row, keyOperation(row, refuse, kms), kms) as Behaviour<unknown>;
+      return withFurtherTargets(row, keyOperation(row, kms), kms) as Behaviour<unknown>;
     case 'account':
-      return withFurtherTargets(row, accountOperation(row, refuse, kms), kms) as Behaviour<unknown>;
+      return withFurtherTargets(row, accountOperation(row, kms), kms) as Behaviour<unknown>;
     case 'store':
-      return storeOperation(row, refuse, kms) as Behaviour<unknown>;
+      return storeOperation(row, kms) as Behaviour<unknown>;
     case 'custom':
-      return withFurtherTargets(row, customOperation(row, refuse, kms), kms);
+      return withFurtherTargets(row, customOperation(row, kms), kms);
   }
 }
 
@@ -72,18 +45,10 @@ function withinQuotas({ resolve, run }: Behaviour<unknown>, { requestQuotas }: K
   };
 }
 
-/** Returns the members of the input that the row names. */
-function membersOf(row: OperationRow): readonly string[] {
-  const { audit, unsupported: refused = [], conditions = {} } = row;
-  const ofKey = row.kind === 'key' ? [row.key, ...(row.algorithm === undefined ? [] : [row.algorithm])] : [];
-  return [...audit, ...refused, ...Object.values(conditions), ...ofKey];
-}
-
-type Refuse = (input: Input) => void;
 type Behaviour<Resolved> = Pick<Operation<Input, unknown, Resolved>, 'resolve' | 'run'>;
 
 function withFurtherTargets<Resolved>(
-  { alsoNeeds }: OperationRow,
+  { alsoNeeds }: KmsRow,
   operation: Behaviour<Resolved>,
   kms: Kms,
 ): Behaviour<Resolved> {
@@ -101,7 +66,7 @@ function withFurtherTargets<Resolved>(
   };
 }
 
-function keyOperation(row: KeyRow<Input, unknown>, refuse: Refuse, kms: Kms): Behaviour<FoundKey> {
+function keyOperation(row: KeyRow<Input, unknown>, kms: Kms): Behaviour<FoundKey> {
   const resolution = (found: FoundKey, input: Input, call: KmsCall): Resolution<FoundKey> => {
     noteResource(found, call);
     const target = keyTarget(found, row.action, call);
@@ -120,7 +85,7 @@ function keyOperation(row: KeyRow<Input, unknown>, refuse: Refuse, kms: Kms): Be
     },
     run(input, call, found) {
       const key = requireFound(found);
-      refuse(input);
+      row.check?.(input);
       requireKey(key, row, algorithm(input), call as KmsCall);
       if (!row.readOnly) call.record.responseElements = { keyId: arnOf(key.value) };
       return row.run(input, call as KmsCall, key, kms);
@@ -133,7 +98,7 @@ function noteResource({ key }: FoundKey, call: Pick<Call, 'record'>): void {
   if (key !== undefined) call.record.resources.push(arnOf(key.value));
 }
 
-function accountOperation(row: AccountRow<Input, unknown>, refuse: Refuse, kms: Kms): Behaviour<null> {
+function accountOperation(row: AccountRow<Input, unknown>, kms: Kms): Behaviour<null> {
   return {
     resolve: (input, call) => ({
       resolved: null,
@@ -153,21 +118,21 @@ function accountOperation(row: AccountRow<Input, unknown>, refuse: Refuse, kms: 
       ],
     }),
     run(input, call) {
-      refuse(input);
+      row.check?.(input);
       return row.run(input, call as KmsCall, kms);
     },
   };
 }
 
 /** Adds the store's name and cluster id to the event, in CloudTrail's additionalEventData. */
-function storeOperation(row: StoreRow<Input, unknown>, refuse: Refuse, kms: Kms): Behaviour<null> {
+function storeOperation(row: StoreRow<Input, unknown>, kms: Kms): Behaviour<null> {
   return {
     resolve: (_input, call) => ({
       resolved: null,
       targets: [{ action: row.action, resource: '*', account: call.account }],
     }),
     async run(input, call) {
-      refuse(input);
+      row.check?.(input);
       const store = await kms.keyStores.require(call, String(input.CustomKeyStoreId));
       const { name: customKeyStoreName, clusterId } = store.value;
       call.record.additionalEventData = { customKeyStoreName, clusterId };
@@ -176,11 +141,7 @@ function storeOperation(row: StoreRow<Input, unknown>, refuse: Refuse, kms: Kms)
   };
 }
 
-function customOperation(
-  row: CustomRow<Input, unknown, unknown>,
-  refuse: Refuse,
-  kms: Kms,
-): Behaviour<unknown> {
+function customOperation(row: CustomRow<Input, unknown, unknown>, kms: Kms): Behaviour<unknown> {
   return {
     async resolve(input, call) {
       const found = await row.find(input, call as KmsCall, kms);
@@ -193,16 +154,8 @@ function customOperation(
       return { resolved: found, targets };
     },
     run(input, call, found) {
-      refuse(input);
+      row.check?.(input);
       return row.run(input, call as KmsCall, found, kms);
     },
-  };
-}
-
-function refusalOf({ unsupported: members = [], check }: OperationRow): Refuse {
-  return (input) => {
-    check?.(input);
-    for (const member of members)
-      if (input[member] !== undefined) throw unsupported(`The parameter ${member} is not supported yet.`);
   };
 }

@@ -16,6 +16,7 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { Holder, HsmExportRecord } from './lineage.ts';
+import { lineageTable } from './lineage.ts';
 
 export interface ExportReceipt {
   /** SHA-256 of the public key (SPKI, DER) that the HSM wrapped under, hexadecimal. */
@@ -26,14 +27,23 @@ export interface ExportReceipt {
   readonly signed: string;
   readonly from: HsmExportRecord;
 }
-export const exportReceiptTable = defineTable<ExportReceipt>({ name: 'export-receipt' });
+
+/** Signed statements of HSMs about keys that were exported from them: `<account>/<SHA-256 of the wrapped bytes>`. */
+export const exportReceiptTable = defineTable<ExportReceipt>({
+  name: 'export-receipt',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 
 /** An HSM key that also exists, or once existed, outside the HSMs. */
 export interface ExportedKey extends HsmExportRecord {
   /** `generated` means inside the cluster's HSMs. With any other origin, the key existed elsewhere before. */
   readonly origin: 'generated' | 'unwrapped' | 'imported';
 }
-const exportedKeyTable = defineTable<ExportedKey>({ name: 'lineage' });
+const exportedKeyTable = lineageTable.as<ExportedKey>();
 
 /** One export of key material from an HSM. */
 export interface Export extends ExportedKey {
@@ -42,7 +52,7 @@ export interface Export extends ExportedKey {
   /** Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin. */
   readonly publicKeyHash?: string;
 }
-const exportTable = defineTable<Export>({ name: 'lineage' });
+const exportTable = lineageTable.as<Export>();
 
 const exportReceiptRowId = (account: AccountId, wrappedHash: string): string => `${account}/${wrappedHash}`;
 

@@ -6,6 +6,7 @@
 
 import type { AccountId, AccountRegion, KeyId, Region } from '../../core/ids.ts';
 import { cacheKeyOf, LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../core/shapes/kms.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -13,7 +14,7 @@ import { defineIndex, defineTable, joinChanges } from '../../platform/database/t
 import { putKey } from './change.ts';
 import { limitExceeded } from './errors.ts';
 import { accountRegionPrefix, arnOf, type KeyRecord } from './key.ts';
-import type { MaybePromise, StoredKey } from './kms.ts';
+import type { StoredKey } from './kms.ts';
 
 export interface GrantRecord {
   /** 64 hexadecimal digits. */
@@ -35,13 +36,31 @@ export interface GrantRecord {
   /** A revoked grant with a name keeps its row, because the same grant can be created again under the same id. */
   readonly revoked?: true;
 }
-export const grantTable = defineTable<GrantRecord>({ name: 'grant' });
+
+/** Grants of keys: `<account>/<region>/<key id>/<grant id>`. */
+export const grantTable = defineTable<GrantRecord>({
+  name: 'grant',
+  sinceSchema: 4,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 type StoredGrant = Stored<GrantRecord>;
 
 interface GranteeRecord {
   readonly grants: readonly string[];
 }
-const granteeTable = defineTable<GranteeRecord>({ name: 'grant-by-grantee' });
+
+/** The grants that a principal has on a key: `<account>/<region>/<key id>/<principal>`. */
+export const granteeTable = defineTable<GranteeRecord>({
+  name: 'grant-by-grantee',
+  sinceSchema: 4,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 /** Service quota "Grants per KMS key". */
 const MAX_PER_KEY = 50_000;
@@ -54,7 +73,16 @@ const keyPrefix = ({ account, region }: AccountRegion, key: KeyId): string =>
   `${accountRegionPrefix({ account, region })}${key}/`;
 const grantRowId = (key: AccountRegion, keyId: KeyId, id: string): string => keyPrefix(key, keyId) + id;
 const granteeRowId = (key: KeyRecord, grantee: string): string => keyPrefix(key, key.id) + grantee;
-const grantsByRetirer = defineIndex<Record<string, never>>({ name: 'grant-by-retirer' });
+
+/** Grants by retiring principal: `<region>/<principal>/<account>/<key id>/<grant id>`. */
+export const grantsByRetirer = defineIndex<Record<string, never>>({
+  name: 'grant-by-retirer',
+  sinceSchema: 4,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 /** Adds the deletion of a grant's index entry, if it has one, to the change that ends the grant. */
 const withoutRetirer = (change: RowsChange, grant: GrantRecord): RowsChange =>
   grant.retirer === undefined || grant.revoked

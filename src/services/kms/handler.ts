@@ -1,15 +1,20 @@
 /**
- * The rows of the operation table. A row declares what the pipeline and the wrapper in service.ts do before an
+ * The rows of the operation table. A row declares what the pipeline and the wrapper in behaviour.ts do before an
  * operation's own function runs: which member names the key and in which forms, in which states and with which action
  * it may be used, and which request parameters the journal shows.
  */
 
 import type { Target } from '../../core/call.ts';
 import type { Json } from '../../core/json.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
+import type * as model from '../../core/shapes/kms.ts';
 import type { KeyUsageType } from '../../core/shapes/kms.ts';
+import type { InputOf, NameIn, OutputOf } from '../../core/shapes/operation-model.ts';
+import type { OperationRow } from '../../platform/service/operation.ts';
+import { kmsBehaviour } from './behaviour.ts';
 import type { StoredKeyStore } from './key-store.ts';
 import type { KeyForms } from './keys.ts';
-import type { Kms, KmsCall, MaybePromise, StoredKey } from './kms.ts';
+import type { Kms, KmsCall, StoredKey } from './kms.ts';
 import type { Subject } from './rules/condition-values.ts';
 import type { KeyRule } from './rules/key-rule.ts';
 
@@ -45,9 +50,7 @@ interface Common<Input> {
   readonly action: KeyRule['action'];
   readonly readOnly: boolean;
   /** Input members that CloudTrail shows as request parameters. Never plaintext, ciphertext, keys or tokens. */
-  readonly audit: readonly string[];
-  /** Input members that are refused with UnsupportedOperationException until they are implemented. */
-  readonly unsupported?: readonly string[];
+  readonly audit: readonly (keyof Input & string)[];
   /** Maps each condition key of the request to the input member that holds its value. */
   readonly conditions?: Readonly<Partial<Record<ConditionKey, keyof Input & string>>>;
   /** Returns the permissions that the caller needs in addition to the operation's main one. */
@@ -104,24 +107,39 @@ export interface CustomRow<Input, Output, Found> extends Common<Input> {
   run(input: Input, call: KmsCall, found: Found, kms: Kms): MaybePromise<Output>;
 }
 
-export type OperationRow =
+export type KmsRow =
   | KeyRow<Record<string, Json>, unknown>
   | AccountRow<Record<string, Json>, unknown>
   | StoreRow<Record<string, Json>, unknown>
   | CustomRow<Record<string, Json>, unknown, unknown>;
 
-/** Defines an operation on a key. Its types are checked here, then erased so that all rows fit one table. */
-export const onKey = <Input, Output, Usage extends KeyUsageType = KeyUsageType>(
-  row: Omit<KeyRow<Input, Output, Usage>, 'kind'> &
-    (KeyUsageType extends Usage ? unknown : { readonly usage: Usage }),
-): OperationRow => ({ kind: 'key', ...row }) as unknown as OperationRow;
+type Name = NameIn<typeof model>;
+type In<N extends Name> = InputOf<typeof model, N>;
+type Out<N extends Name> = OutputOf<typeof model, N>;
+/** The action is `kms:<name>` unless the row has another. */
+type Given<Row> = Omit<Row, 'kind' | 'action'> & Partial<Pick<KeyRule, 'action'>>;
+
+function define(
+  kind: KmsRow['kind'],
+  name: Name,
+  given: object,
+): OperationRow<Kms> & { readonly rule: KmsRow } {
+  const rule = { kind, action: `kms:${name}`, ...given } as unknown as KmsRow;
+  const { readOnly, audit } = rule;
+  return { name, readOnly, accepts: 'all', audit, rule, bind: (kms) => kmsBehaviour(rule, kms) };
+}
+
+/** Defines an operation on a key. */
+export const onKey = <N extends Name, Usage extends KeyUsageType = KeyUsageType>(
+  name: N,
+  row: Given<KeyRow<In<N>, Out<N>, NoInfer<Usage>>> & { readonly usage?: Usage },
+) => define('key', name, row);
 /** Defines an operation on the caller's account and Region. */
-export const onAccount = <Input, Output>(row: Omit<AccountRow<Input, Output>, 'kind'>): OperationRow =>
-  ({ kind: 'account', ...row }) as unknown as OperationRow;
+export const onAccount = <N extends Name>(name: N, row: Given<AccountRow<In<N>, Out<N>>>) =>
+  define('account', name, row);
 /** Defines an operation on a custom key store. */
-export const onStore = <Input, Output>(row: Omit<StoreRow<Input, Output>, 'kind'>): OperationRow =>
-  ({ kind: 'store', ...row }) as unknown as OperationRow;
+export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<N>>>) =>
+  define('store', name, row);
 /** Defines an operation that resolves its own targets. */
-export const custom = <Input, Output, Found>(
-  row: Omit<CustomRow<Input, Output, Found>, 'kind'>,
-): OperationRow => ({ kind: 'custom', ...row }) as unknown as OperationRow;
+export const custom = <N extends Name, Found>(name: N, row: Given<CustomRow<In<N>, Out<N>, Found>>) =>
+  define('custom', name, row);

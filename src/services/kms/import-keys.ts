@@ -8,6 +8,7 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { ImportBackend, ImportKey, Wrapping } from './backend.ts';
+import { importKeyBinding } from './backends/engine-imports.ts';
 import { expiredImportToken, foreignImportToken, invalidImportToken, throttled } from './errors.ts';
 import { encodeImportToken, parseImportToken } from './import-token.ts';
 import { type KeyRecord, keyRowId, keyTable } from './key.ts';
@@ -25,7 +26,22 @@ export interface ImportKeyRow extends Wrapping {
   /** Milliseconds since the epoch. */
   readonly validTo: number;
 }
-export const importKeyTable = defineTable<ImportKeyRow>({ name: 'import-key' });
+
+/** Tokens of private import keys: `<account>/<region>/<key id>/<hash of the public key>`. */
+export const importKeyTable = defineTable<ImportKeyRow>({
+  name: 'import-key',
+  sinceSchema: 1,
+  backup: 'never',
+  onReset: 'clear',
+  token: {
+    async binding({ id, value }, rows) {
+      const end = id.lastIndexOf('/');
+      const owner = await rows.get(keyTable, id.slice(0, end));
+      return owner && importKeyBinding(owner.value, value, id.slice(end + 1));
+    },
+  },
+  files: 'none',
+});
 export interface FoundImportKey {
   readonly importKey: ImportKey;
   /** The change that deletes the import key, to be committed with the import. */

@@ -1,11 +1,61 @@
 /** KMS keys of an init file, with their aliases and imported key material. */
+
+import Type, { type Static } from 'typebox';
 import { ServiceError } from '../../core/errors.ts';
 import type { Fields } from '../../platform/api/services.ts';
 import { type InitCalls, ignoreErrors } from '../../platform/service/init/calls.ts';
 import { isDifferentPolicy, newTags } from '../../platform/service/init/compare.ts';
 import type { InitHistory } from '../../platform/service/init/history.ts';
+import type { InitSection } from '../../platform/service/init/section.ts';
+import { members, policy, policyProblems, region, tags } from '../../platform/service/init/section.ts';
 import { wrapMaterial } from './init-material.ts';
-import type { InitKey } from '../../operator/init/schema.ts';
+
+const key = Type.Object(
+  {
+    aliases: Type.Optional(
+      Type.Array(Type.String({ pattern: '^alias/.' }), { description: 'Such as alias/orders.' }),
+    ),
+    id: Type.Optional(
+      Type.String({
+        pattern: '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$',
+        description: 'Only with --dev.',
+      }),
+    ),
+    region,
+    description: Type.Optional(Type.String()),
+    spec: Type.Optional(Type.String({ description: 'KeySpec of the KMS API. Default: SYMMETRIC_DEFAULT.' })),
+    usage: Type.Optional(Type.String({ description: 'KeyUsage of the KMS API.' })),
+    material: Type.Optional(
+      Type.String({
+        pattern: '^[A-Za-z0-9+/]+={0,2}$',
+        description:
+          'Key material in base64, which is imported: 32 bytes for a symmetric key, PKCS #8 for a key pair.',
+      }),
+    ),
+    policy: Type.Optional(policy('The key policy. Default: the account’s root and its policies decide.')),
+    tags,
+    rotate: Type.Optional(Type.Boolean({ description: 'Whether the key is rotated automatically.' })),
+    enabled: Type.Optional(Type.Boolean()),
+  },
+  members,
+);
+
+type InitKey = Static<typeof key>;
+
+export const sections: readonly InitSection<InitKey>[] = [
+  {
+    name: 'keys',
+    item: key,
+    secrets: ['material'],
+    devOnly: { id: 'the id of a key' },
+    *problems({ aliases = [], id, policy }, path) {
+      yield* policyProblems([...path, 'policy'], policy, 'key');
+      if (aliases.length === 0 && id === undefined)
+        yield { path, message: `${path.join('.')} needs an alias or an id, to identify it on later starts` };
+    },
+    apply: (item, calls, { history }) => applyKey(item, calls, history),
+  },
+];
 
 interface KeyMetadata {
   readonly KeyId: string;
@@ -15,7 +65,7 @@ interface KeyMetadata {
 }
 
 /** Creates or updates a key, with its imported material, aliases, rotation and state. */
-export async function applyKey(wanted: InitKey, calls: InitCalls, history: InitHistory): Promise<void> {
+async function applyKey(wanted: InitKey, calls: InitCalls, history: InitHistory): Promise<void> {
   const found = await findKey(wanted, calls);
   if (wanted.material !== undefined) await refuseSecondImport(wanted, found, calls, history);
   const key = found ?? (await createKey(wanted, calls));

@@ -61,7 +61,16 @@ export interface KeyStoreRecord extends AccountRegion {
   readonly attempt: string;
   readonly credential: Credential;
 }
-export const keyStoreTable = defineTable<KeyStoreRecord>({ name: 'key-store' });
+
+/** Custom key stores: `<account>/<region>/<store id>`. */
+export const keyStoreTable = defineTable<KeyStoreRecord>({
+  name: 'key-store',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 export type StoredKeyStore = Stored<KeyStoreRecord>;
 
 /** Returns the table and id of a key store's row. */
@@ -88,7 +97,22 @@ export interface CredentialRow {
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
-export const credentialTable = defineTable<CredentialRow>({ name: 'store-credential' });
+
+/** Tokens of the passwords with which key stores log in: `<account>/<region>/<store id>/<current or next>`. */
+export const credentialTable = defineTable<CredentialRow>({
+  name: 'store-credential',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: {
+    async binding({ id }, rows) {
+      const end = id.lastIndexOf('/');
+      const owner = await rows.get(keyStoreTable, id.slice(0, end));
+      return owner && credentialBinding(owner.value);
+    },
+  },
+  files: 'none',
+});
 
 /** Returns the table and id of the row that holds one of a store's passwords. */
 export const credentialRowId = (

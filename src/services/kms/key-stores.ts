@@ -1,15 +1,23 @@
 /** Finds custom key stores. An account has only a few per Region, so they are listed without paging. */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import { storeNotFound } from './errors.ts';
 import { accountRegionPrefix, keyTable } from './key.ts';
 import { type KeyStoreRecord, keyStoreRowId, keyStoreTable, type StoredKeyStore } from './key-store.ts';
-import type { MaybePromise } from './kms.ts';
 
-const limitTable = defineTable<Record<string, never>>({ name: 'key-store-limit' });
+/** Written with every change of the set of custom key stores in `<account>/<region>`. */
+export const storeLimitTable = defineTable<Record<string, never>>({
+  name: 'key-store-limit',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
 
 /** Reads key stores from their rows. `require` rejects with CustomKeyStoreNotFoundException for a missing one. */
 export class KeyStores {
@@ -49,9 +57,9 @@ export class KeyStores {
   }> {
     const id = `${account}/${region}`;
     // Read this row before the stores, so that a commit between the two reads causes a conflict.
-    const limit = await this.#rows.get(limitTable, id);
+    const limit = await this.#rows.get(storeLimitTable, id);
     const stores = await this.all({ account, region });
-    return { stores, change: limitTable.upsert(id, limit, {}) };
+    return { stores, change: storeLimitTable.upsert(id, limit, {}) };
   }
 
   /** Returns whether the store contains any key, including keys that are pending deletion. */

@@ -113,7 +113,15 @@ export interface KeyFacts {
 
 /** A union discriminated by key spec and usage, so that code that overlooks a family does not compile. */
 export type KeyRecord = KeyFacts & KeyKind;
-export const keyTable = defineTable<KeyRecord>({ name: 'key' });
+
+export const keyTable = defineTable<KeyRecord>({
+  name: 'key',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 /** Returns whether deletion is scheduled, including for a primary key that still waits for its replicas. */
 export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>

@@ -13,13 +13,14 @@ import {
   parseArn,
   parseKeyId,
 } from '../../core/ids.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { invalidArn, notFound } from './errors.ts';
 import { accountRegionPrefix, keyRowId, keyTable } from './key.ts';
 import type { StoredKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
-import type { KmsCall, MaybePromise, StoredKey } from './kms.ts';
+import type { KmsCall, StoredKey } from './kms.ts';
 
 /** `any` = key id, key ARN, alias name, alias ARN. */
 export type KeyForms = 'any' | 'id-or-arn';

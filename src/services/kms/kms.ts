@@ -1,4 +1,4 @@
-/** The dependencies of KMS operations. `server/` composes them. */
+/** The dependencies of KMS operations. */
 
 import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
@@ -25,7 +25,6 @@ import type { Timers } from './timers.ts';
 export type KmsCall = Call<RowsChange>;
 /** A key's row, with the current record of its custom key store if it has one. */
 export type StoredKey = Stored<KeyRecord> & { readonly store?: KeyStoreRecord };
-export type MaybePromise<T> = T | Promise<T>;
 
 /** Users and roles in key policies: stored by unique id, shown by ARN (platform/auth/directory/principal-ids.ts). */
 export interface Principals {

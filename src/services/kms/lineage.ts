@@ -13,7 +13,7 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { defineTable, joinChanges, untypedTable } from '../../platform/database/table.ts';
+import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { ErasureReceipt } from './backend.ts';
 import { accountRegionPrefix, type KeyRecord } from './key.ts';
 import type { StoredKey } from './kms.ts';
@@ -73,10 +73,19 @@ export interface LineageRecord {
   /** Present for `destroyed` if an HSM signed a receipt for the erasure. Base64. */
   readonly erasure?: string;
 }
-export const lineageTable = defineTable<LineageRecord>({ name: 'lineage' });
+
+/** Append-only lineage records of key material. */
+export const lineageTable = defineTable<LineageRecord>({
+  name: 'lineage',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 /** The same table for uses in which only the ids matter, such as its indexes. */
-export const lineageIds = untypedTable('lineage');
+export const lineageIds = lineageTable.as<object>();
 
 type KeyName = Pick<KeyRecord, 'account' | 'region' | 'id'>;
 

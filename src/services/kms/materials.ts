@@ -5,6 +5,7 @@
  */
 
 import { assertDefined } from '../../core/ids.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { encodeName, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
@@ -18,14 +19,29 @@ import {
   currentMaterial,
   type KeyRecord,
   type KeyStorePlacement,
+  keyTable,
 } from './key.ts';
-import type { MaybePromise } from './kms.ts';
 
 export interface MaterialRow {
   /** Base64. */
   readonly token: string;
 }
-export const materialTable = defineTable<MaterialRow>({ name: 'material' });
+
+/** Key material tokens: `<account>/<region>/<key id>/<material id>`. */
+export const materialTable = defineTable<MaterialRow>({
+  name: 'material',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: {
+    async binding({ id }, rows) {
+      const end = id.lastIndexOf('/');
+      const owner = await rows.get(keyTable, id.slice(0, end));
+      return owner && materialBinding(owner.value, id.slice(end + 1));
+    },
+  },
+  files: 'none',
+});
 
 /** Returns the table and id of the row that holds a material's token. */
 export const materialRowId = (

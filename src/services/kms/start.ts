@@ -1,4 +1,6 @@
 /** Connects KMS with engine, database, journal and timers. */
+
+import { readFile } from 'node:fs/promises';
 import type { Region } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
@@ -12,6 +14,8 @@ import {
 } from '../../platform/auth/directory/principal-ids.ts';
 import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { accountRegionOf } from '../../platform/service/job-account-region.ts';
+import type { Platform } from '../../platform/service/platform.ts';
 import { Aliases } from './aliases.ts';
 import { AWS_ROOT } from './attestation/aws-root.ts';
 import { Recipients } from './attestation/recipients.ts';
@@ -20,23 +24,18 @@ import { engineImports } from './backends/engine-imports.ts';
 import { selectBackend } from './backends/select.ts';
 import type { ServiceEvents } from './events.ts';
 import { Grants } from './grants.ts';
+import type { HsmClusters } from './hsm-clusters.ts';
 import { ImportKeys } from './import-keys.ts';
 import type { KeyRecord } from './key.ts';
 import { KeyQuota } from './key-quota.ts';
+import { type BoundKeyStores, bindKeyStores, storeTimers } from './key-stores/start.ts';
 import { Keys } from './keys.ts';
 import type { Kms } from './kms.ts';
 import type { LastUsageReader } from './last-usage.ts';
-import {
-  destroyWhenDue,
-  dropImportKeyWhenDue,
-  expireWhenDue,
-  rotateWhenDue,
-} from './maintenance.ts';
+import { destroyWhenDue, dropImportKeyWhenDue, expireWhenDue, rotateWhenDue } from './maintenance.ts';
 import { Materials } from './materials.ts';
 import { RequestQuotas } from './request-quotas.ts';
 import type { KeyTimer, Timers } from './timers.ts';
-import { accountRegionOf } from '../../platform/service/job-account-region.ts';
-import { type BoundKeyStores, storeTimers } from './key-stores/start.ts';
 
 export interface KmsParts {
   readonly rows: Rows;
@@ -149,3 +148,32 @@ export const kmsJobs = (kms: Kms): Readonly<Record<string, JobHandler>> => ({
 const keyOf = (job: JobRequest): KeyTimer => ({ ...accountRegionOf(job), keyId: textOf(job, 'keyId') });
 
 const textOf = ({ payload }: JobRequest, name: string): string => String(payload[name]);
+
+/** Starts KMS. Custom key stores find no cluster until CloudHSM has called `useClusters`. */
+export async function startKms(platform: Platform) {
+  const { rows, engine, events, clock, erase, log, live } = platform;
+  const { dev, regions, attestationRoots: roots } = live.current;
+  const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
+  let directory: HsmClusters | undefined;
+  const clusters: HsmClusters = { find: async (...name) => directory?.find(...name) };
+  const keyStores = bindKeyStores({ rows, engine, events, clusters, clock, warn, erase });
+  const { stores } = keyStores;
+  platform.closing.defer(() => stores.connections.stop());
+  platform.onReady(() => void stores.connections.warm());
+  const kms = bindKms({
+    ...platform,
+    warn,
+    keyStores,
+    lastUsage: platform.audit.lastUsage,
+    takesChosenIds: dev,
+    keyQuota: () => live.current.keyQuota,
+    attestationRoots: roots === null ? undefined : await readFile(roots, 'utf8'),
+    limitsRequests: () => live.current.requestQuotas === 'aws',
+    serves: (region) => regions.length === 0 || regions.includes(region),
+    wake: platform.wakeJobs,
+  });
+  const useClusters = (given: HsmClusters): void => {
+    directory = given;
+  };
+  return { ...kms, stores, useClusters };
+}

@@ -1,9 +1,10 @@
 /** Adapts the S3 operations to the request pipeline, and determines which permissions each request needs. */
 
-import type { Caller, Operation, Service, Target } from '../../core/call.ts';
+import type { Caller, Operation, Target } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { StructureShape } from '../../core/shape.ts';
-import { S3_PRINCIPAL } from '../../platform/service/data-keys.ts';
+import type { Model } from '../../core/shapes/operation-model.ts';
+import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
 import { accessDenied, methodNotAllowed, noSuchBucket, wrongRegion } from './errors.ts';
 import { checkAcl } from './model/buckets/acl.ts';
 import { isBlocked, policyReach } from './model/buckets/public-access.ts';
@@ -17,7 +18,6 @@ import type { S3, S3Call, S3Target } from './model/s3.ts';
 import { type ObjectName, requireObject, tagsOf } from './model/stored-object.ts';
 import type { S3Answer, S3Operation } from './operation.ts';
 import { operationTable } from './operation-table.ts';
-import { changeBucketTags } from './operations/change-bucket-tags.ts';
 import { ACCOUNT_ID } from './operations/shared/account-operation.ts';
 import type { S3Request } from './operations/shared/request.ts';
 import { type ConditionsOf, conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
@@ -37,18 +37,20 @@ export interface S3Input {
 /** An empty shape: S3 operations validate their own input while they decode it. */
 const anything: StructureShape = { type: 'structure', members: {}, required: [] };
 
-/** Returns the service with all operations of the operation table. */
-export const s3Service = (s3: S3): Service => ({
-  name: 's3',
-  eventSource: S3_PRINCIPAL,
-  operations: new Map(operationTable.map((row) => [row.name, build(row, s3) as Operation])),
-});
+/** S3 has no generated model, because it decodes its own requests. */
+export const model: Model = {
+  metadata: { serviceFullName: 'Amazon Simple Storage Service', apiVersion: '2006-03-01' },
+  operations: Object.fromEntries(
+    operationTable.map(({ name }) => [name, { name, input: anything, output: anything }]),
+  ),
+};
 
-/** Returns an internal service through which other services change bucket tags on behalf of their callers. */
-export const s3TagChanges = (s3: S3): Service => ({
-  name: 's3',
-  eventSource: S3_PRINCIPAL,
-  operations: new Map([[changeBucketTags.name, build(changeBucketTags, s3) as Operation]]),
+export const toOperationRow = (row: S3Operation): OperationRow<{ readonly s3: S3 }> => ({
+  name: row.name,
+  readOnly: row.readOnly,
+  accepts: 'all',
+  audit: [],
+  bind: ({ s3 }) => behaviourOf(row, s3),
 });
 
 interface Resolved {
@@ -62,12 +64,11 @@ interface Resolved {
   readonly missing?: ServiceError | undefined;
 }
 
-function build(row: S3Operation, shared: S3): Operation<S3Input, unknown, Resolved> {
+function behaviourOf(
+  row: S3Operation,
+  shared: S3,
+): Pick<Operation<S3Input, unknown, Resolved>, keyof Behaviour> {
   return {
-    name: row.name,
-    input: anything,
-    output: anything,
-    readOnly: row.readOnly,
     async resolve(input, call) {
       const s3: S3 = { objectReads: new ObjectReads(), ...shared };
       const { bucket, key } = input;

@@ -1,20 +1,94 @@
 /** Buckets of an init file, with their first objects. */
+
+import { statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import Type, { type Static } from 'typebox';
 import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
 import { writeXml } from '../../platform/api/rest-xml/xml.ts';
 import { type InitCalls, ignoreErrors } from '../../platform/service/init/calls.ts';
-import { isDifferentPolicy, listOfTags, newTags, type ShownTag } from '../../platform/service/init/compare.ts';
-import type { InitBucket, InitObject } from '../../operator/init/schema.ts';
+import {
+  isDifferentPolicy,
+  listOfTags,
+  newTags,
+  type ShownTag,
+} from '../../platform/service/init/compare.ts';
+import type { InitSection } from '../../platform/service/init/section.ts';
+import { members, policy, policyProblems, region, tags } from '../../platform/service/init/section.ts';
+import type { S3Document } from './requests/internal-request.ts';
+import { internalRequest } from './requests/internal-request.ts';
+
+const object = Type.Object(
+  {
+    key: Type.String({ minLength: 1 }),
+    text: Type.Optional(Type.String()),
+    base64: Type.Optional(Type.String({ pattern: '^[A-Za-z0-9+/]*={0,2}$' })),
+    file: Type.Optional(Type.String({ description: 'A path from the folder of this file.' })),
+    'content-type': Type.Optional(Type.String()),
+  },
+  { ...members, description: 'An object that is stored if there is none with its key.' },
+);
+
+const bucket = Type.Object(
+  {
+    name: Type.String(),
+    region,
+    encryption: Type.Optional(
+      Type.Object(
+        {
+          key: Type.String({ description: 'An alias, id or ARN of a KMS key.' }),
+          'bucket-key': Type.Optional(Type.Boolean()),
+        },
+        { ...members, description: 'SSE-KMS for new objects. Default: SSE-S3.' },
+      ),
+    ),
+    versioning: Type.Optional(Type.Boolean()),
+    policy: Type.Optional(policy('The bucket policy.')),
+    tags,
+    objects: Type.Optional(Type.Array(object)),
+  },
+  members,
+);
+
+type InitBucket = Static<typeof bucket>;
+type InitObject = Static<typeof object>;
+
+export const sections: readonly InitSection<InitBucket>[] = [
+  {
+    name: 'buckets',
+    item: bucket,
+    secrets: [],
+    devOnly: {},
+    *problems({ policy, objects = [] }, at, folder) {
+      yield* policyProblems([...at, 'policy'], policy, 'resource');
+      for (const [i, { text, base64, file }] of objects.entries()) {
+        const path = [...at, 'objects', `${i}`];
+        if ([text, base64, file].filter((given) => given !== undefined).length !== 1)
+          yield { path, message: `${path.join('.')} needs one of text, base64 and file` };
+        else if (file !== undefined && !isFile(resolve(folder, file)))
+          yield {
+            path: [...path, 'file'],
+            message: `${path.join('.')}: there is no file ${resolve(folder, file)}`,
+          };
+      }
+    },
+    async apply(item, calls, { each, folder }) {
+      await applyBucket(item, calls);
+      await each('objects', item.objects, (one) => applyObject(item.name, one, folder, calls));
+    },
+  },
+];
+
+const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
 
 /** Creates the bucket if it is missing, then applies its encryption, versioning, tags and policy. */
-export async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> {
+async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> {
   const place = `/${encodeURIComponent(wanted.name)}`;
   // If another account has the name, the attempt to create the bucket gives the clearer error.
-  if ((await ignoreErrors(['NoSuchBucket', 'AccessDenied'], calls.s3('HEAD', place))) === undefined) {
+  if ((await ignoreErrors(['NoSuchBucket', 'AccessDenied'], send(calls, 'HEAD', place))) === undefined) {
     const isFirst = calls.region === 'us-east-1';
     const where = writeXml('CreateBucketConfiguration', { LocationConstraint: calls.region });
-    await calls.s3('PUT', place, isFirst ? undefined : Buffer.from(where));
+    await send(calls, 'PUT', place, isFirst ? undefined : Buffer.from(where));
   }
   await applyEncryption(place, wanted, calls);
   if (wanted.versioning !== undefined) await applyVersioning(place, wanted.versioning, calls);
@@ -28,19 +102,19 @@ async function applyEncryption(place: string, { encryption }: InitBucket, calls:
     ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: encryption.key },
     BucketKeyEnabled: String(encryption['bucket-key'] ?? false),
   };
-  const { xml } = await calls.s3('GET', `${place}?encryption`);
+  const { xml } = await send(calls, 'GET', `${place}?encryption`);
   const { BlockedEncryptionTypes: _, ...shown } = (xml?.[1].Rule ?? {}) as XmlElement;
   if (!isDifferentPolicy(rule, JSON.stringify(shown))) return;
   const document = writeXml('ServerSideEncryptionConfiguration', { Rule: rule });
-  await calls.s3('PUT', `${place}?encryption`, Buffer.from(document));
+  await send(calls, 'PUT', `${place}?encryption`, Buffer.from(document));
 }
 
 async function applyVersioning(place: string, isWanted: boolean, calls: InitCalls): Promise<void> {
-  const { xml } = await calls.s3('GET', `${place}?versioning`);
+  const { xml } = await send(calls, 'GET', `${place}?versioning`);
   if ((xml?.[1].Status === 'Enabled') === isWanted) return;
   const Status = isWanted ? 'Enabled' : 'Suspended';
   const document = writeXml('VersioningConfiguration', { Status });
-  await calls.s3('PUT', `${place}?versioning`, Buffer.from(document));
+  await send(calls, 'PUT', `${place}?versioning`, Buffer.from(document));
 }
 
 /** S3 replaces all tags at once, so existing tags that the file does not mention are sent again. */
@@ -49,37 +123,50 @@ async function applyTags(
   wanted: NonNullable<InitBucket['tags']>,
   calls: InitCalls,
 ): Promise<void> {
-  const found = await ignoreErrors(['NoSuchTagSet'], calls.s3('GET', `${place}?tagging`));
+  const found = await ignoreErrors(['NoSuchTagSet'], send(calls, 'GET', `${place}?tagging`));
   const { Tag = [] } = (found?.xml?.[1].TagSet ?? {}) as { readonly Tag?: ShownTag | readonly ShownTag[] };
   const shown = [Tag].flat() as readonly ShownTag[];
   if (newTags(wanted, shown).length === 0) return;
   const all = { ...Object.fromEntries(shown.map(({ Key, Value }) => [Key, Value])), ...wanted };
   const document = writeXml('Tagging', { TagSet: { Tag: listOfTags(all).map((tag) => ({ ...tag })) } });
-  await calls.s3('PUT', `${place}?tagging`, Buffer.from(document));
+  await send(calls, 'PUT', `${place}?tagging`, Buffer.from(document));
 }
 
 async function applyPolicy(place: string, { policy }: InitBucket, calls: InitCalls): Promise<void> {
   if (policy === undefined) return;
-  const found = await ignoreErrors(['NoSuchBucketPolicy'], calls.s3('GET', `${place}?policy`));
+  const found = await ignoreErrors(['NoSuchBucketPolicy'], send(calls, 'GET', `${place}?policy`));
   if (found?.json === undefined || isDifferentPolicy(policy, found.json))
-    await calls.s3('PUT', `${place}?policy`, Buffer.from(JSON.stringify(policy)));
+    await send(calls, 'PUT', `${place}?policy`, Buffer.from(JSON.stringify(policy)));
 }
 
 /**
  * Stores an object unless it exists, because the program under test may have changed it. `file` is relative to
  * `folder`.
  */
-export async function applyObject(
+async function applyObject(
   bucket: string,
   { key, text, base64, file, 'content-type': type }: InitObject,
   folder: string,
   calls: InitCalls,
 ): Promise<void> {
   const place = `/${encodeURIComponent(bucket)}/${key.split('/').map(encodeURIComponent).join('/')}`;
-  if ((await ignoreErrors(['NoSuchKey', 'NotFound'], calls.s3('HEAD', place))) !== undefined) return;
+  if ((await ignoreErrors(['NoSuchKey', 'NotFound'], send(calls, 'HEAD', place))) !== undefined) return;
   const content =
     file === undefined
       ? Buffer.from(base64 ?? text ?? '', base64 === undefined ? 'utf8' : 'base64')
       : await readFile(resolve(folder, file));
-  await calls.s3('PUT', place, content, type === undefined ? {} : { 'content-type': type });
+  await send(calls, 'PUT', place, content, type === undefined ? {} : { 'content-type': type });
+}
+
+/** Calls the S3 operation that the method and target select. Buckets of other accounts refuse it, whatever their policy. */
+async function send(
+  calls: InitCalls,
+  method: 'GET' | 'HEAD' | 'PUT',
+  target: string,
+  body?: Buffer,
+  headers?: Readonly<Record<string, string>>,
+): Promise<S3Document> {
+  const owner = { 'x-amz-expected-bucket-owner': calls.account };
+  const { name, input } = await internalRequest(method, target, body, { ...headers, ...owner });
+  return calls.call<S3Document>(`s3.${name}`, { ...input });
 }

@@ -14,7 +14,7 @@ const passed = ['ThrottlingException'];
 export const translateKmsErrors =
   (invoke: InvokeKms): InvokeKms =>
   async (...request) => {
-    const [, caller] = request;
+    const [, { caller }] = request;
     if (caller.type === 'Anonymous') throw needsSignature();
     try {
       return await invoke(...request);

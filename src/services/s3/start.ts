@@ -1,33 +1,27 @@
 /** Connects S3 with engine, database, journal, KMS and the folder of objects. */
+
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import type { Service } from '../../core/call.ts';
-import { assertDefined } from '../../core/ids.ts';
+import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import { LruCache, MIB } from '../../core/lru-cache.ts';
-import { objectsPath } from '../../operator/data-files.ts';
-import type { Pipeline } from '../../platform/api/pipeline.ts';
-import { bindOperations } from '../../platform/api/services.ts';
-import type { Authenticator, FormAuthenticator } from '../../platform/auth/authenticator.ts';
-import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
-import type { SigV4Policy } from '../../platform/auth/sigv4/verifier.ts';
-import type { ClockGuard } from '../../platform/database/clock-guard.ts';
-import type { Stored } from '../../platform/database/rows-contract.ts';
+import type { ServiceContent } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
 import { BodyThreads } from './content/body-threads.ts';
 import { DiskReserve } from './content/disk-reserve.ts';
 import { ObjectFiles } from './content/files.ts';
 import { Packs } from './content/packs.ts';
 import { RemovedFiles } from './content/removed-files.ts';
-import { KmsKeys, S3_PRINCIPAL } from '../../platform/service/data-keys.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
 import { translateKmsErrors } from './kms-errors.ts';
-import { type Ended, startLifecycleRunner } from './model/lifecycle/lifecycle-runner.ts';
+import { startLifecycleRunner } from './model/lifecycle/lifecycle-runner.ts';
 import { startUploadExpiry } from './model/multipart/abandoned-uploads.ts';
-import { parseUploadName } from './model/multipart/uploads.ts';
-import { bucketArn, objectArn, PLACEHOLDER_REGIONS } from './model/names.ts';
-import { getBucket } from './model/rows.ts';
+import { parseUploadName, partTable } from './model/multipart/uploads.ts';
+import { bucketArn, objectArn } from './model/names.ts';
+import type { ObjectRow } from './model/rows.ts';
+import { contentFile, getBucket, objectTable } from './model/rows.ts';
 import type { S3 } from './model/s3.ts';
 import type { NamedContent } from './model/storage/content-rows.ts';
 import { StorageCheck } from './model/storage/storage-check.ts';
@@ -35,58 +29,19 @@ import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { sweep } from './model/storage/sweep.ts';
 import { StorageLimits } from './model/storage/usage.ts';
 import { readPartList } from './model/stored-object.ts';
-import { isObject, type StoredVersion } from './model/versions/version-rows.ts';
-import { S3Protocol } from './requests/protocol.ts';
-import { s3Service, s3TagChanges } from './behaviour.ts';
-import { serviceEvents } from '../../platform/service/events.ts';
-import { HOME_REGION, type StartContext, type StoreAndJournal } from '../../server/front/store-and-journal.ts';
-import type { Unsealed } from '../../server/front/unseal.ts';
-
-const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
-
-/** S3 signs paths exactly as they are sent, and accepts presigned URLs. */
-export const s3Signatures: ReadonlyMap<string, SigV4Policy> = new Map([
-  ['s3', { path: 'encoded-once', presigned: true, regionNames }],
-]);
+import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
 
 /** The memory that the location of one part takes. */
 const PART_BYTES = 400;
 /** The maximum number of objects listed in one log line. */
 const OBJECTS_PER_LOG_LINE = 100;
 
-export interface S3Calls {
-  readonly pipeline: Pipeline;
-  readonly authorizer: Authorizer;
-  readonly kms: Service;
-  readonly signatures: Authenticator & FormAuthenticator;
-  /** Decides whether the clock can be trusted for time-based deletions. */
-  readonly guard: ClockGuard;
-}
-
-/** Opens object storage, starts its background tasks, and returns the S3 service. `closing` stops all of them. */
-export async function openS3(
-  {
-    settings: { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev },
-    live,
-    log,
-    clock,
-    closing,
-  }: StartContext,
-  { events }: StoreAndJournal,
-  { rows, engine }: Unsealed,
-  { pipeline, authorizer, kms, signatures, guard }: S3Calls,
-): Promise<{
-  readonly protocol: S3Protocol;
-  readonly service: Service;
-  readonly keys: ObjectKeys;
-  readonly tagChanges: Service;
-  readonly check: StorageCheck;
-  readonly disk: DiskReserve;
-  /** Frees the content of deleted objects, given their rows. */
-  readonly freeContent: (deleted: readonly Stored<object>[]) => void;
-}> {
+/** Opens object storage and starts its background tasks. */
+export async function startS3(platform: Platform) {
+  const { rows, engine, authorizer, guard, events: own, live, log, clock, closing } = platform;
+  const { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
-  const folder = objectsPath(data);
+  const folder = join(data, 'objects');
   const unremoved = warn('a file of an object was not removed');
   const trustedTime = () => guard.trustedTime(clock.now());
   const days = () => live.current.removedObjectDays;
@@ -101,11 +56,7 @@ export async function openS3(
     new StorageReclaimer({ rows, files, packs, aside, failed: unreclaimed }),
     (open) => open.close(),
   );
-  const own = serviceEvents<'CreateS3Root' | Ended['name']>({
-    ...events,
-    rows,
-    source: S3_PRINCIPAL,
-  });
+
   const roots = new S3Roots({
     rows,
     engine,
@@ -121,13 +72,7 @@ export async function openS3(
         additionalEventData: { s3Root: root.id },
       }),
   });
-  const bound = new Map(bindOperations(kms).map((each) => [each.operation.name, each]));
-  const kmsKeys = new KmsKeys(
-    translateKmsErrors((operation, caller, region, input) =>
-      pipeline.invoke({ bound: assertDefined(bound.get(operation), operation), caller, region, input }),
-    ),
-  );
-  const keys = new ObjectKeys(roots, kmsKeys);
+  const keys = new ObjectKeys(roots, platform.dataKeys.through(translateKmsErrors));
   // List the files before any request can write one. They are compared with the rows later, in the background.
   const found = { files: await files.list(), packs: await packs.sizes() };
   const partFilesOf = async (content: NamedContent): Promise<readonly string[]> => {
@@ -221,19 +166,24 @@ export async function openS3(
       if (repaired > 0) log.warn('the check of all objects restored missing content', { repaired });
     },
   );
-  const service = s3Service(s3);
+
   const takesCustomerKeys = scheme === 'https' || customerKeys === 'http' || dev;
   const anonymousRequests = () => live.current.anonymousRequests;
   const home = regions[0] ?? HOME_REGION;
   const place = { home, domain, rows, clock, takesCustomerKeys, anonymousRequests };
-  return {
-    protocol: new S3Protocol(signatures, service, place),
-    service,
-    keys,
-    tagChanges: s3TagChanges(s3),
-    check,
-    disk: s3.disk,
-    freeContent: (deleted) =>
-      reclaimer.reclaim((deleted as readonly StoredVersion[]).filter(isObject).map(({ value }) => value)),
-  };
+  return { s3, place, check, partFilesOf };
 }
+
+export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
+  async listedFiles(table, { id, value }, { partFilesOf }) {
+    const bucket = id.slice(0, id.indexOf('/'));
+    const key = table.name === objectTable.name ? id.slice(bucket.length + 1) : keyOfVersion(bucket, id);
+    const parts = await partFilesOf({ bucket, key, value: value as ObjectRow });
+    return parts.map((generation) => contentFile({ generation }));
+  },
+  free(table, deleted, { s3 }) {
+    // The sweep at the next start removes the parts of unfinished uploads.
+    if (table.name === partTable.name) return;
+    s3.reclaimer.reclaim((deleted as readonly StoredVersion[]).filter(isObject).map(({ value }) => value));
+  },
+};

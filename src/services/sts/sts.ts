@@ -1,11 +1,14 @@
-/** The dependencies of STS operations, which `server/` provides. */
+/** The dependencies of STS operations. */
 
 import type { Call } from '../../core/call.ts';
+import type * as model from '../../core/shapes/sts.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Refusals } from '../../platform/audit/views/refusals.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import type { SessionKeys } from '../../platform/auth/session.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import type { Resolver } from '../../platform/service/operation.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
 
 export type StsCall = Call<RowsChange>;
 
@@ -18,3 +21,11 @@ export interface Sts {
   /** AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes roles. */
   readonly rootMayAssumeRoles: boolean;
 }
+
+export const operation = operationsOf<typeof model, Sts>();
+
+/** For an operation that every authenticated caller may use, regardless of policies. */
+export const anyCaller: Resolver<unknown, null, Sts> = (_input, { account }, _sts, action) => ({
+  resolved: () => null,
+  targets: [{ action, resource: '*', account, needsNoPermission: true }],
+});

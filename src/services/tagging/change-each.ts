@@ -1,7 +1,8 @@
 /** TagResources and UntagResources: each resource is changed by its own call, and can fail independently. */
-import type { Call } from '../../core/call.ts';
+
 import { ServiceError } from '../../core/errors.ts';
 import type { FailureInfo } from '../../core/shapes/resourcegroupstaggingapi.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
 import { invalidParameter } from './errors.ts';
 import type { NamedResource, Tagging } from './tagging.ts';
 
@@ -12,16 +13,15 @@ export interface Changed {
 /** Applies `change` to each distinct ARN. Returns the resources that failed, each with the error of its service. */
 export async function changeEach(
   arns: readonly string[],
-  call: Call,
+  call: ServiceCall,
   { sources }: Tagging,
   change: (resource: NamedResource) => Promise<void>,
 ): Promise<Changed> {
   const failures: [string, FailureInfo][] = [];
   for (const arn of new Set(arns)) {
     try {
-      const resource = sources.map((source) => source.named(arn)).find((each) => each !== undefined);
-      if (resource === undefined)
-        throw invalidParameter('The resource is not one that can be tagged here: a KMS key or an S3 bucket.');
+      const resource = sources.map((source) => source.named(arn, call)).find((each) => each !== undefined);
+      if (resource === undefined) throw invalidParameter('The resource is not one that can be tagged here.');
       await change(resource);
       call.record.resources.push(arn);
     } catch (error) {

@@ -1,8 +1,11 @@
-/** The dependencies of the tagging operations. `server/` composes them. */
-import type { Call } from '../../core/call.ts';
+/** The dependencies of the tagging operations. */
+
 import type { FairQueue } from '../../core/fair-queue.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import type { LruCache } from '../../core/lru-cache.ts';
+import type * as model from '../../core/shapes/resourcegroupstaggingapi.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 
@@ -26,15 +29,15 @@ export interface ResourceSource {
     limit: number,
   ): Promise<readonly ListedResource[]>;
   /** Returns a handle for an ARN, or undefined if the ARN is of another resource type. */
-  named(arn: string): NamedResource | undefined;
+  named(arn: string, scope: AccountRegion): NamedResource | undefined;
 }
 
 export interface NamedResource {
   /** Finds a resource of the account and Region. Undefined if it does not exist there. */
-  find(accountRegion: AccountRegion): Promise<TaggedResource | undefined>;
+  find(): Promise<TaggedResource | undefined>;
   /** `tag` and `untag` call the resource's service as the caller, and reject with its ServiceError. */
-  tag(call: Call, tags: Tags): Promise<void>;
-  untag(call: Call, tagKeys: readonly string[]): Promise<void>;
+  tag(call: ServiceCall, tags: Tags): Promise<void>;
+  untag(call: ServiceCall, tagKeys: readonly string[]): Promise<void>;
 }
 
 /** The distinct tag keys, or the distinct values of one tag key. */
@@ -54,3 +57,5 @@ export interface Tagging {
   /** The latest results of GetTagKeys and GetTagValues, keyed by listing. */
   readonly distinctTags: LruCache<DistinctTags>;
 }
+
+export const operation = operationsOf<typeof model, Tagging>();

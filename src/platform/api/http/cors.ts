@@ -1,6 +1,7 @@
 /** Cross-origin requests from browsers (Fetch standard, "CORS protocol"). */
+
 import type { HttpHead } from '../../../core/http-head.ts';
-import { faultNames, toServiceError } from '../errors.ts';
+import { commonFaults, toServiceError } from '../errors.ts';
 import type { Protocol, Reply } from '../protocol.ts';
 
 export interface CorsHandler {
@@ -19,7 +20,7 @@ export function answerPreflight(protocols: readonly Protocol[], head: HttpHead):
   for (const protocol of protocols) {
     const answer = protocol.crossOrigin?.preflight(head);
     if (answer !== undefined)
-      return answer.catch((error: unknown) => protocol.errorReply(toServiceError(error, faultNames(''))));
+      return answer.catch((error: unknown) => protocol.errorReply(toServiceError(error, commonFaults)));
   }
   return undefined;
 }

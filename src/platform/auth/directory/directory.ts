@@ -15,7 +15,16 @@ interface NameRecord {
   /** Null after the entity was deleted. */
   readonly id: string | null;
 }
-export const nameTable = defineTable<NameRecord>({ name: 'iam-name' });
+
+/** Their names: `<account>/<kind>/<name in lower case>`. A deleted name keeps its row. */
+export const nameTable = defineTable<NameRecord>({
+  name: 'iam-name',
+  sinceSchema: 3,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 /** The name of each kind in IAM's error messages. */
 const words: Readonly<Record<EntityKind, string>> = {

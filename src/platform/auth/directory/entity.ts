@@ -8,7 +8,7 @@ import { randomInt } from 'node:crypto';
 import type { AccountId } from '../../../core/ids.ts';
 import type { Tag } from '../../../core/shapes/iam.ts';
 import type { Stored } from '../../database/rows-contract.ts';
-import { defineTable, type Table, untypedTable } from '../../database/table.ts';
+import { defineTable, type Table } from '../../database/table.ts';
 
 export type EntityKind = 'user' | 'group' | 'role' | 'policy' | 'instance-profile' | 'oidc-provider';
 
@@ -98,11 +98,20 @@ export type StoredEntity<Kind extends EntityKind> = Stored<Entities[Kind]>;
 /** All kinds share one table. An id determines the kind of its row. */
 export const entityTable = <Kind extends EntityKind>(_kind: Kind): Table<Entities[Kind]> =>
   iamTable as Table<Entities[Kind]>;
-const iamTable = untypedTable('iam');
+
+/** Users, groups, roles, managed policies and other IAM entities, by unique id. */
+export const iamTable = defineTable<object>({
+  name: 'iam',
+  sinceSchema: 3,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 export const userTable = entityTable('user');
 export const groupTable = entityTable('group');
 export const managedPolicyTable = entityTable('policy');
-export const userOrRoleTable = defineTable<User | Role>({ name: 'iam' });
+export const userOrRoleTable = iamTable.as<User | Role>();
 
 /** IAM user guide, "Unique identifiers". */
 const idPrefixes: Readonly<Record<EntityKind, string>> = {

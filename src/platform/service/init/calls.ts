@@ -1,18 +1,18 @@
 /** An init file is applied through ordinary API calls, which enter the request pipeline without a connection. */
+
 import type { Caller } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import { type AccountId, assertDefined, type Region, rootArn } from '../../../core/ids.ts';
+import { type AccountId, type Region, rootArn } from '../../../core/ids.ts';
 import type { Pipeline } from '../../api/pipeline.ts';
-import type { BoundOperation, Fields } from '../../api/services.ts';
-import { internalRequest, type S3Document } from '../../../services/s3/requests/internal-request.ts';
+import type { Fields } from '../../api/services.ts';
+import type { ServiceHost } from '../host.ts';
 
 /** The address and user agent that the journal shows for an init file. */
 const AGENT = { sourceIp: '127.0.0.1', userAgent: 'lockholm-init' };
 
 export interface InitCallsParts {
   readonly pipeline: Pick<Pipeline, 'invoke'>;
-  /** Keyed by name, such as `kms.CreateKey`. */
-  readonly operations: ReadonlyMap<string, BoundOperation>;
+  readonly host: Pick<ServiceHost, 'operation'>;
 }
 
 /** Calls operations as the root of one account, in one Region. */
@@ -35,24 +35,13 @@ export class InitCalls {
     return new InitCalls(this.#parts, this.account, region);
   }
 
-  /** Calls an operation. `chosenId` replaces the random id of a new resource. Rejects with ServiceError. */
+  /** Calls `<service>.<operation>`. `chosenId` replaces the random id of a new resource. Rejects with ServiceError. */
   async call<Output>(operation: string, input: Fields, chosenId?: string): Promise<Output> {
-    const bound = assertDefined(this.#parts.operations.get(operation), operation);
+    const [service = '', name = ''] = operation.split('.');
+    const bound = this.#parts.host.operation(service, name);
     const [caller, region] = [this.#caller, this.region];
     const from = { ...AGENT, ...(chosenId !== undefined && { chosenId }) };
     return (await this.#parts.pipeline.invoke({ bound, caller, region, input, ...from })) as Output;
-  }
-
-  /** Calls the S3 operation that the method and target select. Buckets of other accounts refuse it, whatever their policy. */
-  async s3(
-    method: 'GET' | 'HEAD' | 'PUT',
-    target: string,
-    body?: Buffer,
-    headers?: Readonly<Record<string, string>>,
-  ): Promise<S3Document> {
-    const owner = { 'x-amz-expected-bucket-owner': this.account };
-    const { name, input } = await internalRequest(method, target, body, { ...headers, ...owner });
-    return this.call<S3Document>(`s3.${name}`, { ...input });
   }
 }
 

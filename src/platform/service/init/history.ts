@@ -1,8 +1,9 @@
 /** What init files did at earlier starts: empty rows of table `setting` (docs/formats/store.md). */
-import type { Rows } from '../../database/rows-contract.ts';
-import { defineTable } from '../../database/table.ts';
 
-const stepTable = defineTable<Record<string, never>>({ name: 'setting' });
+import type { Rows } from '../../database/rows-contract.ts';
+import { settingTable } from '../../database/table.ts';
+
+const stepTable = settingTable.as<Record<string, never>>();
 
 export interface InitHistory {
   has(step: string): Promise<boolean>;

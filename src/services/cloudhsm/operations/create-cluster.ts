@@ -1,14 +1,18 @@
+import type { Resolution } from '../../../core/call.ts';
 import type { AccountRegion } from '../../../core/ids.ts';
-import type { CreateClusterRequest, CreateClusterResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import type { MaybePromise } from '../../../core/maybe-promise.ts';
+import type { CreateClusterRequest } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { existing, noResource } from '../../../platform/service/resolvers.ts';
 import type { BackupRecord } from '../backup.ts';
 import { noBackup } from '../backups.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeCluster } from '../cluster/describe.ts';
 import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-import { onAccount } from '../handler.ts';
 import { backupArn, clusterArn, newId } from '../ids.ts';
+import { backupResource } from '../resources.ts';
 import { requireMachine } from '../rules/machine.ts';
 import {
   MAX_CLUSTERS,
@@ -21,8 +25,12 @@ import {
 import { chosenMode, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
-export const createCluster = onAccount<CreateClusterRequest, CreateClusterResponse>({
-  action: 'cloudhsm:CreateCluster',
+export const createCluster = operation('CreateCluster', {
+  on: (input, ...rest): MaybePromise<Resolution<() => unknown>> =>
+    input.SourceBackupId === undefined
+      ? noResource(input, ...rest)
+      : onSource({ ...input, id: backupIdIn(input.SourceBackupId) }, ...rest),
+  accepts: 'all',
   readOnly: false,
   audit: [
     'BackupRetentionPolicy',
@@ -33,8 +41,7 @@ export const createCluster = onAccount<CreateClusterRequest, CreateClusterRespon
     'SubnetIds',
     'TagList',
   ],
-  sourceBackup: ({ SourceBackupId }) => SourceBackupId && backupIdIn(SourceBackupId),
-  async run(input, call, parts) {
+  async run(input, call, _found, parts) {
     const cluster = await newCluster(input, call, parts);
     const counted = await parts.clusters.counted(call);
     if (counted.clusters >= MAX_CLUSTERS)
@@ -107,3 +114,5 @@ async function sourceBackup(
     throw invalidRequest(`The backup ${id} is in state ${value.state}; only one that is READY can be used.`);
   return value;
 }
+
+const onSource = existing(backupResource, 'id');

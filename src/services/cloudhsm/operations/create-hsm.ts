@@ -1,18 +1,20 @@
-import type { CreateHsmRequest, CreateHsmResponse } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeHsm } from '../cluster/describe.ts';
 import { type ClusterRecord, type HsmRecord, replaceCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-import { onCluster } from '../handler.ts';
 import { networkId, newId } from '../ids.ts';
+import { clusterResource } from '../resources.ts';
 import { allocateAddress } from '../rules/addresses.ts';
 import { currentMachine, requireMachine } from '../rules/machine.ts';
 import { MAX_HSMS } from '../rules/new-cluster.ts';
 
 /** CloudHSM API reference, "CreateHsm". */
-export const createHsm = onCluster<CreateHsmRequest, CreateHsmResponse>({
-  action: 'cloudhsm:CreateHsm',
+export const createHsm = operation('CreateHsm', {
+  on: existing(clusterResource, 'ClusterId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['AvailabilityZone', 'ClusterId', 'IpAddress'],
   async run({ AvailabilityZone, IpAddress }, call, cluster, parts) {

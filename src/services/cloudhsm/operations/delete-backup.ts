@@ -1,17 +1,19 @@
 import { DAY_MS } from '../../../core/clock.ts';
-import type { DeleteBackupRequest, DeleteBackupResponse } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
 import { putBackup } from '../backup.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeBackup } from '../cluster/describe.ts';
 import { invalidRequest } from '../errors.ts';
-import { onBackup } from '../handler.ts';
+import { backupResource } from '../resources.ts';
 
 /** "Deleting and restoring backups", CloudHSM user guide. */
 const PENDING_DAYS = 7;
 
 /** CloudHSM API reference, "DeleteBackup". The backup can be restored until it is destroyed seven days later. */
-export const deleteBackup = onBackup<DeleteBackupRequest, DeleteBackupResponse>({
-  action: 'cloudhsm:DeleteBackup',
+export const deleteBackup = operation('DeleteBackup', {
+  on: existing(backupResource, 'BackupId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['BackupId'],
   async run(_input, call, backup, { timers }) {

@@ -1,15 +1,17 @@
-import type { DeleteClusterRequest, DeleteClusterResponse } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeCluster } from '../cluster/describe.ts';
 import { putCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-import { onCluster } from '../handler.ts';
+import { clusterResource } from '../resources.ts';
 
 const refusedIn = ['CREATE_IN_PROGRESS', 'INITIALIZE_IN_PROGRESS', 'DELETE_IN_PROGRESS'];
 
 /** CloudHSM API reference, "DeleteCluster". The cluster's backups are kept. */
-export const deleteCluster = onCluster<DeleteClusterRequest, DeleteClusterResponse>({
-  action: 'cloudhsm:DeleteCluster',
+export const deleteCluster = operation('DeleteCluster', {
+  on: existing(clusterResource, 'ClusterId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['ClusterId'],
   async run(_input, call, cluster, { timers, host }) {

@@ -1,16 +1,19 @@
-import type { DeleteHsmRequest, DeleteHsmResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import type { DeleteHsmRequest } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
+import { operation } from '../cloudhsm.ts';
 import { isUsable } from '../cluster/describe.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
-import { onCluster } from '../handler.ts';
+import { clusterResource } from '../resources.ts';
 import { requireMachine } from '../rules/machine.ts';
 
 /** CloudHSM API reference, "DeleteHsm". An active cluster is backed up before the HSM is erased. */
-export const deleteHsm = onCluster<DeleteHsmRequest, DeleteHsmResponse>({
-  action: 'cloudhsm:DeleteHsm',
+export const deleteHsm = operation('DeleteHsm', {
+  on: existing(clusterResource, 'ClusterId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['ClusterId', 'EniId', 'EniIp', 'HsmId'],
   async run(input, call, cluster, parts) {

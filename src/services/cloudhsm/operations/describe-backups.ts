@@ -1,8 +1,8 @@
-import type { DescribeBackupsRequest, DescribeBackupsResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import type { BackupRecord } from '../backup.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeBackup } from '../cluster/describe.ts';
 import { notSupported } from '../errors.ts';
-import { onAccount } from '../handler.ts';
 import { filter, pageOf } from '../rules/listing.ts';
 
 const MAX_RESULTS = 50;
@@ -11,11 +11,12 @@ const MAX_RESULTS = 50;
  * CloudHSM API reference, "DescribeBackups". The default order is newest first. Lockholm does not copy backups, so
  * `sourceBackupIds` matches nothing. Destroyed backups are listed only when filtering by id or state.
  */
-export const describeBackups = onAccount<DescribeBackupsRequest, DescribeBackupsResponse>({
-  action: 'cloudhsm:DescribeBackups',
+export const describeBackups = operation('DescribeBackups', {
+  on: noResource,
+  accepts: 'all',
   readOnly: true,
   audit: ['Filters', 'MaxResults', 'NextToken', 'Shared', 'SortAscending'],
-  async run(input, call, { backups }) {
+  async run(input, call, _found, { backups }) {
     if (input.Shared === true) throw notSupported('Shared');
     const passes = filter<BackupRecord>(input.Filters, {
       backupIds: ({ id }) => id,

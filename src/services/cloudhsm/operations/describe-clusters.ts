@@ -1,18 +1,19 @@
-import type { DescribeClustersRequest, DescribeClustersResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import { operation } from '../cloudhsm.ts';
 import { clusterState, describeCluster } from '../cluster/describe.ts';
 import type { ClusterRecord } from '../cluster.ts';
-import { onAccount } from '../handler.ts';
 import { networkId } from '../ids.ts';
 import { filter, pageOf } from '../rules/listing.ts';
 
 const MAX_RESULTS = 25;
 
 /** CloudHSM API reference, "DescribeClusters". Deleted clusters are listed only when filtering by id or state. */
-export const describeClusters = onAccount<DescribeClustersRequest, DescribeClustersResponse>({
-  action: 'cloudhsm:DescribeClusters',
+export const describeClusters = operation('DescribeClusters', {
+  on: noResource,
+  accepts: 'all',
   readOnly: true,
   audit: ['Filters', 'MaxResults', 'NextToken'],
-  async run(input, call, { clusters, host }) {
+  async run(input, call, _found, { clusters, host }) {
     const passes = filter<ClusterRecord>(input.Filters, {
       clusterIds: ({ id }) => id,
       vpcIds: ({ account, region }) => networkId('vpc', `${account}/${region}`),

@@ -1,36 +1,15 @@
-/**
- * The operations of CloudHSM v2. An operation in the service model that has no row here fails with
- * CloudHsmInvalidRequestException. A row that is not in the model prevents the server from starting (service.ts).
- */
-import type { OperationRow } from '../handler.ts';
-import { createCluster } from './create-cluster.ts';
-import { createHsm } from './create-hsm.ts';
-import { deleteBackup } from './delete-backup.ts';
-import { deleteCluster } from './delete-cluster.ts';
-import { deleteHsm } from './delete-hsm.ts';
-import { describeBackups } from './describe-backups.ts';
-import { describeClusters } from './describe-clusters.ts';
-import { initializeCluster } from './initialize-cluster.ts';
-import { listTags } from './list-tags.ts';
-import { modifyBackupAttributes } from './modify-backup-attributes.ts';
-import { modifyCluster } from './modify-cluster.ts';
-import { restoreBackup } from './restore-backup.ts';
-import { tagResource } from './tag-resource.ts';
-import { untagResource } from './untag-resource.ts';
-
-export const operationTable: Readonly<Record<string, OperationRow>> = {
-  CreateCluster: createCluster,
-  CreateHsm: createHsm,
-  DeleteBackup: deleteBackup,
-  DeleteCluster: deleteCluster,
-  DeleteHsm: deleteHsm,
-  DescribeBackups: describeBackups,
-  DescribeClusters: describeClusters,
-  InitializeCluster: initializeCluster,
-  ListTags: listTags,
-  ModifyBackupAttributes: modifyBackupAttributes,
-  ModifyCluster: modifyCluster,
-  RestoreBackup: restoreBackup,
-  TagResource: tagResource,
-  UntagResource: untagResource,
-};
+/** The implemented operations. The others in the model fail as unsupported. */
+export { createCluster } from './create-cluster.ts';
+export { createHsm } from './create-hsm.ts';
+export { deleteBackup } from './delete-backup.ts';
+export { deleteCluster } from './delete-cluster.ts';
+export { deleteHsm } from './delete-hsm.ts';
+export { describeBackups } from './describe-backups.ts';
+export { describeClusters } from './describe-clusters.ts';
+export { initializeCluster } from './initialize-cluster.ts';
+export { listTags } from './list-tags.ts';
+export { modifyBackupAttributes } from './modify-backup-attributes.ts';
+export { modifyCluster } from './modify-cluster.ts';
+export { restoreBackup } from './restore-backup.ts';
+export { tagResource } from './tag-resource.ts';
+export { untagResource } from './untag-resource.ts';

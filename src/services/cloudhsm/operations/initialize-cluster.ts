@@ -1,13 +1,15 @@
-import type { InitializeClusterRequest, InitializeClusterResponse } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
+import { operation } from '../cloudhsm.ts';
 import { putCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-import { onCluster } from '../handler.ts';
+import { clusterResource } from '../resources.ts';
 import { initializationOf } from '../rules/initialization.ts';
 
 /** CloudHSM API reference, "InitializeCluster". The certificates are validated before the call returns. */
-export const initializeCluster = onCluster<InitializeClusterRequest, InitializeClusterResponse>({
-  action: 'cloudhsm:InitializeCluster',
+export const initializeCluster = operation('InitializeCluster', {
+  on: existing(clusterResource, 'ClusterId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['ClusterId', 'SignedCert', 'TrustAnchor'],
   async run(input, call, cluster, { timers }) {

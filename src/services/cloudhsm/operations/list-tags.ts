@@ -1,13 +1,14 @@
-import type { ListTagsRequest, ListTagsResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { operation } from '../cloudhsm.ts';
 import { tagsOf } from '../cluster/describe.ts';
-import { onTags } from '../handler.ts';
+import { clusterOrBackup } from '../resources.ts';
 import { pageOf } from '../rules/listing.ts';
 
 const MAX_RESULTS = 100;
 
 /** CloudHSM API reference, "ListTags". */
-export const listTags = onTags<ListTagsRequest, ListTagsResponse>({
-  action: 'cloudhsm:ListTags',
+export const listTags = operation('ListTags', {
+  on: clusterOrBackup,
+  accepts: 'all',
   readOnly: true,
   audit: ['MaxResults', 'NextToken', 'ResourceId'],
   async run(input, _call, resource) {

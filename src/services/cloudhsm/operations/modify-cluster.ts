@@ -1,13 +1,15 @@
-import type { ModifyClusterRequest, ModifyClusterResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeCluster } from '../cluster/describe.ts';
 import { putCluster } from '../cluster.ts';
 import { invalidRequest, notSupported } from '../errors.ts';
-import { onCluster } from '../handler.ts';
+import { clusterResource } from '../resources.ts';
 import { retentionDays } from '../rules/new-cluster.ts';
 
 /** CloudHSM API reference, "ModifyCluster". Changing HsmType is not supported, because all types are identical here. */
-export const modifyCluster = onCluster<ModifyClusterRequest, ModifyClusterResponse>({
-  action: 'cloudhsm:ModifyCluster',
+export const modifyCluster = operation('ModifyCluster', {
+  on: existing(clusterResource, 'ClusterId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['BackupRetentionPolicy', 'ClusterId', 'HsmType'],
   async run({ HsmType, BackupRetentionPolicy }, call, cluster, { host }) {

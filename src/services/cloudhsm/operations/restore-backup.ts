@@ -1,12 +1,14 @@
-import type { RestoreBackupRequest, RestoreBackupResponse } from '../../../core/shapes/cloudhsmv2.ts';
+import { existing } from '../../../platform/service/resolvers.ts';
 import { replaceBackup } from '../backup.ts';
+import { operation } from '../cloudhsm.ts';
 import { describeBackup } from '../cluster/describe.ts';
 import { invalidRequest } from '../errors.ts';
-import { onBackup } from '../handler.ts';
+import { backupResource } from '../resources.ts';
 
 /** CloudHSM API reference, "RestoreBackup". Undoes DeleteBackup, whose scheduled job then does nothing. */
-export const restoreBackup = onBackup<RestoreBackupRequest, RestoreBackupResponse>({
-  action: 'cloudhsm:RestoreBackup',
+export const restoreBackup = operation('RestoreBackup', {
+  on: existing(backupResource, 'BackupId'),
+  accepts: 'all',
   readOnly: false,
   audit: ['BackupId'],
   async run(_input, call, backup) {

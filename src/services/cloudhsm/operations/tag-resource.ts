@@ -1,10 +1,11 @@
-import type { TagResourceRequest, TagResourceResponse } from '../../../core/shapes/cloudhsmv2.ts';
-import { onTags } from '../handler.ts';
+import { operation } from '../cloudhsm.ts';
+import { clusterOrBackup } from '../resources.ts';
 import { mergeTags, putTags, requireNoReservedTags, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "TagResource". */
-export const tagResource = onTags<TagResourceRequest, TagResourceResponse>({
-  action: 'cloudhsm:TagResource',
+export const tagResource = operation('TagResource', {
+  on: clusterOrBackup,
+  accepts: 'all',
   readOnly: false,
   audit: ['ResourceId', 'TagList'],
   async run({ TagList }, call, resource) {

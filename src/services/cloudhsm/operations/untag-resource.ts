@@ -1,10 +1,11 @@
-import type { UntagResourceRequest, UntagResourceResponse } from '../../../core/shapes/cloudhsmv2.ts';
-import { onTags } from '../handler.ts';
+import { operation } from '../cloudhsm.ts';
+import { clusterOrBackup } from '../resources.ts';
 import { putTags, requireNoReservedTags } from '../tags.ts';
 
 /** CloudHSM API reference, "UntagResource". Tag keys that the resource does not have are ignored. */
-export const untagResource = onTags<UntagResourceRequest, UntagResourceResponse>({
-  action: 'cloudhsm:UntagResource',
+export const untagResource = operation('UntagResource', {
+  on: clusterOrBackup,
+  accepts: 'all',
   readOnly: false,
   audit: ['ResourceId', 'TagKeyList'],
   async run({ TagKeyList }, call, resource) {

@@ -6,12 +6,18 @@ import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { decodeReceipt, type ExportStatement, readReceipt } from '../../../hsm/protocol/receipts.ts';
 import { getAccount } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import {
+  accountId,
+  isoTime,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../platform/service/operator/shapes.ts';
+import { type ExportReceipt, recordExportReceipt } from '../../kms/export-receipts.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import type { Clusters } from '../clusters.ts';
-import { type ExportReceipt, recordExportReceipt } from '../../kms/export-receipts.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { accountId, isoTime, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
-import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
 
 export type AddedReceipt = ValueOf<typeof output>;
 export interface ReceiptParts {

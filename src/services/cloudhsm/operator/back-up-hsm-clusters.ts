@@ -1,8 +1,8 @@
 import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import type { ClusterBackups } from './cluster-backups.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { listOf, structure, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import type { ClusterBackups } from './cluster-backups.ts';
 import { savedClusterShape, shownSavedCluster } from './saved-clusters.ts';
 
 export type BackedUpClusters = ValueOf<typeof output>;

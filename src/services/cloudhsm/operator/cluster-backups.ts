@@ -7,13 +7,13 @@ import type { AccountRegion } from '../../../core/ids.ts';
 import { errorOrigin, type Log } from '../../../engine/protocol/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
+import { accountRegionPrefix, keyTable } from '../../kms/key.ts';
+import type { KeyStores } from '../../kms/key-stores.ts';
 import { type BackupRecord, hsmBackupTable } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
 import { changesOf } from '../cluster/backup-jobs.ts';
 import type { ClusterRecord } from '../cluster.ts';
-import { accountRegionPrefix, keyTable } from '../../kms/key.ts';
-import type { KeyStores } from '../../kms/key-stores.ts';
 
 /** The state of one cluster's keys and of its newest backup. */
 export interface SavedCluster extends AccountRegion {

@@ -1,16 +1,16 @@
 /** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
 
 import { addressText } from '../../../hsm/client/address.ts';
+import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import type { KeyStoreRecord } from '../../kms/key-store.ts';
+import type { KeyStores } from '../../kms/key-stores.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { clusterState, isUsable } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
-import type { KeyStoreRecord } from '../../kms/key-store.ts';
-import type { KeyStores } from '../../kms/key-stores.ts';
 import type { ClusterBackups } from './cluster-backups.ts';
-import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { savedClusterMembers, shownSavedCluster } from './saved-clusters.ts';
 
 const advice = {

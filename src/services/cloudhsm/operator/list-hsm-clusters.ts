@@ -1,7 +1,7 @@
 import type { Operation } from '../../../core/call.ts';
-import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { count, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
 
 export type HsmClusters = ValueOf<typeof output>;
 

@@ -1,6 +1,15 @@
 /** The backup state of HSM clusters, as it appears in backup descriptions and in the status. */
+
+import {
+  count,
+  flag,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../platform/service/operator/shapes.ts';
 import type { SavedCluster } from './cluster-backups.ts';
-import { count, flag, isoTime, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 
 export const savedClusterMembers = {
   ClusterId: text,

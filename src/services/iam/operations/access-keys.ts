@@ -20,7 +20,7 @@ import { alreadyExists, limitExceeded, noSuchEntity } from '../../../platform/au
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import type { OperationRow } from '../handler.ts';
+import type { IamRow } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { pageOfList } from '../paging.ts';
 import { limits } from '../rules.ts';
@@ -127,7 +127,7 @@ export const listAccessKeys = onUserOrCaller<ListAccessKeysRequest, unknown>(
 );
 
 /** Another account's key is reported as nonexistent. */
-export const getAccessKeyLastUsed: OperationRow = {
+export const getAccessKeyLastUsed: IamRow = {
   readOnly: true,
   async resource({ AccessKeyId }: GetAccessKeyLastUsedRequest, call, { rows, directory }) {
     const key = await rows.get(accessKeyTable, AccessKeyId);

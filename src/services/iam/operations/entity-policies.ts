@@ -12,7 +12,7 @@ import {
 } from '../../../platform/auth/directory/policy-reference.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { encodeDocument, showAttached } from '../entity-responses.ts';
-import { type OperationRow, onNamed } from '../handler.ts';
+import { type IamRow, onNamed } from '../handler.ts';
 import { requireIdentityPolicy } from '../identity-policy.ts';
 import { type PageRequest, pageOfList, policyKey } from '../paging.ts';
 import { limits, releasePolicy, requireInlinePolicyQuota } from '../rules.ts';
@@ -26,7 +26,7 @@ type WithDocument = WithName & { readonly PolicyDocument: string };
 type Holder = StoredEntity<HolderKind>;
 
 /** Returns the Attach, Detach, ListAttached, Put, Get, Delete and List operations for one kind, by operation name. */
-export function policyOperations(holder: HolderName): Readonly<Record<string, OperationRow>> {
+export function policyOperations(holder: HolderName): Readonly<Record<string, IamRow>> {
   const kind = holder.toLowerCase() as HolderKind;
   const member = `${holder}Name` as const;
   const on = <Input extends Named, Output>(
@@ -115,7 +115,7 @@ export function policyOperations(holder: HolderName): Readonly<Record<string, Op
 }
 
 /** Returns the operations that put and delete the permissions boundary of a user or role, by operation name. */
-export function boundaryOperations(holder: 'User' | 'Role'): Readonly<Record<string, OperationRow>> {
+export function boundaryOperations(holder: 'User' | 'Role'): Readonly<Record<string, IamRow>> {
   const kind = holder.toLowerCase() as 'user' | 'role';
   const member = `${holder}Name` as const;
   type WithBoundary = Named & { readonly PermissionsBoundary: string };

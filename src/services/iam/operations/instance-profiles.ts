@@ -12,7 +12,7 @@ import type {
 import { deleteConflict, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { showInstanceProfile } from '../entity-responses.ts';
-import { arnOfNamed, type OperationRow, onAccount, onNamed, onNew } from '../handler.ts';
+import { arnOfNamed, type IamRow, onAccount, onNamed, onNew } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { pageOf, pageOfList } from '../paging.ts';
 import { requireValidTags } from '../rules.ts';
@@ -90,7 +90,7 @@ export const listInstanceProfilesForRole = onNamed<'role', ListInstanceProfilesF
 );
 
 /** An instance launched with the profile gets the role's permissions, so the caller also needs iam:PassRole. */
-export const addRoleToInstanceProfile: OperationRow = {
+export const addRoleToInstanceProfile: IamRow = {
   ...onNamed<'instance-profile', AddRoleToInstanceProfileRequest, void>(
     'instance-profile',
     'InstanceProfileName',

@@ -21,7 +21,7 @@ import { deleteConflict, limitExceeded, noSuchEntity } from '../../../platform/a
 import { type AwsPolicy, awsPolicies } from '../../../platform/auth/directory/managed-policies.ts';
 import { type FoundPolicy, requirePolicy } from '../../../platform/auth/directory/policy-reference.ts';
 import { encodeDocument, showPolicy, showVersion } from '../entity-responses.ts';
-import { type OperationRow, onAccount, onNew } from '../handler.ts';
+import { type IamRow, onAccount, onNew } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { requireIdentityPolicy } from '../identity-policy.ts';
 import { pageOfList, policyKey } from '../paging.ts';
@@ -34,7 +34,7 @@ interface NamesPolicy {
 /** Defines a read-only operation on the managed policy in `PolicyArn`. */
 const onPolicy = <Input extends NamesPolicy, Output>(
   run: (input: Input, policy: FoundPolicy, call: IamCall, iam: Iam) => Promise<Output>,
-): OperationRow => ({
+): IamRow => ({
   readOnly: true,
   resource: ({ PolicyArn }: Input) => PolicyArn,
   run: async (input: Input, call: IamCall, iam: Iam) =>
@@ -44,7 +44,7 @@ const onPolicy = <Input extends NamesPolicy, Output>(
 /** Defines an operation that changes a policy. It refuses AWS managed policies. */
 const onCustomerPolicy = <Input extends NamesPolicy, Output>(
   run: (input: Input, policy: StoredEntity<'policy'>, call: IamCall, iam: Iam) => Promise<Output>,
-): OperationRow => ({
+): IamRow => ({
   ...onPolicy<Input, Output>((input, { stored, arn }, call, iam) => {
     if (stored === undefined)
       throw new ServiceError(

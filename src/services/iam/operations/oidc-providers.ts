@@ -13,7 +13,7 @@ import type {
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import type { OidcProvider, StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { invalidInput, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
-import { type OperationRow, onAccount } from '../handler.ts';
+import { type IamRow, onAccount } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { limits, requireValidTags } from '../rules.ts';
 
@@ -41,7 +41,7 @@ const onProvider = <Input extends NamesProvider, Output>(
     call: IamCall,
     iam: Iam,
   ) => Promise<Output> | Output,
-): OperationRow => ({
+): IamRow => ({
   readOnly,
   resource: ({ OpenIDConnectProviderArn }: Input) => OpenIDConnectProviderArn,
   async run(input: Input, call: IamCall, iam: Iam) {
@@ -67,7 +67,7 @@ export async function requireProvider(directory: Directory, account: AccountId, 
   return found;
 }
 
-export const createOpenIDConnectProvider: OperationRow = {
+export const createOpenIDConnectProvider: IamRow = {
   readOnly: false,
   resource: ({ Url }: CreateOpenIDConnectProviderRequest, { account }) => providerArn(account, nameOf(Url)),
   async run(input: CreateOpenIDConnectProviderRequest, call, { directory }) {
@@ -111,7 +111,7 @@ export const listOpenIDConnectProviders = onAccount<unknown, unknown>(
 );
 
 /** Deleting a nonexistent provider succeeds (IAM API reference, "DeleteOpenIDConnectProvider"). */
-export const deleteOpenIDConnectProvider: OperationRow = {
+export const deleteOpenIDConnectProvider: IamRow = {
   readOnly: false,
   resource: ({ OpenIDConnectProviderArn }: DeleteOpenIDConnectProviderRequest) => OpenIDConnectProviderArn,
   async run({ OpenIDConnectProviderArn: arn }: DeleteOpenIDConnectProviderRequest, call, { directory }) {

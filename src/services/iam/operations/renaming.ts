@@ -1,6 +1,6 @@
 /** IAM API reference: UpdateUser and UpdateGroup, which give an entity a new name or path. */
 import { entityArn } from '../../../platform/auth/directory/entity.ts';
-import { arnOfNamed, type OperationRow } from '../handler.ts';
+import { arnOfNamed, type IamRow } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 
 interface Renaming {
@@ -22,7 +22,7 @@ export const renaming = <Input>(
   kind: 'user' | 'group',
   action: string,
   read: (input: Input) => Renaming,
-): OperationRow => ({
+): IamRow => ({
   readOnly: false,
   resource: (input: Input, call: IamCall, iam: Iam) => arnOfNamed(call, iam, kind, read(input).name),
   async alsoNeeds(input: Input, { account }: IamCall, { directory }: Iam) {

@@ -20,7 +20,7 @@ import { decide, type Policies } from '../../../platform/auth/policy/decide.ts';
 import { type Attachment, type PolicyDocument, parsePolicy } from '../../../platform/auth/policy/document.ts';
 import { decidingStatements } from '../../../platform/auth/policy/explain.ts';
 import { lowerCase, variablesIn } from '../../../platform/auth/policy/pattern.ts';
-import { type OperationRow, onAccount } from '../handler.ts';
+import { type IamRow, onAccount } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { type PageRequest, pageOf } from '../paging.ts';
 
@@ -178,7 +178,7 @@ export const simulateCustomPolicy = onAccount<SimulateCustomPolicyRequest, unkno
 /** Defines an operation that reads the policies of a user, group or role, and is authorised against that entity. */
 const onPolicySource = <Input extends { readonly PolicySourceArn: string }>(
   run: (input: Input, call: IamCall, iam: Iam) => Promise<unknown>,
-): OperationRow => ({
+): IamRow => ({
   readOnly: true,
   resource: ({ PolicySourceArn }: Input) => PolicySourceArn,
   run,

@@ -1,7 +1,7 @@
 /** IAM API reference: tags of users, roles, policies, instance profiles and OpenID Connect providers. */
 import type { Tag } from '../../../core/shapes/iam.ts';
 import type { Entities, StoredEntity } from '../../../platform/auth/directory/entity.ts';
-import type { OperationRow } from '../handler.ts';
+import type { IamRow } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { type PageRequest, pageOfList } from '../paging.ts';
 import { requireValidTags } from '../rules.ts';
@@ -17,13 +17,8 @@ interface Subject {
 }
 
 /** Returns the Tag, Untag and List...Tags operations for one kind, by operation name. */
-export function tagOperations({
-  name,
-  kind,
-  resource,
-  find,
-}: Subject): Readonly<Record<string, OperationRow>> {
-  const change = (changed: (tags: readonly Tag[], input: Input) => readonly Tag[]): OperationRow => ({
+export function tagOperations({ name, kind, resource, find }: Subject): Readonly<Record<string, IamRow>> {
+  const change = (changed: (tags: readonly Tag[], input: Input) => readonly Tag[]): IamRow => ({
     readOnly: false,
     resource,
     async run(input: Input, call: IamCall, iam: Iam) {

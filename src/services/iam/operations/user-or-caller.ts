@@ -1,7 +1,7 @@
 /** Operations whose `UserName` defaults to the caller (IAM API reference, "GetUser", "CreateAccessKey"). */
 import { ServiceError } from '../../../core/errors.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
-import { arnOfNamed, type OperationRow } from '../handler.ts';
+import { arnOfNamed, type IamRow } from '../handler.ts';
 import type { Iam, IamCall } from '../iam.ts';
 
 const isRootItself = (userName: string | undefined, { caller }: IamCall): boolean =>
@@ -22,7 +22,7 @@ interface MayNameUser {
 export const onUserOrCaller = <Input extends MayNameUser, Output>(
   readOnly: boolean,
   run: (input: Input, user: StoredEntity<'user'> | undefined, call: IamCall, iam: Iam) => Promise<Output>,
-): OperationRow => ({
+): IamRow => ({
   readOnly,
   resource: ({ UserName }: Input, call: IamCall, iam: Iam) =>
     isRootItself(UserName, call)

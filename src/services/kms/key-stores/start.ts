@@ -3,9 +3,13 @@ import type { Clock } from '../../../core/clock.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import { type JobHandler, type JobRequest, schedule } from '../../../platform/database/job-runner.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
+import { accountRegionOf } from '../../../platform/service/job-account-region.ts';
 import type { ServiceEvents } from '../events.ts';
 import type { HsmClusters } from '../hsm-clusters.ts';
 import type { KeyStoreRecord } from '../key-store.ts';
+import { KeyStores } from '../key-stores.ts';
+import type { Kms } from '../kms.ts';
+import type { AttemptTimer, OrphanTimer, StoreTimer, Timers } from '../timers.ts';
 import { hsmBackend } from './cloudhsm/backend.ts';
 import { connectStore, markPasswordRefused } from './cloudhsm/connect.ts';
 import { Connections } from './cloudhsm/connections.ts';
@@ -14,10 +18,6 @@ import { disconnectStore } from './cloudhsm/disconnect.ts';
 import { dropOrphan } from './cloudhsm/erase-key.ts';
 import type { Warn } from './cloudhsm/pool.ts';
 import type { StoreParts } from './cloudhsm/stores.ts';
-import { KeyStores } from '../key-stores.ts';
-import type { Kms } from '../kms.ts';
-import type { AttemptTimer, OrphanTimer, StoreTimer, Timers } from '../timers.ts';
-import { accountRegionOf } from '../../../platform/service/job-account-region.ts';
 
 export interface KeyStoreParts {
   readonly rows: Rows;

@@ -1,4 +1,3 @@
-import type { CancelKeyDeletionRequest, CancelKeyDeletionResponse } from '../../../core/shapes/kms.ts';
 import { replaceKey } from '../change.ts';
 import { invalidState } from '../errors.ts';
 import { onKey } from '../handler.ts';
@@ -7,11 +6,10 @@ import { withoutDeletion } from '../rules/deletion.ts';
 import { withState } from '../rules/imported-material.ts';
 
 /** KMS API reference, "CancelKeyDeletion". The key becomes Disabled, or PendingImport if it lacks material. */
-export const cancelKeyDeletion = onKey<CancelKeyDeletionRequest, CancelKeyDeletionResponse>({
+export const cancelKeyDeletion = onKey('CancelKeyDeletion', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'pendingDeletion',
-  action: 'kms:CancelKeyDeletion',
   readOnly: false,
   audit: ['KeyId'],
   async run(_input, call, key) {

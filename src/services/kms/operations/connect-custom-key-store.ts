@@ -1,15 +1,10 @@
-import type {
-  ConnectCustomKeyStoreRequest,
-  ConnectCustomKeyStoreResponse,
-} from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
 import { requireConnectable, requireConnection } from '../rules/key-stores.ts';
 
 /** KMS API reference, "ConnectCustomKeyStore". Returns at once; the connection state shows the outcome. */
-export const connectCustomKeyStore = onStore<ConnectCustomKeyStoreRequest, ConnectCustomKeyStoreResponse>({
-  action: 'kms:ConnectCustomKeyStore',
+export const connectCustomKeyStore = onStore('ConnectCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],
   async run(_input, call, stored, kms) {

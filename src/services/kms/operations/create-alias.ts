@@ -1,5 +1,4 @@
 import { aliasArn } from '../../../core/ids.ts';
-import type { CreateAliasRequest } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { putNewAlias } from '../aliases.ts';
 import { bumpKeyVersion } from '../change.ts';
@@ -8,11 +7,10 @@ import { onKey } from '../handler.ts';
 import { aliasTarget, newAliasName, requireAliasQuota } from '../rules/aliases.ts';
 
 /** KMS API reference, "CreateAlias". Not idempotent: a name that exists is refused. */
-export const createAlias = onKey<CreateAliasRequest, void>({
+export const createAlias = onKey('CreateAlias', {
   key: 'TargetKeyId',
   forms: 'id-or-arn',
   state: 'notPendingDeletion',
-  action: 'kms:CreateAlias',
   readOnly: false,
   audit: ['AliasName', 'TargetKeyId'],
   alsoNeeds: ({ AliasName }, call) => [aliasTarget('kms:CreateAlias', AliasName, call)],

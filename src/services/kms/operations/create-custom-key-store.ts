@@ -1,4 +1,3 @@
-import type { CreateCustomKeyStoreRequest, CreateCustomKeyStoreResponse } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { clusterInUse, limitExceeded, storeNameInUse } from '../errors.ts';
 import { onAccount } from '../handler.ts';
@@ -22,8 +21,7 @@ import {
 import { requirePassword } from '../rules/store-password.ts';
 
 /** KMS API reference, "CreateCustomKeyStore". The new store is disconnected. */
-export const createCustomKeyStore = onAccount<CreateCustomKeyStoreRequest, CreateCustomKeyStoreResponse>({
-  action: 'kms:CreateCustomKeyStore',
+export const createCustomKeyStore = onAccount('CreateCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreName', 'CustomKeyStoreType', 'CloudHsmClusterId'],
   async run(input, call, kms) {

@@ -1,4 +1,3 @@
-import type { CreateGrantRequest, CreateGrantResponse } from '../../../core/shapes/kms.ts';
 import type { GrantRecord } from '../grants.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
@@ -12,11 +11,10 @@ import {
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
 /** KMS API reference, "CreateGrant". Repeating a named grant creates nothing, but returns a new token. */
-export const createGrant = onKey<CreateGrantRequest, CreateGrantResponse>({
+export const createGrant = onKey('CreateGrant', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'enabled',
-  action: 'kms:CreateGrant',
   readOnly: false,
   audit: [
     'KeyId',

@@ -1,6 +1,6 @@
 import { keyArn, newKeyId } from '../../../core/ids.ts';
 import type { KeyKind } from '../../../core/key-specs.ts';
-import type { CreateKeyRequest, CreateKeyResponse, KeySpec } from '../../../core/shapes/kms.ts';
+import type { CreateKeyRequest, KeySpec } from '../../../core/shapes/kms.ts';
 import { unsupported, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import { arnOf } from '../key.ts';
@@ -15,8 +15,7 @@ import { connectedStore, requireTwoHsms } from '../rules/key-stores.ts';
 import { newKeyTagTarget, requireValidTags } from '../rules/tags.ts';
 
 /** KMS API reference, "CreateKey". */
-export const createKey = onAccount<CreateKeyRequest, CreateKeyResponse>({
-  action: 'kms:CreateKey',
+export const createKey = onAccount('CreateKey', {
   readOnly: false,
   audit: [
     'Description',

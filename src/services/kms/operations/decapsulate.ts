@@ -1,15 +1,13 @@
-import type { DecapsulateRequest, DecapsulateResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { hideDecryptionCause, throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
 /** KMS API reference, "Decapsulate". A ciphertext for another key yields a pseudorandom secret. */
-export const decapsulate = onKey<DecapsulateRequest, DecapsulateResponse, 'ENCAPSULATE_DECAPSULATE'>({
+export const decapsulate = onKey('Decapsulate', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCAPSULATE_DECAPSULATE',
   state: 'enabled',
   algorithm: 'EncapsulationAlgorithm',
-  action: 'kms:Decapsulate',
   readOnly: true,
   audit: ['KeyId', 'EncapsulationAlgorithm', 'DryRun'],
   conditions: { 'kms:EncapsulationAlgorithm': 'EncapsulationAlgorithm' },

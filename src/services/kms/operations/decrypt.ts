@@ -1,4 +1,3 @@
-import type { DecryptRequest, DecryptResponse } from '../../../core/shapes/kms.ts';
 import { custom } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import {
@@ -13,8 +12,7 @@ import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
 /** KMS API reference, "Decrypt". A symmetric ciphertext names its key; KeyId, when given, must agree. */
-export const decrypt = custom<DecryptRequest, DecryptResponse, CiphertextSource>({
-  action: 'kms:Decrypt',
+export const decrypt = custom('Decrypt', {
   readOnly: true,
   audit: ['KeyId', 'EncryptionAlgorithm', 'EncryptionContext', 'DryRun', 'DryRunModifiers'],
   conditions: {

@@ -1,12 +1,10 @@
 import { keyArn } from '../../../core/ids.ts';
-import type { DeleteAliasRequest } from '../../../core/shapes/kms.ts';
 import { dropAlias } from '../aliases.ts';
 import { onAccount } from '../handler.ts';
 import { aliasedKeyTargets, aliasTarget, requireCustomerAlias } from '../rules/aliases.ts';
 
 /** KMS API reference, "DeleteAlias". The key is untouched. */
-export const deleteAlias = onAccount<DeleteAliasRequest, void>({
-  action: 'kms:DeleteAlias',
+export const deleteAlias = onAccount('DeleteAlias', {
   readOnly: false,
   audit: ['AliasName'],
   resource: ({ AliasName }, call) => aliasTarget('kms:DeleteAlias', AliasName, call).resource,

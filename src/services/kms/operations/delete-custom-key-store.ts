@@ -1,4 +1,3 @@
-import type { DeleteCustomKeyStoreRequest, DeleteCustomKeyStoreResponse } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { storeHasKeys } from '../errors.ts';
 import { onStore } from '../handler.ts';
@@ -6,8 +5,7 @@ import { dropCredentials, keyStoreTable } from '../key-store.ts';
 import { requireConnection } from '../rules/key-stores.ts';
 
 /** KMS API reference, "DeleteCustomKeyStore". The cluster and its contents are not affected. */
-export const deleteCustomKeyStore = onStore<DeleteCustomKeyStoreRequest, DeleteCustomKeyStoreResponse>({
-  action: 'kms:DeleteCustomKeyStore',
+export const deleteCustomKeyStore = onStore('DeleteCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],
   async run(_input, call, stored, kms) {

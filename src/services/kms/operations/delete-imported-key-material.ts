@@ -1,8 +1,4 @@
 import { type MaterialId, parseMaterialId } from '../../../core/ids.ts';
-import type {
-  DeleteImportedKeyMaterialRequest,
-  DeleteImportedKeyMaterialResponse,
-} from '../../../core/shapes/kms.ts';
 import { errorOrigin } from '../../../engine/protocol/log.ts';
 import { jobTable } from '../../../platform/database/job-record.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -16,15 +12,11 @@ import { removeMaterial } from '../remove-material.ts';
 const ERASE_LATER_MS = 30_000;
 
 /** KMS API reference, "DeleteImportedKeyMaterial". If the material is not present, the call succeeds without effect. */
-export const deleteImportedKeyMaterial = onKey<
-  DeleteImportedKeyMaterialRequest,
-  DeleteImportedKeyMaterialResponse
->({
+export const deleteImportedKeyMaterial = onKey('DeleteImportedKeyMaterial', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['EXTERNAL'],
   state: 'any',
-  action: 'kms:DeleteImportedKeyMaterial',
   readOnly: false,
   audit: ['KeyId', 'KeyMaterialId'],
   async run(input, call, stored, kms) {

@@ -1,4 +1,3 @@
-import type { DeriveSharedSecretRequest, DeriveSharedSecretResponse } from '../../../core/shapes/kms.ts';
 import { EngineError } from '../../../engine/protocol/messages.ts';
 import { invalidPeerKey } from '../errors.ts';
 import { onKey } from '../handler.ts';
@@ -6,17 +5,12 @@ import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
 /** KMS API reference, "DeriveSharedSecret". */
-export const deriveSharedSecret = onKey<
-  DeriveSharedSecretRequest,
-  DeriveSharedSecretResponse,
-  'KEY_AGREEMENT'
->({
+export const deriveSharedSecret = onKey('DeriveSharedSecret', {
   key: 'KeyId',
   forms: 'any',
   usage: 'KEY_AGREEMENT',
   state: 'enabled',
   algorithm: 'KeyAgreementAlgorithm',
-  action: 'kms:DeriveSharedSecret',
   readOnly: true,
   audit: ['KeyId', 'KeyAgreementAlgorithm', 'DryRun'],
   conditions: { 'kms:KeyAgreementAlgorithm': 'KeyAgreementAlgorithm' },

@@ -1,19 +1,11 @@
-import type {
-  CustomKeyStoresListEntry,
-  DescribeCustomKeyStoresRequest,
-  DescribeCustomKeyStoresResponse,
-} from '../../../core/shapes/kms.ts';
+import type { CustomKeyStoresListEntry } from '../../../core/shapes/kms.ts';
 import { storeNotFound, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import type { KeyStoreRecord } from '../key-store.ts';
 import { listingIn, pageOf } from '../responses/paging.ts';
 
 /** KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is named. */
-export const describeCustomKeyStores = onAccount<
-  DescribeCustomKeyStoresRequest,
-  DescribeCustomKeyStoresResponse
->({
-  action: 'kms:DescribeCustomKeyStores',
+export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
   readOnly: true,
   audit: ['CustomKeyStoreId', 'CustomKeyStoreName', 'Limit', 'Marker'],
   async run(input, call, kms) {

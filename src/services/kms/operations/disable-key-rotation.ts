@@ -1,15 +1,13 @@
-import type { DisableKeyRotationRequest } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 
 /** KMS API reference, "DisableKeyRotation". It also succeeds for keys that cannot rotate. */
-export const disableKeyRotation = onKey<DisableKeyRotationRequest, void>({
+export const disableKeyRotation = onKey('DisableKeyRotation', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['AWS_KMS'],
   state: 'enabled',
   primaryOnly: true,
-  action: 'kms:DisableKeyRotation',
   readOnly: false,
   audit: ['KeyId'],
   async run(_input, call, key, kms) {

@@ -1,7 +1,3 @@
-import type {
-  DisconnectCustomKeyStoreRequest,
-  DisconnectCustomKeyStoreResponse,
-} from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
@@ -11,11 +7,7 @@ import { requireConnection } from '../rules/key-stores.ts';
  * KMS API reference, "DisconnectCustomKeyStore". The store's keys are unusable once the call returns. The state stays
  * DISCONNECTING until the HSMs have discarded Lockholm's password.
  */
-export const disconnectCustomKeyStore = onStore<
-  DisconnectCustomKeyStoreRequest,
-  DisconnectCustomKeyStoreResponse
->({
-  action: 'kms:DisconnectCustomKeyStore',
+export const disconnectCustomKeyStore = onStore('DisconnectCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],
   async run(_input, call, stored, kms) {

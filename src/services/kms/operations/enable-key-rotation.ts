@@ -1,18 +1,16 @@
-import type { EnableKeyRotationRequest } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onKey } from '../handler.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 import { DEFAULT_ROTATION_DAYS, rotationDue } from '../rules/rotation.ts';
 
 /** KMS API reference, "EnableKeyRotation". Each call sets the period and restarts it. */
-export const enableKeyRotation = onKey<EnableKeyRotationRequest, void>({
+export const enableKeyRotation = onKey('EnableKeyRotation', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['AWS_KMS'],
   state: 'enabled',
   primaryOnly: true,
   rotates: true,
-  action: 'kms:EnableKeyRotation',
   readOnly: false,
   conditions: { 'kms:RotationPeriodInDays': 'RotationPeriodInDays' },
   audit: ['KeyId', 'RotationPeriodInDays'],

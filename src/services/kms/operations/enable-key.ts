@@ -1,15 +1,13 @@
-import type { EnableKeyRequest } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { isReplica } from '../related-keys.ts';
 
 /** KMS API reference, "EnableKey". A rotation that fell due while the key was disabled happens at once. */
-export const enableKey = onKey<EnableKeyRequest, void>({
+export const enableKey = onKey('EnableKey', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'enabledOrDisabled',
-  action: 'kms:EnableKey',
   readOnly: false,
   audit: ['KeyId'],
   async run(_input, call, key, kms) {

@@ -1,15 +1,13 @@
-import type { EncapsulateRequest, EncapsulateResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
 /** KMS API reference, "Encapsulate". */
-export const encapsulate = onKey<EncapsulateRequest, EncapsulateResponse, 'ENCAPSULATE_DECAPSULATE'>({
+export const encapsulate = onKey('Encapsulate', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCAPSULATE_DECAPSULATE',
   state: 'enabled',
   algorithm: 'EncapsulationAlgorithm',
-  action: 'kms:Encapsulate',
   readOnly: true,
   audit: ['KeyId', 'EncapsulationAlgorithm', 'DryRun'],
   conditions: { 'kms:EncapsulationAlgorithm': 'EncapsulationAlgorithm' },

@@ -1,16 +1,14 @@
-import type { EncryptRequest, EncryptResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { encryptionRequest, requirePlaintextSize } from '../rules/encryption.ts';
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
 /** KMS API reference, "Encrypt". The plaintext has 1 to 4,096 bytes; RSA keys have a lower limit. */
-export const encrypt = onKey<EncryptRequest, EncryptResponse, 'ENCRYPT_DECRYPT'>({
+export const encrypt = onKey('Encrypt', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCRYPT_DECRYPT',
   state: 'enabled',
   algorithm: 'EncryptionAlgorithm',
-  action: 'kms:Encrypt',
   readOnly: true,
   audit: ['KeyId', 'EncryptionAlgorithm', 'EncryptionContext', 'DryRun'],
   conditions: {

@@ -1,22 +1,13 @@
-import type {
-  GenerateDataKeyPairWithoutPlaintextRequest,
-  GenerateDataKeyPairWithoutPlaintextResponse,
-} from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyPairUnder } from '../rules/data-key.ts';
 
 /** KMS API reference, "GenerateDataKeyPairWithoutPlaintext": the private key leaves the engine only encrypted. */
-export const generateDataKeyPairWithoutPlaintext = onKey<
-  GenerateDataKeyPairWithoutPlaintextRequest,
-  GenerateDataKeyPairWithoutPlaintextResponse,
-  'ENCRYPT_DECRYPT'
->({
+export const generateDataKeyPairWithoutPlaintext = onKey('GenerateDataKeyPairWithoutPlaintext', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCRYPT_DECRYPT',
   state: 'enabled',
-  action: 'kms:GenerateDataKeyPairWithoutPlaintext',
   readOnly: true,
   audit: ['KeyId', 'KeyPairSpec', 'EncryptionContext', 'DryRun'],
   conditions: {

@@ -1,20 +1,14 @@
-import type { GenerateDataKeyPairRequest, GenerateDataKeyPairResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyPairUnder } from '../rules/data-key.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
 /** KMS API reference, "GenerateDataKeyPair". */
-export const generateDataKeyPair = onKey<
-  GenerateDataKeyPairRequest,
-  GenerateDataKeyPairResponse,
-  'ENCRYPT_DECRYPT'
->({
+export const generateDataKeyPair = onKey('GenerateDataKeyPair', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCRYPT_DECRYPT',
   state: 'enabled',
-  action: 'kms:GenerateDataKeyPair',
   readOnly: true,
   audit: ['KeyId', 'KeyPairSpec', 'EncryptionContext', 'DryRun'],
   conditions: {

@@ -1,22 +1,13 @@
-import type {
-  GenerateDataKeyWithoutPlaintextRequest,
-  GenerateDataKeyWithoutPlaintextResponse,
-} from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
 
 /** KMS API reference, "GenerateDataKeyWithoutPlaintext": the data key leaves the engine only encrypted. */
-export const generateDataKeyWithoutPlaintext = onKey<
-  GenerateDataKeyWithoutPlaintextRequest,
-  GenerateDataKeyWithoutPlaintextResponse,
-  'ENCRYPT_DECRYPT'
->({
+export const generateDataKeyWithoutPlaintext = onKey('GenerateDataKeyWithoutPlaintext', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCRYPT_DECRYPT',
   state: 'enabled',
-  action: 'kms:GenerateDataKeyWithoutPlaintext',
   readOnly: true,
   audit: ['KeyId', 'KeySpec', 'NumberOfBytes', 'EncryptionContext', 'DryRun'],
   conditions: { 'kms:EncryptionContext': 'EncryptionContext' },

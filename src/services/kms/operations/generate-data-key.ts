@@ -1,16 +1,14 @@
-import type { GenerateDataKeyRequest, GenerateDataKeyResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
 /** KMS API reference, "GenerateDataKey". */
-export const generateDataKey = onKey<GenerateDataKeyRequest, GenerateDataKeyResponse, 'ENCRYPT_DECRYPT'>({
+export const generateDataKey = onKey('GenerateDataKey', {
   key: 'KeyId',
   forms: 'any',
   usage: 'ENCRYPT_DECRYPT',
   state: 'enabled',
-  action: 'kms:GenerateDataKey',
   readOnly: true,
   audit: ['KeyId', 'KeySpec', 'NumberOfBytes', 'EncryptionContext', 'DryRun'],
   conditions: { 'kms:EncryptionContext': 'EncryptionContext' },

@@ -1,15 +1,13 @@
-import type { GenerateMacRequest, GenerateMacResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
 /** KMS API reference, "GenerateMac". A key has one algorithm. */
-export const generateMac = onKey<GenerateMacRequest, GenerateMacResponse, 'GENERATE_VERIFY_MAC'>({
+export const generateMac = onKey('GenerateMac', {
   key: 'KeyId',
   forms: 'any',
   usage: 'GENERATE_VERIFY_MAC',
   state: 'enabled',
   algorithm: 'MacAlgorithm',
-  action: 'kms:GenerateMac',
   readOnly: true,
   audit: ['KeyId', 'MacAlgorithm', 'DryRun'],
   conditions: { 'kms:MacAlgorithm': 'MacAlgorithm' },

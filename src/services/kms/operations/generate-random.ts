@@ -1,12 +1,10 @@
-import type { GenerateRandomRequest, GenerateRandomResponse } from '../../../core/shapes/kms.ts';
 import { validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import { connectedStore } from '../rules/key-stores.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
 /** KMS API reference, "GenerateRandom". Returns 1 to 1,024 bytes, from an HSM if a custom key store is named. */
-export const generateRandom = onAccount<GenerateRandomRequest, GenerateRandomResponse>({
-  action: 'kms:GenerateRandom',
+export const generateRandom = onAccount('GenerateRandom', {
   readOnly: true,
   audit: ['NumberOfBytes', 'CustomKeyStoreId'],
   async run(input, call, kms) {

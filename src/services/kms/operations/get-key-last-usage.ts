@@ -1,13 +1,11 @@
-import type { GetKeyLastUsageRequest, GetKeyLastUsageResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 
 /** KMS API reference, "GetKeyLastUsage": the last successful cryptographic operation, from the journal. */
-export const getKeyLastUsage = onKey<GetKeyLastUsageRequest, GetKeyLastUsageResponse>({
+export const getKeyLastUsage = onKey('GetKeyLastUsage', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:GetKeyLastUsage',
   readOnly: true,
   audit: ['KeyId'],
   async run(_input, _call, { value: key }, kms) {

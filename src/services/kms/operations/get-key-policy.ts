@@ -1,14 +1,12 @@
-import type { GetKeyPolicyRequest, GetKeyPolicyResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { requirePolicyName } from '../rules/key-policy.ts';
 import { policyText } from '../rules/policy-text.ts';
 
 /** KMS API reference, "GetKeyPolicy". */
-export const getKeyPolicy = onKey<GetKeyPolicyRequest, GetKeyPolicyResponse>({
+export const getKeyPolicy = onKey('GetKeyPolicy', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:GetKeyPolicy',
   readOnly: true,
   audit: ['KeyId', 'PolicyName'],
   async run(input, _call, { value: key }, { principals }) {

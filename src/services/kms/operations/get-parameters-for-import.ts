@@ -1,18 +1,13 @@
-import type {
-  GetParametersForImportRequest,
-  GetParametersForImportResponse,
-} from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import { requireWrapping } from '../rules/import.ts';
 
 /** KMS API reference, "GetParametersForImport". Each call generates a new key pair and returns only its public key. */
-export const getParametersForImport = onKey<GetParametersForImportRequest, GetParametersForImportResponse>({
+export const getParametersForImport = onKey('GetParametersForImport', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['EXTERNAL'],
   state: 'notPendingDeletion',
-  action: 'kms:GetParametersForImport',
   readOnly: true,
   conditions: { 'kms:WrappingAlgorithm': 'WrappingAlgorithm', 'kms:WrappingKeySpec': 'WrappingKeySpec' },
   audit: ['KeyId', 'WrappingAlgorithm', 'WrappingKeySpec'],

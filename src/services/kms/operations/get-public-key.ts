@@ -1,16 +1,14 @@
 import { isKeyPair } from '../../../core/key-specs.ts';
-import type { GetPublicKeyRequest, GetPublicKeyResponse } from '../../../core/shapes/kms.ts';
 import { notForKeySpec } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import { keySpecMembers } from '../responses/key-metadata.ts';
 
 /** KMS API reference, "GetPublicKey". It also works for a disabled key. */
-export const getPublicKey = onKey<GetPublicKeyRequest, GetPublicKeyResponse>({
+export const getPublicKey = onKey('GetPublicKey', {
   key: 'KeyId',
   forms: 'any',
   state: 'enabledOrDisabled',
-  action: 'kms:GetPublicKey',
   readOnly: true,
   audit: ['KeyId'],
   async run(_input, _call, { value: key }, kms) {

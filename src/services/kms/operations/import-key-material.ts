@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { MaterialId } from '../../../core/ids.ts';
-import type { ImportKeyMaterialRequest, ImportKeyMaterialResponse } from '../../../core/shapes/kms.ts';
+import type { ImportKeyMaterialRequest } from '../../../core/shapes/kms.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import type { ImportKey, NewMaterial } from '../backend.ts';
@@ -21,12 +21,11 @@ import { isPermanent, withMaterial } from '../rules/imported-material.ts';
  * KMS API reference, "ImportKeyMaterial". The wrapped material is never stored. A successful import consumes the import
  * key; a failed one changes nothing.
  */
-export const importKeyMaterial = onKey<ImportKeyMaterialRequest, ImportKeyMaterialResponse>({
+export const importKeyMaterial = onKey('ImportKeyMaterial', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['EXTERNAL'],
   state: 'notPendingDeletion',
-  action: 'kms:ImportKeyMaterial',
   readOnly: false,
   conditions: { 'kms:ExpirationModel': 'ExpirationModel', 'kms:ValidTo': 'ValidTo' },
   audit: ['KeyId', 'ValidTo', 'ExpirationModel', 'ImportType', 'KeyMaterialDescription', 'KeyMaterialId'],

@@ -1,5 +1,5 @@
 import { type AliasName, aliasArn, assertDefined, parseAliasName } from '../../../core/ids.ts';
-import type { AliasListEntry, ListAliasesRequest, ListAliasesResponse } from '../../../core/shapes/kms.ts';
+import type { AliasListEntry } from '../../../core/shapes/kms.ts';
 import type { AliasRecord } from '../aliases.ts';
 import { custom } from '../handler.ts';
 import type { Kms, KmsCall } from '../kms.ts';
@@ -17,8 +17,7 @@ const PREDEFINED: readonly AliasName[] = predefinedAliases.map((alias) =>
  * KMS API reference, "ListAliases": sorted by name. Aliases of AWS managed keys are listed before their keys exist,
  * without a target.
  */
-export const listAliases = custom<ListAliasesRequest, ListAliasesResponse, FoundKey | undefined>({
-  action: 'kms:ListAliases',
+export const listAliases = custom('ListAliases', {
   readOnly: true,
   audit: ['KeyId', 'Limit', 'Marker'],
   find: (input, call, kms) =>

@@ -1,15 +1,13 @@
-import type { ListGrantsRequest, ListGrantsResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { grantListEntry } from '../responses/grant-list-entry.ts';
 import { page } from '../responses/paging.ts';
 import { requirePrincipal } from '../rules/grants.ts';
 
 /** KMS API reference, "ListGrants". */
-export const listGrants = onKey<ListGrantsRequest, ListGrantsResponse>({
+export const listGrants = onKey('ListGrants', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:ListGrants',
   readOnly: true,
   audit: ['KeyId', 'GrantId', 'GranteePrincipal', 'GranteeServicePrincipal', 'Limit', 'Marker'],
   async run(input, _call, { value: key }, kms) {

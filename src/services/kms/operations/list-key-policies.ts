@@ -1,13 +1,11 @@
-import type { ListKeyPoliciesRequest, ListKeyPoliciesResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { pageOf } from '../responses/paging.ts';
 
 /** KMS API reference, "ListKeyPolicies": every key has the one policy `default`. */
-export const listKeyPolicies = onKey<ListKeyPoliciesRequest, ListKeyPoliciesResponse>({
+export const listKeyPolicies = onKey('ListKeyPolicies', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:ListKeyPolicies',
   readOnly: true,
   audit: ['KeyId', 'Limit', 'Marker'],
   async run(input, _call, { value: key }) {

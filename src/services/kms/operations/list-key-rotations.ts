@@ -1,9 +1,4 @@
-import type {
-  KeyMaterialState,
-  ListKeyRotationsRequest,
-  ListKeyRotationsResponse,
-  RotationsListEntry,
-} from '../../../core/shapes/kms.ts';
+import type { KeyMaterialState, RotationsListEntry } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import type { KeyRecord, Material } from '../key.ts';
 import { arnOf } from '../key.ts';
@@ -13,12 +8,11 @@ import { pageOf } from '../responses/paging.ts';
 import { isInAllRegions, isUsableMaterial } from '../rules/imported-material.ts';
 
 /** KMS API reference, "ListKeyRotations": completed rotations, or all key material, oldest first. */
-export const listKeyRotations = onKey<ListKeyRotationsRequest, ListKeyRotationsResponse>({
+export const listKeyRotations = onKey('ListKeyRotations', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['AWS_KMS', 'EXTERNAL'],
   state: 'any',
-  action: 'kms:ListKeyRotations',
   readOnly: true,
   audit: ['KeyId', 'IncludeKeyMaterial', 'Limit', 'Marker'],
   async run(input, call, { value: key }, kms) {

@@ -1,5 +1,4 @@
 import { keyArn } from '../../../core/ids.ts';
-import type { ListKeysRequest, ListKeysResponse } from '../../../core/shapes/kms.ts';
 import { onAccount } from '../handler.ts';
 import { listingIn, page } from '../responses/paging.ts';
 
@@ -7,8 +6,7 @@ import { listingIn, page } from '../responses/paging.ts';
  * KMS API reference, "ListKeys": all keys of the account and Region, in any state, sorted by key id. Sharing through
  * Resource Access Manager is not supported, so keys of other accounts never appear.
  */
-export const listKeys = onAccount<ListKeysRequest, ListKeysResponse>({
-  action: 'kms:ListKeys',
+export const listKeys = onAccount('ListKeys', {
   readOnly: true,
   audit: ['Limit', 'Marker', 'ResourceOwners'],
   async run(input, call, kms) {

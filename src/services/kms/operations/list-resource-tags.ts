@@ -1,13 +1,11 @@
-import type { ListResourceTagsRequest, ListResourceTagsResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { pageOf } from '../responses/paging.ts';
 
 /** KMS API reference, "ListResourceTags": sorted by tag key. */
-export const listResourceTags = onKey<ListResourceTagsRequest, ListResourceTagsResponse>({
+export const listResourceTags = onKey('ListResourceTags', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:ListResourceTags',
   readOnly: true,
   audit: ['KeyId', 'Limit', 'Marker'],
   async run(input, _call, { value: key }) {

@@ -1,15 +1,13 @@
-import type { PutKeyPolicyRequest } from '../../../core/shapes/kms.ts';
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import { newKeyPolicy, requirePolicyName } from '../rules/key-policy.ts';
 
 /** KMS API reference, "PutKeyPolicy". */
-export const putKeyPolicy = onKey<PutKeyPolicyRequest, void>({
+export const putKeyPolicy = onKey('PutKeyPolicy', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:PutKeyPolicy',
   readOnly: false,
   conditions: { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' },
   audit: ['KeyId', 'PolicyName', 'Policy', 'BypassPolicyLockoutSafetyCheck'],

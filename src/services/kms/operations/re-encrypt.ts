@@ -1,4 +1,4 @@
-import type { ReEncryptRequest, ReEncryptResponse } from '../../../core/shapes/kms.ts';
+import type { ReEncryptRequest } from '../../../core/shapes/kms.ts';
 import { custom } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import {
@@ -25,7 +25,7 @@ interface Both {
  * KMS API reference, "ReEncrypt". Both keys are authorised separately. The plaintext passes through the front only if
  * the keys are in different backends or key stores.
  */
-export const reEncrypt = custom<ReEncryptRequest, ReEncryptResponse, Both>({
+export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
   action: 'kms:ReEncryptFrom',
   readOnly: true,
   audit: [

@@ -1,5 +1,5 @@
 import { keyArn, newKeyId, type Region } from '../../../core/ids.ts';
-import type { KeyMetadata, ReplicateKeyRequest, ReplicateKeyResponse } from '../../../core/shapes/kms.ts';
+import type { KeyMetadata } from '../../../core/shapes/kms.ts';
 import { alreadyExists, unsupported } from '../errors.ts';
 import { custom } from '../handler.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
@@ -28,8 +28,7 @@ interface Replication {
  * KMS API reference, "ReplicateKey". The caller needs kms:ReplicateKey on the primary key, and kms:CreateKey in the
  * replica's Region.
  */
-export const replicateKey = custom<ReplicateKeyRequest, ReplicateKeyResponse, Replication>({
-  action: rule.action,
+export const replicateKey = custom('ReplicateKey', {
   readOnly: false,
   audit: ['KeyId', 'ReplicaRegion', 'Description', 'BypassPolicyLockoutSafetyCheck', 'Policy', 'Tags'],
   conditions: {

@@ -1,6 +1,5 @@
 import type { GrantMatch } from '../../../core/call.ts';
 import { deniedOrMissing } from '../../../core/errors.ts';
-import type { RetireGrantRequest } from '../../../core/shapes/kms.ts';
 import type { Stored } from '../../../platform/database/rows-contract.ts';
 import { validationError } from '../errors.ts';
 import type { GrantRecord } from '../grants.ts';
@@ -21,8 +20,7 @@ interface Found {
  * and the accounts of the key and of the grant's creator, which can delegate it by their policies. The key's policy is
  * ignored.
  */
-export const retireGrant = custom<RetireGrantRequest, void, Found>({
-  action: 'kms:RetireGrant',
+export const retireGrant = custom('RetireGrant', {
   readOnly: false,
   audit: ['KeyId', 'GrantId', 'DryRun'],
   async find({ GrantToken: token, KeyId: arn, GrantId: id }, call, kms) {

@@ -1,14 +1,12 @@
-import type { RevokeGrantRequest } from '../../../core/shapes/kms.ts';
 import { notFound } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
 /** KMS API reference, "RevokeGrant". The revocation takes effect with the next call. */
-export const revokeGrant = onKey<RevokeGrantRequest, void>({
+export const revokeGrant = onKey('RevokeGrant', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'any',
-  action: 'kms:RevokeGrant',
   readOnly: false,
   audit: ['KeyId', 'GrantId', 'DryRun'],
   async run({ GrantId, DryRun }, call, key, kms) {

@@ -1,4 +1,3 @@
-import type { RotateKeyOnDemandRequest, RotateKeyOnDemandResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { arnOf, currentMaterial } from '../key.ts';
 import { relatedArns } from '../related-keys.ts';
@@ -8,14 +7,13 @@ import { requireOnDemandRotationLeft, rotateMaterial, rotateToPendingMaterial } 
  * KMS API reference, "RotateKeyOnDemand". Does not move the automatic schedule. A key with imported material switches
  * to the material that is pending rotation.
  */
-export const rotateKeyOnDemand = onKey<RotateKeyOnDemandRequest, RotateKeyOnDemandResponse>({
+export const rotateKeyOnDemand = onKey('RotateKeyOnDemand', {
   key: 'KeyId',
   forms: 'id-or-arn',
   origins: ['AWS_KMS', 'EXTERNAL'],
   state: 'enabled',
   primaryOnly: true,
   rotates: true,
-  action: 'kms:RotateKeyOnDemand',
   readOnly: false,
   audit: ['KeyId'],
   async run(_input, call, stored, kms) {

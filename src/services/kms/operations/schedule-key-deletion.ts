@@ -1,4 +1,3 @@
-import type { ScheduleKeyDeletionRequest, ScheduleKeyDeletionResponse } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { replaceKey } from '../change.ts';
 import { validationError } from '../errors.ts';
@@ -10,11 +9,10 @@ import { deletionTimer, WINDOW_DAYS, withScheduledDeletion } from '../rules/dele
  * KMS API reference, "ScheduleKeyDeletion". The model allows 1 to 365 days, the service 7 to 30. For a primary key, the
  * waiting period begins when its last replica is deleted.
  */
-export const scheduleKeyDeletion = onKey<ScheduleKeyDeletionRequest, ScheduleKeyDeletionResponse>({
+export const scheduleKeyDeletion = onKey('ScheduleKeyDeletion', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'notPendingDeletion',
-  action: 'kms:ScheduleKeyDeletion',
   readOnly: false,
   conditions: { 'kms:ScheduleKeyDeletionPendingWindowInDays': 'PendingWindowInDays' },
   audit: ['KeyId', 'PendingWindowInDays'],

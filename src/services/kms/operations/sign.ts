@@ -1,16 +1,14 @@
-import type { SignRequest, SignResponse } from '../../../core/shapes/kms.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 import { signingInput } from '../rules/signing.ts';
 
 /** KMS API reference, "Sign". */
-export const sign = onKey<SignRequest, SignResponse, 'SIGN_VERIFY'>({
+export const sign = onKey('Sign', {
   key: 'KeyId',
   forms: 'any',
   usage: 'SIGN_VERIFY',
   state: 'enabled',
   algorithm: 'SigningAlgorithm',
-  action: 'kms:Sign',
   readOnly: true,
   audit: ['KeyId', 'SigningAlgorithm', 'MessageType', 'DryRun'],
   conditions: { 'kms:SigningAlgorithm': 'SigningAlgorithm', 'kms:MessageType': 'MessageType' },

@@ -1,14 +1,12 @@
-import type { TagResourceRequest } from '../../../core/shapes/kms.ts';
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { mergeTags, requireValidTags } from '../rules/tags.ts';
 
 /** KMS API reference, "TagResource". */
-export const tagResource = onKey<TagResourceRequest, void>({
+export const tagResource = onKey('TagResource', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'notPendingDeletion',
-  action: 'kms:TagResource',
   readOnly: false,
   audit: ['KeyId', 'Tags'],
   async run(input, call, key) {

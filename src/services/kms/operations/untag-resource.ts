@@ -1,14 +1,12 @@
-import type { UntagResourceRequest } from '../../../core/shapes/kms.ts';
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { requireNoReservedTags } from '../rules/tags.ts';
 
 /** KMS API reference, "UntagResource". Tag keys that the key does not have are ignored. */
-export const untagResource = onKey<UntagResourceRequest, void>({
+export const untagResource = onKey('UntagResource', {
   key: 'KeyId',
   forms: 'id-or-arn',
   state: 'notPendingDeletion',
-  action: 'kms:UntagResource',
   readOnly: false,
   audit: ['KeyId', 'TagKeys'],
   async run(input, call, key) {

@@ -1,5 +1,4 @@
 import { keySpecs } from '../../../core/key-specs.ts';
-import type { UpdateAliasRequest } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { moveAlias } from '../aliases.ts';
 import { bumpKeyVersion } from '../change.ts';
@@ -9,11 +8,10 @@ import type { KeyRecord } from '../key.ts';
 import { aliasedKeyTargets, aliasTarget, requireAliasQuota, requireCustomerAlias } from '../rules/aliases.ts';
 
 /** KMS API reference, "UpdateAlias". Old and new key must be of the same type and usage. */
-export const updateAlias = onKey<UpdateAliasRequest, void>({
+export const updateAlias = onKey('UpdateAlias', {
   key: 'TargetKeyId',
   forms: 'id-or-arn',
   state: 'notPendingDeletion',
-  action: 'kms:UpdateAlias',
   readOnly: false,
   audit: ['AliasName', 'TargetKeyId'],
   alsoNeeds: async ({ AliasName }, call, kms) => [

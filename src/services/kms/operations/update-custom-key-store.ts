@@ -1,4 +1,3 @@
-import type { UpdateCustomKeyStoreRequest, UpdateCustomKeyStoreResponse } from '../../../core/shapes/kms.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { clusterNotRelated, storeNameInUse, validationError } from '../errors.ts';
@@ -9,8 +8,7 @@ import { activeCluster, requireClusterKind, requireConnection } from '../rules/k
 import { requirePassword } from '../rules/store-password.ts';
 
 /** KMS API reference, "UpdateCustomKeyStore". The password is not tried before the next connect. */
-export const updateCustomKeyStore = onStore<UpdateCustomKeyStoreRequest, UpdateCustomKeyStoreResponse>({
-  action: 'kms:UpdateCustomKeyStore',
+export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId', 'NewCustomKeyStoreName', 'CloudHsmClusterId'],
   async run(input, call, stored, kms) {

@@ -1,5 +1,4 @@
 import { parseRegion } from '../../../core/ids.ts';
-import type { UpdatePrimaryRegionRequest } from '../../../core/shapes/kms.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { invalidState, validationError } from '../errors.ts';
 import { custom } from '../handler.ts';
@@ -19,8 +18,7 @@ interface Update {
 }
 
 /** KMS API reference, "UpdatePrimaryRegion". The caller needs permission on both keys. */
-export const updatePrimaryRegion = custom<UpdatePrimaryRegionRequest, void, Update>({
-  action: rule.action,
+export const updatePrimaryRegion = custom('UpdatePrimaryRegion', {
   readOnly: false,
   audit: ['KeyId', 'PrimaryRegion'],
   conditions: { 'kms:PrimaryRegion': 'PrimaryRegion' },

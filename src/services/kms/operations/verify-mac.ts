@@ -1,16 +1,14 @@
-import type { VerifyMacRequest, VerifyMacResponse } from '../../../core/shapes/kms.ts';
 import { invalidMac } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
 /** KMS API reference, "VerifyMac". An invalid MAC is an error, never `MacValid: false`. */
-export const verifyMac = onKey<VerifyMacRequest, VerifyMacResponse, 'GENERATE_VERIFY_MAC'>({
+export const verifyMac = onKey('VerifyMac', {
   key: 'KeyId',
   forms: 'any',
   usage: 'GENERATE_VERIFY_MAC',
   state: 'enabled',
   algorithm: 'MacAlgorithm',
-  action: 'kms:VerifyMac',
   readOnly: true,
   audit: ['KeyId', 'MacAlgorithm', 'DryRun'],
   conditions: { 'kms:MacAlgorithm': 'MacAlgorithm' },

@@ -1,17 +1,15 @@
-import type { VerifyRequest, VerifyResponse } from '../../../core/shapes/kms.ts';
 import { invalidSignature } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 import { signingInput } from '../rules/signing.ts';
 
 /** KMS API reference, "Verify". An invalid signature is an error, never `SignatureValid: false`. */
-export const verify = onKey<VerifyRequest, VerifyResponse, 'SIGN_VERIFY'>({
+export const verify = onKey('Verify', {
   key: 'KeyId',
   forms: 'any',
   usage: 'SIGN_VERIFY',
   state: 'enabled',
   algorithm: 'SigningAlgorithm',
-  action: 'kms:Verify',
   readOnly: true,
   audit: ['KeyId', 'SigningAlgorithm', 'MessageType', 'DryRun'],
   conditions: { 'kms:SigningAlgorithm': 'SigningAlgorithm', 'kms:MessageType': 'MessageType' },

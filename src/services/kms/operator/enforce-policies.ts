@@ -1,11 +1,11 @@
 import type { Operation } from '../../../core/call.ts';
 import { enforcementFrom, openEnforcement } from '../../../platform/auth/enforcement.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { arnOf, keyTable } from '../key.ts';
 import { rootAccess } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 
 export type EnforcedPolicies = ValueOf<typeof output>;
 

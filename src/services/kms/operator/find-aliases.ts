@@ -1,17 +1,17 @@
 import type { Operation } from '../../../core/call.ts';
 import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { aliasTable } from '../aliases.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import type { OperatorParts } from '../../../operator/parts.ts';
 import { listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import { aliasTable } from '../aliases.ts';
+import type { Kms } from '../kms.ts';
 
 export type FoundAliases = ValueOf<typeof output>;
 
 const output = structure({ Aliases: listOf(structure({ Arn: text, KeyArn: text })) });
 
 /** Lists the aliases of all accounts and Regions. The audit commands need them, because events name keys by ARN. */
-export const findAliases = ({ rows }: Pick<OperatorParts, 'rows'>): Operation =>
+export const findAliases = ({ rows }: Pick<Kms, 'rows'>): Operation =>
   operatorOperation({
     name: 'FindAliases',
     input: structure({}),

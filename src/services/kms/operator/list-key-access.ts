@@ -1,10 +1,10 @@
 import type { Operation } from '../../../core/call.ts';
 import { Directory } from '../../../platform/auth/directory/directory.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { arnOf } from '../key.ts';
 import { keyAccess } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { findNamedKey } from './find-key.ts';
 
 export type ListedKeyAccess = ValueOf<typeof output>;

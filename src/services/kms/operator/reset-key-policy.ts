@@ -1,13 +1,13 @@
 import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { Directory } from '../../../platform/auth/directory/directory.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { putKey } from '../change.ts';
 import { arnOf } from '../key.ts';
 import { keyAccess } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
 import { defaultKeyPolicy } from '../rules/key-policy.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { findNamedKey } from './find-key.ts';
 
 /**

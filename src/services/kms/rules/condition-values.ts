@@ -9,7 +9,7 @@ import type { Json } from '../../../core/json.ts';
 import type { GrantConstraints, RecipientInfo } from '../../../core/shapes/kms.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
 import { isMeasurement } from '../attestation/recipients.ts';
-import type { OperationRow } from '../handler.ts';
+import type { KmsRow } from '../handler.ts';
 import { arnOf, type KeyFacts, type KeyRecord, type Tag } from '../key.ts';
 import type { Kms } from '../kms.ts';
 import { isReplica } from '../related-keys.ts';
@@ -70,7 +70,7 @@ export interface Subject {
 
 /** Returns the look-up function for lower-case condition keys. The subject is empty for operations without a key. */
 export function conditionValues(
-  conditions: OperationRow['conditions'] = {},
+  conditions: KmsRow['conditions'] = {},
   input: Input,
   { key, newKey, alias, staysUnderKey, constraints: ofGrant }: Subject,
   call: Pick<Call, 'account' | 'operation' | 'time'>,

@@ -2,14 +2,16 @@
  * Decides whether a grant allows a request (KMS developer guide, "Grants in AWS KMS"). Grants are consulted only if no
  * policy allows the request.
  */
+
 import type { Caller, GrantMatch, Target } from '../../../core/call.ts';
 import type { EncryptionContext } from '../../../core/encryption-context.ts';
 import type { Json } from '../../../core/json.ts';
+import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../../core/shapes/kms.ts';
 import type { GrantRecord } from '../grants.ts';
-import type { OperationRow } from '../handler.ts';
+import type { KmsRow } from '../handler.ts';
 import type { KeyRecord } from '../key.ts';
-import type { Kms, MaybePromise } from '../kms.ts';
+import type { Kms } from '../kms.ts';
 
 type Input = Readonly<Record<string, Json>>;
 
@@ -31,7 +33,7 @@ interface Use {
 export function grantCheckFor(
   action: string,
   key: KeyRecord | undefined,
-  conditions: OperationRow['conditions'],
+  conditions: KmsRow['conditions'],
   input: Input,
   kms: Kms,
 ): Pick<Target, 'matchGrant'> {

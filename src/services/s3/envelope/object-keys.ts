@@ -4,9 +4,9 @@ import type { EncryptionContext } from '../../../core/encryption-context.ts';
 import type { AccountId } from '../../../core/ids.ts';
 import { LruCache, MIB } from '../../../core/lru-cache.ts';
 import { takeRandom } from '../../../core/random-pool.ts';
+import type { DataKeys } from '../../../platform/service/data-keys.ts';
 import type { ObjectBinding } from './binding.ts';
 import { BucketKey } from './bucket-key.ts';
-import type { KmsKeys } from '../../../platform/service/data-keys.ts';
 import { altered } from './object-errors.ts';
 import { ObjectKey } from './object-key.ts';
 import type { S3Roots } from './s3-root.ts';
@@ -62,12 +62,12 @@ const BUCKET_KEY_BYTES = 1536;
 /** Wraps and unwraps object keys, and caches bucket keys. It never returns a plaintext data key. */
 export class ObjectKeys {
   readonly #roots: S3Roots;
-  readonly #kms: KmsKeys;
+  readonly #kms: DataKeys;
   readonly #shared = new SharedDataKeys();
   /** Keyed by the wrapped key. */
   readonly #bucketKeys = new LruCache<BucketKey>({ bytes: 2 * MIB, sizeOf: () => BUCKET_KEY_BYTES });
 
-  constructor(roots: S3Roots, kms: KmsKeys) {
+  constructor(roots: S3Roots, kms: DataKeys) {
     this.#roots = roots;
     this.#kms = kms;
   }

@@ -16,7 +16,17 @@ export interface S3Root {
   /** Base64. */
   readonly token: string;
 }
-export const s3RootTable = defineTable<S3Root>({ name: 's3-root' });
+
+/** The token of an account's S3 root: `<account>`. */
+export const s3RootTable = defineTable<S3Root>({
+  name: 's3-root',
+  sinceSchema: 1,
+  backup: 'sync',
+  // Data keys that are encrypted under a root may still be in memory.
+  onReset: 'keep',
+  token: { binding: ({ id, value }) => s3RootBinding(id, value) },
+  files: 'none',
+});
 
 /** Returns the binding of the root's token. One root serves all Regions. */
 export const s3RootBinding = (account: string, { id }: Pick<S3Root, 'id'>): Binding => ({

@@ -57,3 +57,5 @@ export const objectArn = (bucket: string, key: string): string => `${bucketArn(b
 
 /** The encryption context entry that binds a data key to the ARN of its object or bucket. */
 export const CONTEXT_KEY = 'aws:s3:arn';
+
+export const S3_PRINCIPAL = 's3.amazonaws.com';

@@ -2,6 +2,7 @@
 
 import type { AccountId, Region } from '../../../core/ids.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import type { FileRef } from '../../../platform/database/table.ts';
 import { defineIndex, defineTable } from '../../../platform/database/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
@@ -50,7 +51,16 @@ export interface BucketRow {
   /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
   readonly lock?: BucketLock;
 }
-export const bucketTable = defineTable<BucketRow>({ name: 'bucket' });
+
+/** Buckets, by their name. */
+export const bucketTable = defineTable<BucketRow>({
+  name: 'bucket',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 export interface ObjectParts {
   readonly count: number;
@@ -79,13 +89,28 @@ export interface ObjectRow {
   /** Present for an object from a multipart upload. */
   readonly parts?: ObjectParts;
 }
-export const objectTable = defineTable<ObjectRow>({ name: 'object' });
+
+/** The current version of each object: `<bucket>/<key>`. */
+export const objectTable = defineTable<ObjectRow>({
+  name: 'object',
+  sinceSchema: 1,
+  backup: 'async',
+  onReset: 'clear',
+  token: 'none',
+  files: { of: (row) => [contentFile(row)] },
+});
 
 export type StoredBucket = Stored<BucketRow>;
 export type StoredObject = Stored<ObjectRow>;
 
+/** Buckets by owner: `<account>/<bucket>`. */
 export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
   name: 'bucket-by-account',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
 });
 
 export const bucketByAccountRowId = (account: AccountId, bucket: string): string => `${account}/${bucket}`;
@@ -111,4 +136,15 @@ export const bindingOf = (bucket: string, key: string, generation: string): Obje
   key,
   version: 'null',
   generation: Buffer.from(generation, 'hex'),
+});
+
+/** Returns where the content of an object or a part is stored. For a multipart object, that is its part list. */
+export const contentFile = ({
+  generation,
+  place,
+  parts,
+}: Pick<ObjectRow, 'generation' | 'place' | 'parts'>): FileRef => ({
+  path: place ? `objects/packs/${place.pack}` : `objects/${generation.slice(0, 2)}/${generation}`,
+  range: place ?? 'whole',
+  isList: parts !== undefined,
 });

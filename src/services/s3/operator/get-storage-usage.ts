@@ -2,10 +2,17 @@ import type { Operation } from '../../../core/call.ts';
 import { parseAccountId } from '../../../core/ids.ts';
 import { listAccounts } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
-import { bucketsOf, bytesOf, measureBucket, type Usage } from '../model/storage/usage.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { accountId, count, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import {
+  accountId,
+  count,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../platform/service/operator/shapes.ts';
+import { bucketsOf, bytesOf, measureBucket, type Usage } from '../model/storage/usage.ts';
 
 export type StorageUsage = ValueOf<typeof output>;
 

@@ -2,9 +2,9 @@ import type { Operation } from '../../../core/call.ts';
 import { rootArn } from '../../../core/ids.ts';
 import { type Account, accountTable } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { accountId, count, structure } from '../../../platform/service/operator/shapes.ts';
-import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
 
 /** Sets the maximum total size of an account's S3 buckets, in bytes. */
 export const setStorageLimit = (rows: Rows): Operation =>

@@ -1,8 +1,15 @@
 import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import type { StorageCheck } from '../model/storage/storage-check.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
-import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
+import {
+  count,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../../platform/service/operator/shapes.ts';
+import type { StorageCheck } from '../model/storage/storage-check.ts';
 
 export type StorageCheckDescription = ValueOf<typeof output>;
 

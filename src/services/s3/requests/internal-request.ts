@@ -2,10 +2,10 @@
 import { hash } from 'node:crypto';
 import { HttpHead } from '../../../core/http-head.ts';
 import { openPayload } from '../../../platform/api/rest-xml/payload.ts';
+import type { S3Input } from '../behaviour.ts';
 import type { S3Answer } from '../operation.ts';
 import { operationTable } from '../operation-table.ts';
 import { createRequest, parseRequestTarget } from '../operations/shared/request.ts';
-import type { S3Input } from '../behaviour.ts';
 import { findOperation } from './find-operation.ts';
 
 /** The body of a response, if it has one. */

@@ -21,6 +21,7 @@ import type {
 import { isPresigned } from '../../../platform/auth/sigv4/presigned.ts';
 import { UnservedRegion } from '../../../platform/auth/sigv4/verifier.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { S3Input } from '../behaviour.ts';
 import { invalidBucketOwner, invalidRequest, notImplemented, wrongRegion } from '../errors.ts';
 import { customerKeysOf } from '../model/customer-key.ts';
 import { isAccessPoint } from '../model/names.ts';
@@ -35,7 +36,6 @@ import {
   type RequestTarget,
   type S3Request,
 } from '../operations/shared/request.ts';
-import type { S3Input } from '../behaviour.ts';
 import { AnonymousAccess } from './anonymous-access.ts';
 import { BucketCors } from './bucket-cors.ts';
 import { clientErrorOf } from './client-errors.ts';

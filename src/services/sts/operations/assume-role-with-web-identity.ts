@@ -1,12 +1,7 @@
 import type { ConditionValues } from '../../../core/call.ts';
-import type {
-  AssumeRoleWithWebIdentityRequest,
-  AssumeRoleWithWebIdentityResponse,
-} from '../../../core/shapes/sts.ts';
-import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { cannotCall, invalid } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsRow } from './index.ts';
+import { operation } from '../sts.ts';
 import { findRole, trustTarget } from './assume-role.ts';
 
 /** Seconds. */
@@ -14,12 +9,11 @@ const DEFAULT_DURATION = 3600;
 const ACTION = 'sts:AssumeRoleWithWebIdentity';
 
 /** STS API reference, "AssumeRoleWithWebIdentity". Once the token is verified, only the trust policy decides. */
-export const assumeRoleWithWebIdentity: StsRow<
-  AssumeRoleWithWebIdentityRequest,
-  AssumeRoleWithWebIdentityResponse,
-  StoredEntity<'role'> | undefined
-> = {
-  async resolve(input, { caller }, { directory }) {
+export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns'],
+  async on(input, { caller }, { directory }) {
     const role = await findRole(directory, input.RoleArn);
     const { provider = '', audience = '', subject = '', claims = [] } = caller.webIdentity ?? {};
     const issuer = provider.toLowerCase();
@@ -34,7 +28,7 @@ export const assumeRoleWithWebIdentity: StsRow<
       ['sts:durationseconds', [String(input.DurationSeconds ?? DEFAULT_DURATION)]],
     ]);
     const target = trustTarget(ACTION, input.RoleArn, role, undefined, (key) => values.get(key));
-    return { resolved: role, targets: [target] };
+    return { resolved: () => role, targets: [target] };
   },
   async run(input, { caller, time }, role, sts) {
     const { webIdentity } = caller;
@@ -72,5 +66,4 @@ export const assumeRoleWithWebIdentity: StsRow<
       SubjectFromWebIdentityToken: subject,
     };
   },
-  audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns'],
-};
+});

@@ -1,22 +1,25 @@
 import type { ConditionValues, Target } from '../../../core/call.ts';
 import { accountInArn, parseAccountId, parseIamArn } from '../../../core/ids.ts';
-import type { AssumeRoleRequest, AssumeRoleResponse, Tag } from '../../../core/shapes/sts.ts';
+import type { AssumeRoleRequest, Tag } from '../../../core/shapes/sts.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
 import { globalTagKey } from '../../iam/conditions.ts';
 import { cannotCall, invalid, invalidParameter, refuseMfa } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsRow } from './index.ts';
 import type { StsCall } from '../sts.ts';
+import { operation } from '../sts.ts';
 
 /** Seconds. */
 const DEFAULT_DURATION = 3600;
 const MAX_CHAINED = 3600;
 
 /** STS API reference, "AssumeRole". The role's trust policy is evaluated together with the caller's policies. */
-export const assumeRole: StsRow<AssumeRoleRequest, AssumeRoleResponse, StoredEntity<'role'> | undefined> = {
-  async resolve(input, call, { directory }) {
+export const assumeRole = operation('AssumeRole', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns', 'SourceIdentity'],
+  async on(input, call, { directory }) {
     const role = await findRole(directory, input.RoleArn);
     const target = trustTarget('sts:AssumeRole', input.RoleArn, role, input.Tags, conditionsOf(input, call));
     const targets = [target];
@@ -26,7 +29,7 @@ export const assumeRole: StsRow<AssumeRoleRequest, AssumeRoleResponse, StoredEnt
       targets.push({ ...target, action: 'sts:TagSession' });
     if ((input.SourceIdentity ?? sourceIdentity) !== undefined)
       targets.push({ ...target, action: 'sts:SetSourceIdentity' });
-    return { resolved: role, targets };
+    return { resolved: () => role, targets };
   },
   async run(input, call, role, sts) {
     if (call.caller.type === 'FederatedUser')
@@ -76,8 +79,7 @@ export const assumeRole: StsRow<AssumeRoleRequest, AssumeRoleResponse, StoredEnt
       SourceIdentity: sourceIdentity,
     };
   },
-  audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns', 'SourceIdentity'],
-};
+});
 
 /** Returns the tags that TransitiveTagKeys selects, comparing keys case-insensitively. */
 function transitiveOf({ Tags = [], TransitiveTagKeys = [] }: AssumeRoleRequest): readonly Tag[] {

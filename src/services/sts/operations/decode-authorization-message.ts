@@ -1,25 +1,18 @@
 import type { DecidingStatement } from '../../../core/call.ts';
-import type {
-  DecodeAuthorizationMessageRequest,
-  DecodeAuthorizationMessageResponse,
-} from '../../../core/shapes/sts.ts';
 import { type DecisionExplanation, explainDecision } from '../../../platform/audit/decision-explanation.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { invalidAuthorizationMessage } from '../errors.ts';
-import type { StsRow } from './index.ts';
+import { operation } from '../sts.ts';
 
 /**
  * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages, here or on
  * AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the journal.
  */
-export const decodeAuthorizationMessage: StsRow<
-  DecodeAuthorizationMessageRequest,
-  DecodeAuthorizationMessageResponse,
-  null
-> = {
-  resolve: (_input, { account }) => ({
-    resolved: null,
-    targets: [{ action: 'sts:DecodeAuthorizationMessage', resource: '*', account }],
-  }),
+export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['EncodedMessage'],
+  on: noResource,
   async run({ EncodedMessage }, { account }, _resolved, { refusals }) {
     const entry = await refusals.find(account, EncodedMessage);
     if (entry !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(entry))) };
@@ -27,8 +20,7 @@ export const decodeAuthorizationMessage: StsRow<
       "The message must be the id of a request that was refused since the server's start, among the account's last 100",
     );
   },
-  audit: ['EncodedMessage'],
-};
+});
 
 /** Formats the explanation as AWS does. `failures` lists the Allow statements whose conditions were not met. */
 function decoded({

@@ -1,18 +1,17 @@
-import type { GetAccessKeyInfoRequest, GetAccessKeyInfoResponse } from '../../../core/shapes/sts.ts';
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { invalid } from '../errors.ts';
-import type { StsRow } from './index.ts';
+import { operation } from '../sts.ts';
 
 /** STS API reference, "GetAccessKeyInfo". Returns the account of a long-term access key, even an inactive one. */
-export const getAccessKeyInfo: StsRow<GetAccessKeyInfoRequest, GetAccessKeyInfoResponse, null> = {
-  resolve: (_input, { account }) => ({
-    resolved: null,
-    targets: [{ action: 'sts:GetAccessKeyInfo', resource: '*', account }],
-  }),
+export const getAccessKeyInfo = operation('GetAccessKeyInfo', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['AccessKeyId'],
+  on: noResource,
   async run({ AccessKeyId }, _call, _resolved, { rows }) {
     const found = await rows.get(accessKeyTable, AccessKeyId);
     if (found === undefined) throw invalid(`Invalid access key: ${AccessKeyId}`);
     return { Account: found.value.account };
   },
-  audit: ['AccessKeyId'],
-};
+});

@@ -1,8 +1,7 @@
-import type { GetFederationTokenRequest, GetFederationTokenResponse } from '../../../core/shapes/sts.ts';
 import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
 import { cannotCall } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsRow } from './index.ts';
+import { operation } from '../sts.ts';
 
 /** Seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;
@@ -12,15 +11,18 @@ const MAX_OF_ROOT = 3600;
  * STS API reference, "GetFederationToken". Without session policies, the federated user has only the access that
  * resource policies grant to it directly.
  */
-export const getFederationToken: StsRow<GetFederationTokenRequest, GetFederationTokenResponse, null> = {
-  resolve({ Name, Tags = [] }, { account }) {
+export const getFederationToken = operation('GetFederationToken', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['Name', 'DurationSeconds', 'PolicyArns'],
+  on({ Name, Tags = [] }, { account }) {
     const resource = `arn:aws:sts::${account}:federated-user/${Name}`;
     const tags = { resource: undefined, added: Tags, removed: undefined };
     const target = { resource, account, conditions: (key: string) => tagCondition(key, tags) };
     const targets = [{ ...target, action: 'sts:GetFederationToken' }];
     // Policies can grant access by tag, so tags need a permission (IAM user guide, "Pass session tags in AWS STS").
     if (Tags.length > 0) targets.push({ ...target, action: 'sts:TagSession' });
-    return { resolved: null, targets };
+    return { resolved: () => null, targets };
   },
   async run(input, { caller, time }, _resolved, sts) {
     const { type, account, principalId, session } = caller;
@@ -52,5 +54,4 @@ export const getFederationToken: StsRow<GetFederationTokenRequest, GetFederation
       },
     };
   },
-  audit: ['Name', 'DurationSeconds', 'PolicyArns'],
-};
+});

@@ -1,18 +1,17 @@
-import type { GetSessionTokenRequest, GetSessionTokenResponse } from '../../../core/shapes/sts.ts';
 import { cannotCall, refuseMfa } from '../errors.ts';
 import { createSession } from '../new-session.ts';
-import type { StsRow } from './index.ts';
+import { anyCaller, operation } from '../sts.ts';
 
 /** Seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;
 const MAX_OF_ROOT = 3600;
 
 /** STS API reference, "GetSessionToken": temporary credentials of the caller itself. No permission is needed. */
-export const getSessionToken: StsRow<GetSessionTokenRequest, GetSessionTokenResponse, null> = {
-  resolve: (_input, { account }) => ({
-    resolved: null,
-    targets: [{ action: 'sts:GetSessionToken', resource: '*', account, needsNoPermission: true }],
-  }),
+export const getSessionToken = operation('GetSessionToken', {
+  accepts: 'all',
+  readOnly: true,
+  audit: ['DurationSeconds'],
+  on: anyCaller,
   async run({ DurationSeconds, MinimumSessionTokenSize, ...mfa }, { caller, time }, _resolved, sts) {
     refuseMfa(mfa);
     const { type, account, principalId, session } = caller;
@@ -29,5 +28,4 @@ export const getSessionToken: StsRow<GetSessionTokenRequest, GetSessionTokenResp
     );
     return made;
   },
-  audit: ['DurationSeconds'],
-};
+});

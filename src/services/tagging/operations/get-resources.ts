@@ -1,14 +1,14 @@
 import type { AccountRegion } from '../../../core/ids.ts';
 import type {
   GetResourcesInput,
-  GetResourcesOutput,
   ResourceTagMapping,
   TagFilter,
 } from '../../../core/shapes/resourcegroupstaggingapi.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { invalidParameter } from '../errors.ts';
-import { operation } from '../handler.ts';
 import { pageTokenAt, parsePosition, walkTaggedResources } from '../tagged-resources.ts';
 import type { TaggedResource, Tagging, Tags } from '../tagging.ts';
+import { operation } from '../tagging.ts';
 
 const RESOURCES = { default: 50, min: 1, max: 100 } as const;
 const TAGS = { min: 100, max: 500 } as const;
@@ -19,8 +19,9 @@ const MAX_BATCHES = 10;
  * Resource Groups Tagging API reference, "GetResources". It needs no permission on the resources themselves. Without
  * tag policies every resource is compliant.
  */
-export const getResources = operation<GetResourcesInput, GetResourcesOutput>({
-  action: 'tag:GetResources',
+export const getResources = operation('GetResources', {
+  on: noResource,
+  accepts: 'all',
   readOnly: true,
   audit: [
     'TagFilters',
@@ -31,7 +32,7 @@ export const getResources = operation<GetResourcesInput, GetResourcesOutput>({
     'IncludeComplianceDetails',
     'ExcludeCompliantResources',
   ],
-  async run(input, call, tagging) {
+  async run(input, call, _found, tagging) {
     const { ExcludeCompliantResources: onlyNonCompliant, IncludeComplianceDetails: details } = input;
     requireSuitable(input);
     if (onlyNonCompliant) return { PaginationToken: '', ResourceTagMappingList: [] };
@@ -114,8 +115,10 @@ async function named(
 ): Promise<readonly TaggedResource[]> {
   const all = await Promise.all(
     [...new Set(arns)].map((arn) => {
-      const resource = sources.map((source) => source.named(arn)).find((each) => each !== undefined);
-      return resource?.find(accountRegion);
+      const resource = sources
+        .map((source) => source.named(arn, accountRegion))
+        .find((each) => each !== undefined);
+      return resource?.find();
     }),
   );
   return all.filter((each) => each !== undefined && Object.keys(each.tags).length > 0) as TaggedResource[];

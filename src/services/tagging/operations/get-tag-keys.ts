@@ -1,13 +1,14 @@
-import type { GetTagKeysInput, GetTagKeysOutput } from '../../../core/shapes/resourcegroupstaggingapi.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { distinctPage } from '../distinct-tags.ts';
-import { operation } from '../handler.ts';
+import { operation } from '../tagging.ts';
 
 /** Resource Groups Tagging API reference, "GetTagKeys". */
-export const getTagKeys = operation<GetTagKeysInput, GetTagKeysOutput>({
-  action: 'tag:GetTagKeys',
+export const getTagKeys = operation('GetTagKeys', {
+  on: noResource,
+  accepts: 'all',
   readOnly: true,
   audit: [],
-  async run({ PaginationToken: token }, call, tagging) {
+  async run({ PaginationToken: token }, call, _found, tagging) {
     const { items, ...rest } = await tagging.searches.run(call.account, () =>
       distinctPage('tag keys', token, Object.keys, call, tagging),
     );

@@ -1,13 +1,14 @@
-import type { GetTagValuesInput, GetTagValuesOutput } from '../../../core/shapes/resourcegroupstaggingapi.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { distinctPage } from '../distinct-tags.ts';
-import { operation } from '../handler.ts';
+import { operation } from '../tagging.ts';
 
 /** Resource Groups Tagging API reference, "GetTagValues". */
-export const getTagValues = operation<GetTagValuesInput, GetTagValuesOutput>({
-  action: 'tag:GetTagValues',
+export const getTagValues = operation('GetTagValues', {
+  on: noResource,
+  accepts: 'all',
   readOnly: true,
   audit: ['Key'],
-  async run({ Key: key, PaginationToken: token }, call, tagging) {
+  async run({ Key: key, PaginationToken: token }, call, _found, tagging) {
     const valuesOf = (tags: Readonly<Record<string, string>>) =>
       Object.entries(tags).flatMap(([name, value]) => (name === key ? [value] : []));
     const { items, ...rest } = await tagging.searches.run(call.account, () =>

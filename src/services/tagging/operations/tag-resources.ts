@@ -1,12 +1,13 @@
-import type { TagResourcesInput, TagResourcesOutput } from '../../../core/shapes/resourcegroupstaggingapi.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { changeEach } from '../change-each.ts';
-import { operation } from '../handler.ts';
+import { operation } from '../tagging.ts';
 
 /** Resource Groups Tagging API reference, "TagResources". The caller needs permission to tag each resource too. */
-export const tagResources = operation<TagResourcesInput, TagResourcesOutput>({
-  action: 'tag:TagResources',
+export const tagResources = operation('TagResources', {
+  on: noResource,
+  accepts: 'all',
   readOnly: false,
   audit: ['ResourceARNList', 'Tags'],
-  run: ({ ResourceARNList: arns, Tags: tags }, call, tagging) =>
+  run: ({ ResourceARNList: arns, Tags: tags }, call, _found, tagging) =>
     changeEach(arns, call, tagging, (resource) => resource.tag(call, tags)),
 });

@@ -1,15 +1,13 @@
-import type {
-  UntagResourcesInput,
-  UntagResourcesOutput,
-} from '../../../core/shapes/resourcegroupstaggingapi.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
 import { changeEach } from '../change-each.ts';
-import { operation } from '../handler.ts';
+import { operation } from '../tagging.ts';
 
 /** Resource Groups Tagging API reference, "UntagResources". The caller needs permission to untag each resource too. */
-export const untagResources = operation<UntagResourcesInput, UntagResourcesOutput>({
-  action: 'tag:UntagResources',
+export const untagResources = operation('UntagResources', {
+  on: noResource,
+  accepts: 'all',
   readOnly: false,
   audit: ['ResourceARNList', 'TagKeys'],
-  run: ({ ResourceARNList: arns, TagKeys: tagKeys }, call, tagging) =>
+  run: ({ ResourceARNList: arns, TagKeys: tagKeys }, call, _found, tagging) =>
     changeEach(arns, call, tagging, (resource) => resource.untag(call, tagKeys)),
 });

@@ -9,7 +9,7 @@
 import type { HsmError } from '../../../../hsm/protocol/errors.ts';
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
-import type { ServiceEvent } from '../../events.ts';
+import type { KmsEvent } from '../../events.ts';
 import {
   dropCredentials,
   holdsCredential,
@@ -131,9 +131,9 @@ async function fail(stored: StoredKeyStore, failure: ConnectionFailure, parts: S
 /** Commits a change together with an event that names the store and its cluster. */
 export function commitWithStoreEvent(
   { account, region, id, name, clusterId }: KeyStoreRecord,
-  event: ServiceEvent['name'],
+  event: KmsEvent['name'],
   change: RowsChange,
-  more: ServiceEvent['additionalEventData'],
+  more: KmsEvent['additionalEventData'],
   { events }: StoreParts,
 ): Promise<void> {
   return events.commit(change, {

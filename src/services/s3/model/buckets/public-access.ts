@@ -57,7 +57,16 @@ export const blockOfBucket = ({ publicAccessBlock }: BucketRow): PublicAccessBlo
 export interface AccountBlock {
   readonly settings: PublicAccessBlock | null;
 }
-export const accountBlockTable = defineTable<AccountBlock>({ name: 'public-access-block' });
+
+/** Block Public Access for all buckets of an account: `<account>`. */
+export const accountBlockTable = defineTable<AccountBlock>({
+  name: 'public-access-block',
+  sinceSchema: 1,
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 
 /** Commits the settings of the caller's account; null deletes them. */
 export async function changeAccountBlock(

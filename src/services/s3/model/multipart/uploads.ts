@@ -12,7 +12,7 @@ import type { Wrap } from '../../envelope/object-keys.ts';
 import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
 import type { ObjectLock } from '../lock.ts';
-import { bindingOf, type StoredBucket } from '../rows.ts';
+import { bindingOf, contentFile, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import type { StorageLimits } from '../storage/usage.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
@@ -34,7 +34,16 @@ export interface UploadRow {
   /** The lock of the object. */
   readonly lock?: ObjectLock;
 }
-export const uploadTable = defineTable<UploadRow>({ name: 'upload' });
+
+/** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
+export const uploadTable = defineTable<UploadRow>({
+  name: 'upload',
+  sinceSchema: 5,
+  backup: 'async',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+});
 export type StoredUpload = Stored<UploadRow>;
 
 export interface PartRow {
@@ -43,7 +52,16 @@ export interface PartRow {
   readonly modified: number;
   readonly head: string;
 }
-export const partTable = defineTable<PartRow>({ name: 'upload-part' });
+
+/** Their parts: `<row of the upload>/<part number>`. */
+export const partTable = defineTable<PartRow>({
+  name: 'upload-part',
+  sinceSchema: 5,
+  backup: 'async',
+  onReset: 'clear',
+  token: 'none',
+  files: { of: (row) => [contentFile(row)] },
+});
 export type StoredPart = Stored<PartRow>;
 
 /** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */

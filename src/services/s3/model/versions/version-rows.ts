@@ -6,7 +6,7 @@
 import { takeRandom } from '../../../../core/random-pool.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, type Table } from '../../../../platform/database/table.ts';
-import { type ObjectRow, objectTable } from '../rows.ts';
+import { contentFile, type ObjectRow, objectTable } from '../rows.ts';
 
 /** A delete marker, which hides an object but keeps its older versions. */
 export interface MarkerRow {
@@ -17,7 +17,16 @@ export interface MarkerRow {
   readonly version?: string;
 }
 export type VersionRow = ObjectRow | MarkerRow;
-export const versionTable = defineTable<VersionRow>({ name: 'object-version' });
+
+/** Their older versions, and delete markers: services/s3/model/versions/version-rows.ts. */
+export const versionTable = defineTable<VersionRow>({
+  name: 'object-version',
+  sinceSchema: 6,
+  backup: 'async',
+  onReset: 'clear',
+  token: 'none',
+  files: { of: (row) => (isMarker(row) ? [] : [contentFile(row)]) },
+});
 export type StoredVersion = Stored<VersionRow>;
 /** The tables of `contentTableNames`, in the same order. */
 export const contentTables: readonly Table<VersionRow>[] = [objectTable, versionTable];

@@ -1,0 +1,41 @@
+/** All tables of a server. */
+
+import { declarationTable } from '../custody/declarations.ts';
+import { accessKeyTable } from '../platform/auth/access-keys.ts';
+import { accountTable } from '../platform/auth/accounts.ts';
+import { nameTable } from '../platform/auth/directory/directory.ts';
+import { iamTable } from '../platform/auth/directory/entity.ts';
+import type { TableName } from '../platform/database/contract.ts';
+import { jobTable } from '../platform/database/job-record.ts';
+import type { Table } from '../platform/database/table.ts';
+import { settingTable, untypedTable } from '../platform/database/table.ts';
+import { services } from '../services/index.ts';
+import { backupTable } from './backup/record.ts';
+
+/** The tables that belong to no service. The first two are written without `Rows`. */
+export const serverTables: readonly Table<object>[] = [
+  untypedTable('domain'),
+  { ...untypedTable('last-usage'), backup: 'async' },
+  settingTable,
+  accountTable,
+  accessKeyTable,
+  iamTable,
+  nameTable,
+  jobTable,
+  declarationTable,
+  backupTable,
+];
+
+export const allTables: readonly Table<object>[] = [
+  ...serverTables,
+  ...services.flatMap(({ tables }) => tables),
+];
+
+const byName = new Map(allTables.map((table) => [table.name, table]));
+
+/** Throws for a table that no service lists, because resets, backups and rotations would miss its rows. */
+export function tableNamed(name: TableName): Table<object> {
+  const table = byName.get(name);
+  if (table === undefined) throw new RangeError(`table ${name} is not in the tables of any service`);
+  return table;
+}

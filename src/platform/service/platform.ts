@@ -1,0 +1,96 @@
+/** What a server gives to each service when it starts. */
+
+import type { Call } from '../../core/call.ts';
+import type { Clock } from '../../core/clock.ts';
+import type { Region } from '../../core/ids.ts';
+import type { Log } from '../../core/log.ts';
+import type { Engine } from '../../engine/protocol/messages.ts';
+import type { HostClient } from '../../hsm-host/client.ts';
+import type { Journal } from '../audit/contract.ts';
+import type { Audit } from '../audit/open-audit.ts';
+import type { Authorizer } from '../auth/authorizer.ts';
+import type { SessionKeys } from '../auth/session.ts';
+import type { ClockGuard } from '../database/clock-guard.ts';
+import type { Rows } from '../database/rows-contract.ts';
+import type { DataKeys } from './data-keys.ts';
+import type { ServiceDefinition } from './definition.ts';
+import type { EventsOf } from './events.ts';
+import type { OperationRequest } from './operation.ts';
+
+/** The part that all services share. */
+export interface SharedPlatform {
+  readonly rows: Rows;
+  readonly clock: Clock;
+  /** Decides whether the clock can be trusted for deletions. */
+  readonly guard: ClockGuard;
+  readonly log: Log;
+  readonly engine: Engine;
+  readonly hsmHost: HostClient;
+  readonly authorizer: Authorizer;
+  /** Reads the journal and the views that are derived from it. */
+  readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
+    readonly journal: Pick<Journal, 'read' | 'size' | 'subscribe'>;
+  };
+  /** A reload of the settings replaces `current`. */
+  readonly live: { readonly current: ServiceSettings };
+  /** Closes what it was given, in reverse order, when the server stops or fails to start. */
+  readonly closing: AsyncDisposableStack;
+  sessionKeys(): SessionKeys;
+  /** Makes deleted rows unrecoverable from the database. */
+  erase(): Promise<void>;
+  /** Starts the jobs that are due now, instead of at the next poll. */
+  wakeJobs(): void;
+  /** Defers background work until all services have started and a pending restore is complete. */
+  onReady(work: () => void): void;
+}
+
+export interface Platform extends SharedPlatform {
+  /** All services of the server. */
+  readonly services: readonly ServiceDefinition[];
+  /** Journals what this service does without a request. */
+  readonly events: EventsOf<string>;
+  /** Calls KMS with the caller's permissions, via this service. */
+  readonly dataKeys: DataKeys;
+  /** Calls an operation with the caller's permissions, via this service. Rejects with ServiceError. */
+  invoke(
+    service: string,
+    request: OperationRequest,
+    call: Pick<Call, 'caller' | 'region' | 'tlsVersion'>,
+  ): Promise<unknown>;
+  /** Starts another service if necessary, and returns the result of its `start`. */
+  use<Deps, Started extends Deps>(service: ServiceDefinition<Deps, Started>): Promise<Started>;
+}
+
+/** The settings that services read. server/settings/settings.ts defines them. */
+export interface ServiceSettings {
+  /** Absolute, or `:memory:`. */
+  readonly data: string;
+  /** Every access key and signature is accepted. */
+  readonly dev: boolean;
+  /** In lower case. */
+  readonly s3Domain: string | null;
+  /** With `http`, SSE-C keys are also accepted over plain HTTP. */
+  readonly s3CustomerKeys: 'tls' | 'http';
+  readonly tls: 'off' | 'auto';
+  /** Absolute paths of PEM files; both or neither. */
+  readonly tlsCert: string | null;
+  /** The Regions to serve. An empty list means all. */
+  readonly regions: readonly Region[];
+  /** 0: unfinished multipart uploads are kept. */
+  readonly abandonedUploadDays: number;
+  /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */
+  readonly anonymousRequests: number;
+  /** 0: the content of deleted S3 objects is removed at once. */
+  readonly removedObjectDays: number;
+  /** Customer managed KMS keys that an account may have in a Region. */
+  readonly keyQuota: number;
+  /** Whether AWS's per-second request quotas are enforced. */
+  readonly requestQuotas: 'off' | 'aws';
+  /** Absolute path of certificates in PEM; null: AWS's. */
+  readonly attestationRoots: string | null;
+  /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
+  readonly webIdentityIssuers: readonly string[];
+  /** The first two octets of the addresses that HSMs listen on. */
+  readonly hsmNetwork: string;
+  readonly hsmPort: number;
+}

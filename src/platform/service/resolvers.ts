@@ -1,0 +1,84 @@
+/** The values for an operation's `on`. They supply the tag conditions and the resource's policy. */
+// Without `NoInfer` in the return types, TypeScript would infer the parameters of `run` too early.
+
+import type { Target } from '../../core/call.ts';
+import { accountRegionPrefix } from '../../services/cloudhsm/cluster.ts';
+import type { Fields } from '../api/services.ts';
+import type { AnyTags, TagFacts } from '../auth/tag-conditions.ts';
+import { tagCondition, tagKeys } from '../auth/tag-conditions.ts';
+import type { Rows, Stored } from '../database/rows-contract.ts';
+import type { Resolver } from './operation.ts';
+import type { ResourceType } from './resource.ts';
+import { parseResourceArn } from './resource.ts';
+
+const ADDED = ['Tags', 'TagList'];
+const REMOVED = ['TagKeys', 'TagKeyList'];
+/** The input members that supply `aws:RequestTag` and `aws:TagKeys`. */
+export const TAG_MEMBERS: readonly string[] = [...ADDED, ...REMOVED];
+
+const firstOf = (input: unknown, members: readonly string[]): unknown =>
+  members.map((member) => (input as Fields)[member]).find((value) => value !== undefined);
+
+function tagConditions(input: unknown, resource?: AnyTags) {
+  const tags = { resource, added: firstOf(input, ADDED), removed: firstOf(input, REMOVED) } as TagFacts;
+  return (key: string) => tagCondition(key, tags);
+}
+
+/** For an operation on the account and Region, which is authorised against `*`. */
+export const noResource: Resolver<unknown, null, unknown> = (input, { account }, _deps, action) => ({
+  resolved: () => null,
+  targets: [{ action, resource: '*', account, conditions: tagConditions(input) }],
+});
+
+/**
+ * For an operation on the resource whose name or ARN is in `member`. `run` receives its row. A resource of another
+ * account is found only by its ARN, and only if its type has policies.
+ */
+export const existing =
+  <Row, Member extends string>(
+    type: ResourceType<Row>,
+    member: Member,
+  ): NoInfer<Resolver<Readonly<Record<Member, string>>, Stored<Row>, { readonly rows: Rows }>> =>
+  async (input, call, { rows }, action) => {
+    const { tags, policy } = type;
+    const given = input[member];
+    const at = parseResourceArn(type, given, call) ?? {
+      account: call.account,
+      region: call.region,
+      name: given,
+    };
+    const isVisible = at.region === call.region && (at.account === call.account || policy !== 'none');
+    const found = isVisible ? await type.find(rows, at) : undefined;
+    const document = found && policy !== 'none' ? policy.of(found.value) : undefined;
+    const target: Target = {
+      action,
+      resource: type.arn(at, at.name),
+      account: at.account,
+      conditions: tagConditions(input, found && tags !== 'none' ? tags.of(found.value) : undefined),
+      ...(document !== undefined && { policy: document }),
+    };
+    return { resolved: () => type.require(found, given), targets: [target] };
+  };
+
+/**
+ * For an operation that creates a resource, named by an input member or by a function that generates an id. `run`
+ * receives the id of the new row, the name and the ARN. With tags, the caller also needs permission to tag.
+ */
+export const created =
+  <Row, Member extends string = never>(
+    type: ResourceType<Row>,
+    naming: Member | (() => string),
+  ): NoInfer<
+    Resolver<Readonly<Record<Member, string>>, Readonly<Record<'id' | 'name' | 'arn', string>>, unknown>
+  > =>
+  (input, call, _deps, action) => {
+    const name = typeof naming === 'function' ? naming() : input[naming];
+    const arn = type.arn(call, name);
+    const added = firstOf(input, ADDED) as AnyTags | undefined;
+    const actions = type.tags !== 'none' && tagKeys(added) ? [action, type.tags.action] : [action];
+    const target = { resource: arn, account: call.account, conditions: tagConditions(input, added) };
+    return {
+      resolved: () => ({ id: accountRegionPrefix(call) + name, name, arn }),
+      targets: actions.map((each) => ({ ...target, action: each })),
+    };
+  };

@@ -1,0 +1,39 @@
+/** AWS CloudHSM v2. A reset keeps its tables, because the processes of HSMs keep running. */
+
+import * as model from '../../core/shapes/cloudhsmv2.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { hsmBackupTable } from './backup.ts';
+import { clusterTable, hsmsByAddress } from './cluster.ts';
+import { hsmLimitTable } from './clusters.ts';
+import { notSupported } from './errors.ts';
+import * as operations from './operations/index.ts';
+import { addExportReceipt } from './operator/add-export-receipt.ts';
+import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
+import { listHsmClusters } from './operator/list-hsm-clusters.ts';
+import { backupResource, clusterResource } from './resources.ts';
+import { cloudHsmJobs, startCloudHsm } from './start.ts';
+
+export const cloudHsmService = defineService({
+  name: 'cloudhsm',
+  actionPrefix: 'cloudhsm',
+  model,
+  start: startCloudHsm,
+  protocols: ['json', 'cbor'],
+  signatures: 'standard',
+  errors: {
+    internal: 'CloudHsmInternalFailureException',
+    unavailable: 'CloudHsmServiceException',
+    unsupported: notSupported,
+  },
+  tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable],
+  resources: [clusterResource, backupResource],
+  operations: Object.values(operations),
+  content: 'none',
+  init: 'none',
+  jobs: (started) => cloudHsmJobs(started),
+  operatorOperations: (started) => [
+    listHsmClusters(started.directory),
+    backUpHsmClusters(started.clusterBackups),
+    addExportReceipt(started),
+  ],
+});

@@ -1,0 +1,56 @@
+/** Clusters and backups as resource types. */
+
+import type { Resolver } from '../../platform/service/operation.ts';
+import { existing } from '../../platform/service/resolvers.ts';
+import type { ResourceType, TagAccess } from '../../platform/service/resource.ts';
+import { regionalResource } from '../../platform/service/resource.ts';
+import type { StoredBackup } from './backup.ts';
+import { hsmBackupTable } from './backup.ts';
+import { requireBackup } from './backups.ts';
+import type { CloudHsm } from './cloudhsm.ts';
+import { tagsOf } from './cluster/describe.ts';
+import type { StoredCluster } from './cluster.ts';
+import { clusterTable } from './cluster.ts';
+import { requireCluster } from './clusters.ts';
+import { backupArn, clusterArn } from './ids.ts';
+
+const tagging: Omit<TagAccess<object>, 'of'> = {
+  action: 'cloudhsm:TagResource',
+  tag: (ResourceId, TagList) => ['TagResource', { ResourceId, TagList }],
+  untag: (ResourceId, TagKeyList) => ['UntagResource', { ResourceId, TagKeyList }],
+};
+
+export const clusterResource = regionalResource({
+  type: 'cloudhsm:cluster',
+  table: clusterTable,
+  arn: clusterArn,
+  require: requireCluster,
+  tags: { ...tagging, of: (cluster) => (cluster.state === 'DELETED' ? [] : tagsOf(cluster)) },
+  policy: 'none',
+  encryptedUnder: 'none',
+});
+
+export const backupResource = regionalResource({
+  type: 'cloudhsm:backup',
+  table: hsmBackupTable,
+  arn: backupArn,
+  require: requireBackup,
+  tags: { ...tagging, of: ({ state, tags }) => (state === 'DELETED' ? [] : tags) },
+  policy: 'none',
+  encryptedUnder: 'none',
+});
+
+export type Tagged =
+  | { readonly kind: 'cluster'; readonly stored: StoredCluster }
+  | { readonly kind: 'backup'; readonly stored: StoredBackup };
+
+/** For an operation on the cluster or backup that ResourceId names. */
+export const clusterOrBackup: Resolver<{ readonly ResourceId: string }, Tagged, CloudHsm> = async (
+  input,
+  ...rest
+) => {
+  const kind = input.ResourceId.startsWith('cluster-') ? 'cluster' : 'backup';
+  const type: ResourceType<object> = kind === 'cluster' ? clusterResource : backupResource;
+  const { targets, resolved } = await existing(type, 'ResourceId')(input, ...rest);
+  return { targets, resolved: () => ({ kind, stored: resolved() }) as Tagged };
+};

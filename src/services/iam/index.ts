@@ -1,0 +1,36 @@
+/** AWS IAM. Its entities and their tables are in platform/auth/, because every authorisation reads them. */
+
+import { ServiceError } from '../../core/errors.ts';
+import * as model from '../../core/shapes/iam.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { operations } from './behaviour.ts';
+import type { Iam } from './iam.ts';
+
+export const iamService = defineService({
+  name: 'iam',
+  actionPrefix: 'iam',
+  model,
+  start: ({ rows, engine, clock, audit }: Platform): Iam => ({
+    rows,
+    directory: new Directory(rows),
+    engine,
+    clock,
+    lastUse: audit.accessKeyUse,
+  }),
+  protocols: ['query'],
+  signatures: 'standard',
+  errors: {
+    ...commonFaults,
+    unsupported: (what) => new ServiceError('UnsupportedOperation', `${what} is not supported.`),
+  },
+  tables: [],
+  resources: [],
+  operations,
+  content: 'none',
+  init: async () => (await import('./init.ts')).sections,
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});

@@ -1,0 +1,18 @@
+/** The only list of services. Init files are applied in this order, and a service imports only those before it. */
+
+import type { ServiceDefinition } from '../platform/service/definition.ts';
+import { cloudHsmService } from './cloudhsm/index.ts';
+import { iamService } from './iam/index.ts';
+import { kmsService } from './kms/index.ts';
+import { s3Service } from './s3/index.ts';
+import { stsService } from './sts/index.ts';
+import { taggingService } from './tagging/index.ts';
+
+export const services: readonly ServiceDefinition[] = [
+  iamService,
+  stsService,
+  kmsService,
+  cloudHsmService,
+  s3Service,
+  taggingService,
+];

@@ -1,0 +1,63 @@
+/** AWS KMS. */
+
+import * as model from '../../core/shapes/kms.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { aliasesByKey, aliasTable } from './aliases.ts';
+import { unsupported } from './errors.ts';
+import { exportReceiptTable } from './export-receipts.ts';
+import { granteeTable, grantsByRetirer, grantTable } from './grants.ts';
+import { importKeyTable } from './import-keys.ts';
+import { keyTable } from './key.ts';
+import { credentialTable, keyStoreTable } from './key-store.ts';
+import { keyStoreJobs } from './key-stores/start.ts';
+import { storeLimitTable } from './key-stores.ts';
+import { lineageTable } from './lineage.ts';
+import { materialTable } from './materials.ts';
+import * as operations from './operations/index.ts';
+import { enforcePolicies } from './operator/enforce-policies.ts';
+import { findAliases } from './operator/find-aliases.ts';
+import { listKeyAccess } from './operator/list-key-access.ts';
+import { resetKeyPolicy } from './operator/reset-key-policy.ts';
+import { keyResource } from './resources.ts';
+import { kmsJobs, startKms } from './start.ts';
+
+export const kmsService = defineService({
+  name: 'kms',
+  actionPrefix: 'kms',
+  model,
+  start: startKms,
+  protocols: ['json'],
+  signatures: 'standard',
+  errors: {
+    internal: 'KMSInternalException',
+    // KeyUnavailableException would blame a key, and operations such as CreateKey do not have it.
+    unavailable: 'DependencyTimeoutException',
+    unsupported: (what) => unsupported(`${what} is not supported yet.`),
+  },
+  tables: [
+    keyTable,
+    materialTable,
+    importKeyTable,
+    aliasTable,
+    aliasesByKey,
+    grantTable,
+    granteeTable,
+    grantsByRetirer,
+    lineageTable,
+    exportReceiptTable,
+    keyStoreTable,
+    storeLimitTable,
+    credentialTable,
+  ],
+  resources: [keyResource],
+  operations: Object.values(operations),
+  content: 'none',
+  init: async () => (await import('./init.ts')).sections,
+  jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
+  operatorOperations: (kms) => [
+    enforcePolicies(kms),
+    resetKeyPolicy(kms),
+    listKeyAccess(kms),
+    findAliases(kms),
+  ],
+});

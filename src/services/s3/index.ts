@@ -1,0 +1,53 @@
+/** Amazon S3. */
+
+import { HOME_REGION } from '../../core/ids.ts';
+import { commonFaults } from '../../platform/api/errors.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import { model, toOperationRow } from './behaviour.ts';
+import { s3RootTable } from './envelope/s3-root.ts';
+import { notImplemented } from './errors.ts';
+import { accountBlockTable } from './model/buckets/public-access.ts';
+import { partTable, uploadTable } from './model/multipart/uploads.ts';
+import { PLACEHOLDER_REGIONS } from './model/names.ts';
+import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
+import { versionTable } from './model/versions/version-rows.ts';
+import { operationTable } from './operation-table.ts';
+import { getStorageUsage } from './operator/get-storage-usage.ts';
+import { setStorageLimit } from './operator/set-storage-limit.ts';
+import { describeStorageCheck, startStorageCheck } from './operator/storage-check.ts';
+import { S3Protocol } from './requests/protocol.ts';
+import { bucketResource } from './resources.ts';
+import { content, startS3 } from './start.ts';
+
+const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
+
+export const s3Service = defineService({
+  name: 's3',
+  actionPrefix: 's3',
+  model,
+  start: startS3,
+  protocols: [{ own: (service, signatures, { place }) => new S3Protocol(signatures, service, place) }],
+  signatures: { path: 'encoded-once', presigned: true, regionNames },
+  errors: { ...commonFaults, unsupported: notImplemented },
+  tables: [
+    s3RootTable,
+    bucketTable,
+    bucketsByAccount,
+    accountBlockTable,
+    objectTable,
+    versionTable,
+    uploadTable,
+    partTable,
+  ],
+  resources: [bucketResource],
+  operations: operationTable.map(toOperationRow),
+  content,
+  init: async () => (await import('./init.ts')).sections,
+  jobs: () => ({}),
+  operatorOperations: ({ s3: { rows }, check }) => [
+    getStorageUsage(rows),
+    setStorageLimit(rows),
+    startStorageCheck(check),
+    describeStorageCheck(check),
+  ],
+});

@@ -1,0 +1,38 @@
+/** The Resource Groups Tagging API, by which inventories such as Cloud Custodian find resources. */
+
+import { FairQueue } from '../../core/fair-queue.ts';
+import * as model from '../../core/shapes/resourcegroupstaggingapi.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { distinctTagsCache } from './distinct-tags.ts';
+import { invalidParameter } from './errors.ts';
+import * as operations from './operations/index.ts';
+import { resourceSources } from './sources.ts';
+import type { Tagging } from './tagging.ts';
+
+const SEARCHES_AT_ONCE = 2;
+
+export const taggingService = defineService({
+  name: 'tagging',
+  actionPrefix: 'tag',
+  model,
+  start: (platform: Platform): Tagging => ({
+    sources: resourceSources(platform),
+    searches: new FairQueue(SEARCHES_AT_ONCE),
+    distinctTags: distinctTagsCache(),
+  }),
+  protocols: ['json', 'cbor'],
+  signatures: 'standard',
+  errors: {
+    internal: 'InternalServiceException',
+    unavailable: 'InternalServiceException',
+    unsupported: (what) => invalidParameter(`${what} is not supported yet.`),
+  },
+  tables: [],
+  resources: [],
+  operations: Object.values(operations),
+  content: 'none',
+  init: 'none',
+  jobs: () => ({}),
+  operatorOperations: () => [],
+});
