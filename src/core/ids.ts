@@ -106,3 +106,9 @@ export function parseKmsArn(text: string): KmsArn | undefined {
 
 /** The Region recorded for events that have none. It is also the clients' default unless `regions` is set. */
 export const HOME_REGION = assertDefined(parseRegion('us-east-1'), 'Region');
+
+/** Returns the prefix of all row ids of an account in a Region. */
+export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
+
+/** The account that a server creates at its first start. */
+export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'account');

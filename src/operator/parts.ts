@@ -7,7 +7,7 @@ import type { Journal } from '../platform/audit/contract.ts';
 import type { ClockGuard } from '../platform/database/clock-guard.ts';
 import type { JobRunner } from '../platform/database/job-runner.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
-import type { HsmStatus } from '../services/cloudhsm/operator/hsm-status.ts';
+import type { HsmStatus } from '../services/cloudhsm/index.ts';
 import type { EngineState } from './engine-watch.ts';
 
 export interface OperatorParts {

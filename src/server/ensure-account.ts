@@ -1,6 +1,6 @@
-import { type AccountId, rootArn } from '../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT, rootArn } from '../core/ids.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
-import { type Account, accountTable, FIRST_ACCOUNT, getAccount } from '../platform/auth/accounts.ts';
+import { type Account, accountTable, getAccount } from '../platform/auth/accounts.ts';
 import { ignoreConflict } from '../platform/database/conflict.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 

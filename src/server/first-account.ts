@@ -6,13 +6,13 @@
 
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Region, rootArn } from '../core/ids.ts';
+import { FIRST_ACCOUNT, type Region, rootArn } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import { credentialsSection } from '../operator/aws-files.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
 import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../platform/auth/access-keys.ts';
-import { FIRST_ACCOUNT, newAccount } from '../platform/auth/accounts.ts';
+import { newAccount } from '../platform/auth/accounts.ts';
 import { enforcementFrom } from '../platform/auth/enforcement.ts';
 import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';

@@ -2,15 +2,9 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import { systemClock } from '../../src/core/clock.ts';
-import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
+import { assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../src/core/ids.ts';
 import { accessKeyTable, newAccessKeyId } from '../../src/platform/auth/access-keys.ts';
-import {
-  FIRST_ACCOUNT,
-  getAccount,
-  listAccounts,
-  newAccount,
-  newAccountId,
-} from '../../src/platform/auth/accounts.ts';
+import { getAccount, listAccounts, newAccount, newAccountId } from '../../src/platform/auth/accounts.ts';
 import { SigV4Verifier } from '../../src/platform/auth/sigv4/verifier.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../../src/platform/database/rows.ts';

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
-import { FIRST_ACCOUNT } from '../../src/platform/auth/accounts.ts';
+import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { Directory } from '../../src/platform/auth/directory/directory.ts';
 import type { User } from '../../src/platform/auth/directory/entity.ts';
+import { buildService } from '../../src/platform/service/build.ts';
 import type { Iam } from '../../src/services/iam/iam.ts';
 import { iamService } from '../../src/services/iam/index.ts';
 import { openWorld } from './world.ts';
@@ -26,7 +27,8 @@ test('an IAM call does not act on a user who was created after it was authorised
   t.after(close);
   const directory = new Directory(rows);
   const operation =
-    iamService({ rows, directory } as unknown as Iam).operations.get('TagUser') ?? assert.fail();
+    buildService(iamService, { rows, directory } as unknown as Iam).operations.get('TagUser') ??
+    assert.fail();
   const account = FIRST_ACCOUNT;
   const call = {
     account,

@@ -125,7 +125,7 @@ test('paging through a long list does not rescan it for every page', async () =>
   do {
     const input = { Key: 'Name', PaginationToken };
     const call = { account: '000000000000', region: 'us-east-1', time: 0 } as unknown as Call;
-    const page = (await getTagValues?.run(input, call, null)) as GetTagValuesCommandOutput;
+    const page = (await getTagValues?.run(input, call, () => null)) as GetTagValuesCommandOutput;
     seen.push(...(page.TagValues ?? []));
     PaginationToken = page.PaginationToken ?? '';
   } while (PaginationToken !== '');

@@ -50,6 +50,14 @@ const rank = (path: string): number => order.findIndex((folder) => within(path, 
 
 const s3Rank = (path: string): number => s3Layers.findIndex((layer) => within(path, `services/s3/${layer}`));
 
+/**
+ * Commands import the shapes of operator operations directly, because an index loads its whole service. The replay of a
+ * restore repeats the steps of operations.
+ */
+const mayBypassIndex = (from: string, to: string): boolean =>
+  (within(from, 'cli/') && to.includes('/operator/')) ||
+  /^operator\/backup\/(?:replay|bucket-plan|objects-at-risk)/.test(from);
+
 /** Why the file may not import the specifier, or undefined when it may. Paths are relative to src/. */
 export const forbiddenImport = (from: string, specifier: string): string | undefined => {
   if (!specifier.startsWith('.')) return undefined;
@@ -61,6 +69,8 @@ export const forbiddenImport = (from: string, specifier: string): string | undef
   if (toRank === -1) return `${from} imports ${to}, which is in no folder of the layout`;
   if (toRank > fromRank) return `${from} imports ${to}: ${order[toRank]}/ comes after ${order[fromRank]}/`;
   if (fromRank === toRank && s3Rank(to) > s3Rank(from)) return `${from} imports ${to}, a higher layer of S3`;
+  if (fromRank !== toRank && /^services\/\w+\/(?!index\.ts)/.test(to) && !mayBypassIndex(from, to))
+    return `${from} imports ${to}: a service is imported only through its index.ts`;
   if (within(to, 'engine/') && fromRank !== toRank && !within(to, 'engine/protocol/')) {
     return `${from} imports ${to}: only engine/protocol/ may be imported from outside engine/`;
   }

@@ -32,18 +32,19 @@ test('run-time code imports Node and shipped dependencies only, types too', () =
   assert.deepEqual(problems, []);
 });
 
+/** Returns the files that a file imports statically, other than for types. */
+const loadedBy = (path: string): string[] =>
+  importsOf(
+    read(path)
+      .replace(/^import type [^;]*;/gm, '')
+      .replace(/\bimport\(/g, 'later('),
+  )
+    .filter((to) => to.startsWith('.'))
+    .map((to) => join(dirname(path), to));
+
 /** Modules that load each other cannot be loaded in both orders: which one is complete first depends on who asks. */
 test('there are no import cycles', () => {
-  const graph = new Map(
-    sourceFiles().map((path) => {
-      const loaded = importsOf(
-        read(path)
-          .replace(/^import type [^;]*;/gm, '')
-          .replace(/\bimport\(/g, 'later('),
-      );
-      return [path, loaded.filter((to) => to.startsWith('.')).map((to) => join(dirname(path), to))];
-    }),
-  );
+  const graph = new Map(sourceFiles().map((path) => [path, loadedBy(path)]));
   const done = new Set<string>();
   const circles: string[] = [];
   const visit = (path: string, trail: readonly string[]): void => {
@@ -54,6 +55,17 @@ test('there are no import cycles', () => {
   };
   for (const path of graph.keys()) visit(path, []);
   assert.deepEqual(circles, []);
+});
+
+test('commands start without loading a service, except to check an init file', () => {
+  const loaded = new Set(
+    sourceFiles().filter((path) => /^src\/(?:cli\/(?!init)|main|server\/serve)/.test(path)),
+  );
+  for (const path of loaded)
+    for (const next of loadedBy(path)) {
+      assert.doesNotMatch(next, /^src\/services\/.*index\.ts$/, `${path} loads ${next}`);
+      loaded.add(next);
+    }
 });
 
 test('the import order rule detects violations', () => {
@@ -72,6 +84,7 @@ test('the import order rule detects violations', () => {
     ['services/s3/content/x.ts', '../model/x.ts'],
     ['services/s3/model/x.ts', '../operation.ts'],
     ['services/s3/operations/x.ts', '../requests/x.ts'],
+    ['custody/x.ts', '../services/kms/keys.ts'],
     ['unknown/x.ts', '../core/ids.ts'],
   ] as const;
   for (const [from, specifier] of refused)

@@ -4,7 +4,7 @@ import { systemClock } from '../../core/clock.ts';
 import { printable } from '../../core/printable.ts';
 import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
 import type { BucketWarning } from '../../operator/backup/bucket-plan.ts';
-import { type Restored, restoreBackup } from '../../operator/backup/restore.ts';
+import type { Restored } from '../../operator/backup/restore.ts';
 import { EXIT_INCOMPLETE } from '../failure.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
@@ -38,6 +38,8 @@ export function registerRestore(backup: Command): void {
     )
     .action(async (folder: string, { data, journal, json }: Options) => {
       const line = progressLine();
+      // This loads the services, which the other commands do not need.
+      const { restoreBackup } = await import('../../operator/backup/restore.ts');
       const restored = await restoreBackup({
         backup: folder,
         data,

@@ -2,6 +2,7 @@
  * Finds what would stop an actor. Each remedy is applied to the facts and re-evaluated, so the rules confirm all
  * advice.
  */
+
 import { type Actor, actorsOf } from '../actors.ts';
 import { assumed, withBasis } from '../basis.ts';
 import { SEAL } from '../collect/names.ts';
@@ -16,7 +17,7 @@ import {
   TENANT,
 } from '../facts.ts';
 import { type Judged, judge, type Question, type Subject } from '../judge.ts';
-import { cell } from '../report/build.ts';
+import { cell } from '../report/cell.ts';
 import { joinWords, OPERATOR_AS_ONE } from '../report/party-names.ts';
 import { type ReadAccess, readAccessOf } from '../report/read-access.ts';
 import type { SubjectReport } from '../report/report.ts';

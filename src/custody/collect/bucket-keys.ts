@@ -6,7 +6,7 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { bucketsByAccount, getBucket, type StoredBucket } from '../../services/s3/model/rows.ts';
+import { bucketsByAccount, getBucket, type StoredBucket } from '../../services/s3/index.ts';
 import { enforced, withBasis } from '../basis.ts';
 import type { Fact } from '../facts.ts';
 import { FRONT, sseS3Name } from './names.ts';

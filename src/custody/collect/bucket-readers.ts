@@ -4,9 +4,8 @@ import { otherAccounts } from '../../platform/auth/other-accounts.ts';
 import { type PolicyDocument, parsePolicy } from '../../platform/auth/policy/document.ts';
 import { variablesIn } from '../../platform/auth/policy/pattern.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { isBlocked, policyReach } from '../../services/s3/model/buckets/public-access.ts';
-import { objectArn } from '../../services/s3/model/names.ts';
-import type { StoredBucket } from '../../services/s3/model/rows.ts';
+import type { StoredBucket } from '../../services/s3/index.ts';
+import { isBlocked, objectArn, policyReach } from '../../services/s3/index.ts';
 import { ANYBODY } from './names.ts';
 
 const READS = ['s3:GetObject', 's3:GetObjectVersion'];

@@ -5,14 +5,14 @@ import type { HsmState } from '../../hsm/protocol/values.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import type { Table } from '../../platform/database/table.ts';
-import { type BackupRecord, hsmBackupTable } from '../../services/cloudhsm/backup.ts';
-import { ageInHours, type ClusterRecord, clusterTable } from '../../services/cloudhsm/cluster.ts';
 import {
-  isConnected,
-  type KeyStoreRecord,
-  keyStoreRowId,
-  keyStoreTable,
-} from '../../services/kms/key-store.ts';
+  ageInHours,
+  type BackupRecord,
+  type ClusterRecord,
+  clusterTable,
+  hsmBackupTable,
+} from '../../services/cloudhsm/index.ts';
+import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../services/kms/index.ts';
 import type { Names } from './declared.ts';
 import type { HsmCluster, HsmFacts, HsmMaterialName, HsmMember, UnreachableClusters } from './hsm-facts.ts';
 import {

@@ -1,8 +1,7 @@
 /** Finds copies of key material on this server: in other keys, and through exports from HSMs. */
 import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { type Export, exportsOf } from '../../services/kms/export-receipts.ts';
-import { importsOf, sameMaterial } from '../../services/kms/lineage.ts';
+import { type Export, exportsOf, importsOf, sameMaterial } from '../../services/kms/index.ts';
 import { recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis } from '../facts.ts';
 import type { Subject } from '../judge.ts';

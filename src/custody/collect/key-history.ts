@@ -2,17 +2,20 @@
 
 import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
-import type { BackendName } from '../../services/kms/backend.ts';
-import { type ExportedKey, findExport } from '../../services/kms/export-receipts.ts';
-import { type KeyRecord, keyRowId, keyTable } from '../../services/kms/key.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
+import type { BackendName } from '../../services/kms/index.ts';
 import {
+  type ExportedKey,
+  findExport,
   type Holder,
   type HsmExportRecord,
+  type KeyRecord,
+  keyRowId,
+  keyTable,
   type LineageRecord,
   lineageOf,
-} from '../../services/kms/lineage.ts';
-import { s3RootTable } from '../../services/s3/envelope/s3-root.ts';
+} from '../../services/kms/index.ts';
+import { s3RootTable } from '../../services/s3/index.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
 import { clusterKeysName, customerKeysName, hsmKeyName, s3RootName, sseCName, sseS3Name } from './names.ts';
 

@@ -3,10 +3,9 @@
  * role. An account's credentials count as one, because its administrators can act as any of its principals. A key that
  * is disabled or pending deletion counts as usable, because such a credential can re-enable it.
  */
-import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
-import type { AccountsWithAccess } from '../../services/kms/accounts-with-access.ts';
-import { isToBeDeleted } from '../../services/kms/key.ts';
-import { isPermanent, isUsableMaterial } from '../../services/kms/rules/imported-material.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
+import type { AccountsWithAccess } from '../../services/kms/index.ts';
+import { isPermanent, isToBeDeleted, isUsableMaterial } from '../../services/kms/index.ts';
 import { enforced, withBasis } from '../basis.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import type { ClusterWithMaterial } from './hsm.ts';

@@ -1,5 +1,5 @@
 /** Facts about the origin of key material, and where it is or was stored. */
-import type { LineageRecord } from '../../services/kms/lineage.ts';
+import type { LineageRecord } from '../../services/kms/index.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactOf, FactWithoutBasis } from '../facts.ts';
 import type { HsmExport } from './copies.ts';

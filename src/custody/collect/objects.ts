@@ -3,15 +3,18 @@
 import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { lineageOf } from '../../services/kms/lineage.ts';
-import { bucketTable, getBucket, getObject, type ObjectRow } from '../../services/s3/model/rows.ts';
+import { lineageOf } from '../../services/kms/index.ts';
 import {
+  bucketTable,
   contentTables,
+  getBucket,
+  getObject,
   isMarker,
+  type ObjectRow,
   type StoredVersion,
   versionsOf,
   versionTable,
-} from '../../services/s3/model/versions/version-rows.ts';
+} from '../../services/s3/index.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import type { KeyName } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';

@@ -1,9 +1,8 @@
 /** One subject's part of the report. */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { sameMaterial } from '../../services/kms/lineage.ts';
+import { sameMaterial } from '../../services/kms/index.ts';
 import { type Actor, UNDECLARED_LAW } from '../actors.ts';
-import { cellText, fullText, isUnknown, type Verdict } from '../answers.ts';
 import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { HsmFacts } from '../collect/hsm-facts.ts';
@@ -12,14 +11,15 @@ import { clusterState, keyStateNow } from '../collect/key-use.ts';
 import { type Figure, hsmCosts, keyCosts } from '../cost/cost.ts';
 import { type Facts, factsOfKind } from '../facts.ts';
 import type { Subject } from '../judge.ts';
-import { type Cell, custodyTable, exposuresOfSubject, type Table } from '../table.ts';
+import { custodyTable, exposuresOfSubject, type Table } from '../table.ts';
 import { verdictGroupOf } from '../verdict-group.ts';
 import { declareLaw } from './assumptions.ts';
+import { cell } from './cell.ts';
 import { exposuresOf } from './exposure.ts';
 import type { FoundSubject } from './found-subject.ts';
 import { notesOf } from './notes.ts';
 import { type Group, withExposures } from './packed.ts';
-import type { ArrangementName, CellReport, LineageReport, SubjectReport, VerdictReport } from './report.ts';
+import type { ArrangementName, LineageReport, SubjectReport } from './report.ts';
 import { weakestFirst } from './verdict-order.ts';
 
 export interface BuildParts {
@@ -80,33 +80,6 @@ const rowsOf = ({ rows }: Table): Group['rows'] =>
 
 const lawHint = ({ parties }: Actor): string =>
   `includes every party with no declared jurisdiction. To get a more exact answer, declare it for each: ${declareLaw(parties[0] ?? '')}`;
-
-/** Converts a table cell to its form in the report, from which the HTML and terminal output are rendered. */
-export const cell = ({ now, fromNextStart }: Cell, actor: Actor): CellReport => ({
-  ...verdict(now, actor),
-  ...(fromNextStart && { fromNextStart: verdict(fromNextStart, actor) }),
-});
-
-const verdict = (given: Verdict, actor: Actor): VerdictReport => ({
-  text: cellText(given, actor),
-  answer: given.answer,
-  ways: 'ways' in given ? given.ways.filter((way) => !isUnknown(way)) : [],
-  inFull: fullText(given),
-  ...(given.answer === 'not known' || ('ways' in given && given.ways.some(isUnknown))
-    ? { notKnown: true as const }
-    : {}),
-  ...leastDetection(given),
-});
-
-const detectionOrder = ['nobody', "the operator's log only", 'the tenant independently'] as const;
-
-/** Returns who would notice the least noticeable way. Ways that need the tenant are skipped, since it takes part. */
-function leastDetection(given: Verdict): Pick<VerdictReport, 'seenBy'> {
-  const ways = 'ways' in given ? given.ways : [];
-  const unaware = ways.filter(({ needs }) => needs.every(({ letter }) => letter !== 'T'));
-  const seenBy = detectionOrder.find((sight) => unaware.some((way) => way.seenBy === sight));
-  return seenBy === undefined ? {} : { seenBy };
-}
 
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);

@@ -1,7 +1,7 @@
 /** The result of looking up a subject by name. */
 
 import type { AccountId } from '../../core/ids.ts';
-import type { ClusterRecord } from '../../services/cloudhsm/cluster.ts';
+import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
 import type { Question } from '../collect/collector.ts';
 import type { ObjectsUnder } from '../collect/objects.ts';
 

@@ -2,9 +2,8 @@
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { type ClusterRecord, clusterTable } from '../../services/cloudhsm/cluster.ts';
-import { clusterIdIn } from '../../services/cloudhsm/ids.ts';
-import { type ExportedKey, exportedKeysOf } from '../../services/kms/export-receipts.ts';
+import { type ClusterRecord, clusterIdIn, clusterTable } from '../../services/cloudhsm/index.ts';
+import { type ExportedKey, exportedKeysOf } from '../../services/kms/index.ts';
 import { clusterKeysHistory, hsmKeyHistory, hsmKeySubject } from '../collect/key-history.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 

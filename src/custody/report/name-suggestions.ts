@@ -3,9 +3,9 @@
 import { nearest } from '../../core/did-you-mean.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { clusterTable } from '../../services/cloudhsm/cluster.ts';
-import { aliasTable } from '../../services/kms/aliases.ts';
-import { bucketTable } from '../../services/s3/model/rows.ts';
+import { clusterTable } from '../../services/cloudhsm/index.ts';
+import { aliasTable } from '../../services/kms/index.ts';
+import { bucketTable } from '../../services/s3/index.ts';
 import { joinWords } from './party-names.ts';
 
 const SHOWN = 5;

@@ -1,6 +1,5 @@
 /** Notes beside the table of a subject: why an answer is not known, and what to do. */
-import { arnOf, type KeyRecord } from '../../services/kms/key.ts';
-import { relatedArns } from '../../services/kms/related-keys.ts';
+import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';

@@ -4,7 +4,7 @@ import { keyArn } from '../../core/ids.ts';
 import type { TableName } from '../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
-import { keyRowId, keyTable } from '../../services/kms/key.ts';
+import { keyRowId, keyTable } from '../../services/kms/index.ts';
 import type { KeyName } from '../collect/key-history.ts';
 import { bucketName, sseS3Name } from '../collect/names.ts';
 import { encryptedTypes } from './resource-subjects.ts';

@@ -1,4 +1,5 @@
 /** The entry point of the custody report on a running server. */
+
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Journal } from '../../platform/audit/contract.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
@@ -21,7 +22,8 @@ import { judge, type Question, questions } from '../judge.ts';
 import { factsWhileStopped } from '../stopped-server.ts';
 import { verdictsOf } from '../table.ts';
 import { assumptionsOf } from './assumptions.ts';
-import { type BuildParts, cell as cellReport, subjectReport } from './build.ts';
+import { type BuildParts, subjectReport } from './build.ts';
+import { cell as cellReport } from './cell.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { transferredKeySubjects } from './hsm-subjects.ts';
 import type { Group } from './packed.ts';

@@ -10,12 +10,8 @@ import {
 } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { aliasesByKey, aliasTable } from '../../services/kms/aliases.ts';
-import { keyTable } from '../../services/kms/key.ts';
-import { lineageIds } from '../../services/kms/lineage.ts';
-import { regionsOf } from '../../services/kms/related-keys.ts';
-import { isBucketName, isKey } from '../../services/s3/model/names.ts';
-import { bucketTable } from '../../services/s3/model/rows.ts';
+import { aliasesByKey, aliasTable, keyTable, lineageIds, regionsOf } from '../../services/kms/index.ts';
+import { bucketTable, isBucketName, isKey } from '../../services/s3/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { bucketName, customerKeysName, objectName } from '../collect/names.ts';

@@ -7,6 +7,7 @@
  * may be sent again after a lost reply: nothing takes effect until the front stores the result.
  */
 
+import { CodedError } from '../../core/errors.ts';
 import { bytes, type FieldType, flag, list, optional, secret, struct, text, u8, u32, u64 } from './codec.ts';
 
 const empty = struct({});

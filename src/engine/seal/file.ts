@@ -14,6 +14,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { CodedError } from '../../core/errors.ts';
 import { encodeSeal, parseSeal, ROOT_KEY_SIZE, SEAL_FILE_SIZE } from './format.ts';
 
 /**

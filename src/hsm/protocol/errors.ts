@@ -16,6 +16,7 @@
  * - `full`: the disk is full or a quota is reached.
  * - `tampered`: stored data was altered.
  */
+import { CodedError } from '../../core/errors.ts';
 export const hsmErrorCodes = [
   'state',
   'not-allowed',

@@ -3,8 +3,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HSM_BACKUPS_FOLDER, hsmBackupsPath } from '../../hsm-host/files.ts';
 import { syncFolder } from '../../platform/database/durable-file.ts';
-import type { BackupRecord as HsmBackup } from '../../services/cloudhsm/backup.ts';
-import type { MadeBackups } from '../../services/cloudhsm/operator/cluster-backups.ts';
+import type { BackupRecord as HsmBackup, MadeBackups } from '../../services/cloudhsm/index.ts';
 import { type Copied, copyHashed } from './copy-file.ts';
 import type { BackupFile } from './manifest.ts';
 

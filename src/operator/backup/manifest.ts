@@ -1,6 +1,6 @@
 /** The manifest of a backup: docs/formats/backup.md, "Manifest". */
 import { canonicalJson } from '../../core/canonical-json.ts';
-import type { SavedCluster } from '../../services/cloudhsm/operator/cluster-backups.ts';
+import type { SavedCluster } from '../../services/cloudhsm/index.ts';
 import { BackupError, damagedBackup } from './errors.ts';
 
 export const MANIFEST_FILE = 'manifest.json';

@@ -9,7 +9,7 @@ import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
-import type { SavedCluster } from '../../services/cloudhsm/operator/cluster-backups.ts';
+import type { SavedCluster } from '../../services/cloudhsm/index.ts';
 import type { Manifest } from './manifest.ts';
 
 export interface BackupRecord {

@@ -7,10 +7,8 @@ import { join } from 'node:path';
 import type { Clock } from '../../core/clock.ts';
 import { hasHsmStore, hsmBackupsPath } from '../../hsm-host/files.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
-import { Backups } from '../../services/cloudhsm/backups.ts';
-import { restoreHsms } from '../../services/cloudhsm/cluster/restore-hsms.ts';
-import { Clusters } from '../../services/cloudhsm/clusters.ts';
-import type { ClusterTimers } from '../../services/cloudhsm/timers.ts';
+import type { ClusterTimers } from '../../services/cloudhsm/index.ts';
+import { Backups, Clusters, restoreHsms } from '../../services/cloudhsm/index.ts';
 
 export interface RestoreClustersParts {
   readonly rows: Rows;

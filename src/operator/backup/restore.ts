@@ -13,7 +13,7 @@ import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { openDataFolder } from '../../platform/database/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../platform/database/durable-file.ts';
 import { openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
-import { bucketTable } from '../../services/s3/model/rows.ts';
+import { bucketTable } from '../../services/s3/index.ts';
 import { JOURNAL_FOLDER, journalPath, nodePath, storePath } from '../data-files.ts';
 import { type BucketWarning, planBuckets } from './bucket-plan.ts';
 import { type CheckedBackup, checkBackup, checkFile } from './check.ts';

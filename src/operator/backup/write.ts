@@ -14,7 +14,7 @@ import { isExpired, readRetentionStart } from '../../platform/audit/journal/rete
 import type { Store } from '../../platform/database/contract.ts';
 import { syncFile, syncFolder } from '../../platform/database/durable-file.ts';
 import { inspectStore } from '../../platform/database/sqlite/inspect.ts';
-import type { ClusterBackups } from '../../services/cloudhsm/operator/cluster-backups.ts';
+import type { ClusterBackups } from '../../services/cloudhsm/index.ts';
 import { JOURNAL_FOLDER } from '../data-files.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 import { decodeState } from '../domain-keys/state-row.ts';

@@ -1,5 +1,6 @@
 /** Errors that make the domain state unusable. Each message includes advice for the operator. */
 
+import { CodedError } from '../../core/errors.ts';
 import type { EngineError } from '../../engine/protocol/messages.ts';
 
 /**

@@ -5,8 +5,14 @@
 
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
-import { type AccountId, assertDefined, parseAccountId, parseRegion, type Region } from '../../core/ids.ts';
-import { FIRST_ACCOUNT } from '../../platform/auth/accounts.ts';
+import {
+  type AccountId,
+  assertDefined,
+  FIRST_ACCOUNT,
+  parseAccountId,
+  parseRegion,
+  type Region,
+} from '../../core/ids.ts';
 import { InitCalls, type InitCallsParts } from '../../platform/service/init/calls.ts';
 import type { InitHistory } from '../../platform/service/init/history.ts';
 import { InitError } from './error.ts';

@@ -11,7 +11,7 @@ import {
   text,
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
-import { savedClusterShape, shownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
+import { savedClusterShape, shownSavedCluster } from '../../services/cloudhsm/index.ts';
 import { type BackupRecord, getBackup } from '../backup/record.ts';
 import type { BackupProgress } from '../backup/write.ts';
 import type { BackupOperationParts } from './create-backup.ts';

@@ -14,7 +14,7 @@ import {
   text,
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
-import { hsmStatusMembers } from '../../services/cloudhsm/operator/hsm-status.ts';
+import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
 import type { OperatorParts } from '../parts.ts';
 
 export type Status = ValueOf<typeof output>;

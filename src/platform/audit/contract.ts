@@ -6,6 +6,7 @@
  * CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
  */
 import type { Caller, KeyUse, Refusal } from '../../core/call.ts';
+import { CodedError } from '../../core/errors.ts';
 import type { JsonObject } from '../../core/json.ts';
 
 export interface EncodedEvent {

@@ -6,12 +6,11 @@
 import { randomInt } from 'node:crypto';
 import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
-import { type AccountId, PARTITION, rootArn } from '../../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT, PARTITION, rootArn } from '../../core/ids.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { RowsChange, Stored } from '../database/rows-contract.ts';
 import { defineTable, joinChanges } from '../database/table.ts';
-import { FIRST_ACCOUNT } from './accounts.ts';
 import type { Directory } from './directory/directory.ts';
 import { entityArn, type User } from './directory/entity.ts';
 

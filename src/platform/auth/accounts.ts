@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import type { Clock } from '../../core/clock.ts';
-import { type AccountId, assertDefined, parseAccountId } from '../../core/ids.ts';
+import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../core/ids.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { scanAll } from '../database/scan-all.ts';
@@ -29,9 +29,6 @@ export const accountTable = defineTable<Account>({
   token: 'none',
   files: 'none',
 });
-
-/** The account that a server creates at its first start. */
-export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'account');
 
 const IDS = 10 ** 12;
 

@@ -6,6 +6,7 @@
  * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id begins with the
  * prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in byte order.
  */
+import { CodedError } from '../../core/errors.ts';
 
 /** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
 export type TableName = string;

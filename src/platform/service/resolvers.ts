@@ -2,7 +2,7 @@
 // Without `NoInfer` in the return types, TypeScript would infer the parameters of `run` too early.
 
 import type { Target } from '../../core/call.ts';
-import { accountRegionPrefix } from '../../services/cloudhsm/cluster.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { Fields } from '../api/services.ts';
 import type { AnyTags, TagFacts } from '../auth/tag-conditions.ts';
 import { tagCondition, tagKeys } from '../auth/tag-conditions.ts';

@@ -1,8 +1,7 @@
 /** Resource types. Authorisation, the tagging API and the custody report find a service's resources through them. */
 
 import type { AccountRegion } from '../../core/ids.ts';
-import { parseAccountId, parseRegion } from '../../core/ids.ts';
-import { accountRegionPrefix } from '../../services/cloudhsm/cluster.ts';
+import { accountRegionPrefix, parseAccountId, parseRegion } from '../../core/ids.ts';
 import type { AnyTags } from '../auth/tag-conditions.ts';
 import { isId } from '../database/check.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';

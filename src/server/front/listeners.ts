@@ -22,7 +22,7 @@ import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
 import { DiskSpaceMonitor } from '../../platform/database/disk-space.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
-import { hsmStatus } from '../../services/cloudhsm/operator/hsm-status.ts';
+import { hsmStatus } from '../../services/cloudhsm/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import { ensureAccount } from '../ensure-account.ts';
 import { prepareClients } from '../first-account.ts';

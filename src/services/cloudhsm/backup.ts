@@ -4,11 +4,12 @@
  */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { BackupState, ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable } from '../../platform/database/table.ts';
-import { accountRegionPrefix, type ClusterRecord, type Initialization } from './cluster.ts';
+import type { ClusterRecord, Initialization } from './cluster.ts';
 
 export interface BackupContent {
   readonly size: number;

@@ -1,10 +1,10 @@
 /** Reads backups from the database. */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { backupRowId, hsmBackupTable, type StoredBackup } from './backup.ts';
-import { accountRegionPrefix } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
 
 /** Looks up backup rows within one account and Region. */

@@ -4,6 +4,7 @@
  */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Bootstrap } from '../../hsm/protocol/host-messages.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
@@ -93,9 +94,6 @@ export const clusterTable = defineTable<ClusterRecord>({
   files: 'none',
 });
 export type StoredCluster = Stored<ClusterRecord>;
-
-/** Returns the prefix shared by the row ids of an account's clusters and backups in one Region. */
-export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
 
 /** Addresses that HSMs listen on. */
 export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({

@@ -1,10 +1,11 @@
 /** Reads clusters from the database, and counts them for the limits of an account. */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
-import { accountRegionPrefix, clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
+import { clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
 
 /**

@@ -37,3 +37,18 @@ export const cloudHsmService = defineService({
     addExportReceipt(started),
   ],
 });
+
+// What other folders may use.
+
+export { type BackupRecord, hsmBackupTable } from './backup.ts';
+export { Backups } from './backups.ts';
+export type { CloudHsm } from './cloudhsm.ts';
+export { recordExports } from './cluster/exports.ts';
+export { restoreHsms } from './cluster/restore-hsms.ts';
+export { ageInHours, type ClusterRecord, clusterTable } from './cluster.ts';
+export { Clusters } from './clusters.ts';
+export { clusterIdIn } from './ids.ts';
+export { ClusterBackups, type MadeBackups, type SavedCluster } from './operator/cluster-backups.ts';
+export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
+export { savedClusterShape, shownSavedCluster } from './operator/saved-clusters.ts';
+export type { ClusterTimers } from './timers.ts';

@@ -34,3 +34,10 @@ export const iamService = defineService({
   jobs: () => ({}),
   operatorOperations: () => [],
 });
+
+// What other folders may use.
+
+export { globalTagKey } from './conditions.ts';
+export { providerArn } from './operations/oidc-providers.ts';
+export { policiesOf } from './operations/simulation.ts';
+export { requireValidTags } from './rules.ts';

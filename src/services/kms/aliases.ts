@@ -4,11 +4,11 @@
  */
 
 import type { AccountRegion, AliasName, KeyId } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineIndex, defineTable, joinChanges } from '../../platform/database/table.ts';
-import { accountRegionPrefix } from './key.ts';
 
 export interface AliasRecord {
   readonly name: AliasName;

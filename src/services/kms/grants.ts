@@ -5,6 +5,7 @@
  */
 
 import type { AccountId, AccountRegion, KeyId, Region } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import { cacheKeyOf, LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { GrantConstraints, GrantOperation } from '../../core/shapes/kms.ts';
@@ -13,7 +14,7 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineIndex, defineTable, joinChanges } from '../../platform/database/table.ts';
 import { putKey } from './change.ts';
 import { limitExceeded } from './errors.ts';
-import { accountRegionPrefix, arnOf, type KeyRecord } from './key.ts';
+import { arnOf, type KeyRecord } from './key.ts';
 import type { StoredKey } from './kms.ts';
 
 export interface GrantRecord {

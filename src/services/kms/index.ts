@@ -61,3 +61,36 @@ export const kmsService = defineService({
     findAliases(kms),
   ],
 });
+
+// What other folders may use.
+
+export { type AccountsWithAccess, accountsWithAccess } from './accounts-with-access.ts';
+export { aliasesByKey, aliasTable } from './aliases.ts';
+export type { BackendName } from './backend.ts';
+export {
+  type Export,
+  type ExportedKey,
+  type ExportReceipt,
+  exportedKeysOf,
+  exportsOf,
+  findExport,
+  recordExport,
+  recordExportReceipt,
+  recordUnwrapped,
+} from './export-receipts.ts';
+export { Grants } from './grants.ts';
+export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
+export { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from './key-store.ts';
+export { KeyStores } from './key-stores.ts';
+export {
+  type Holder,
+  type HsmExportRecord,
+  importsOf,
+  type LineageRecord,
+  lineageIds,
+  lineageOf,
+  sameMaterial,
+} from './lineage.ts';
+export { regionsOf, relatedArns } from './related-keys.ts';
+export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
+export { DESTROY, ERASE, EXPIRE } from './start.ts';

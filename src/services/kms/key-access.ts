@@ -8,7 +8,7 @@ import { type Caller, callerByArn } from '../../platform/auth/policy/caller.ts';
 import { type PolicyDocument, PolicyError, parsePolicy } from '../../platform/auth/policy/document.ts';
 import { type ApplyingDocuments, possibleAccess } from '../../platform/auth/policy/possible-access.ts';
 import { principalName } from '../../platform/auth/policy/principal.ts';
-import { policiesOf } from '../iam/operations/simulation.ts';
+import { policiesOf } from '../iam/index.ts';
 import type { GrantRecord, Grants } from './grants.ts';
 import { arnOf, type KeyRecord } from './key.ts';
 

@@ -8,11 +8,12 @@
  */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import { LruCache, MIB, smallValue } from '../../core/lru-cache.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { limitExceeded } from './errors.ts';
-import { accountRegionPrefix, keyTable } from './key.ts';
+import { keyTable } from './key.ts';
 
 interface Count {
   readonly asOf: number;

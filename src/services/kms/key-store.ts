@@ -4,12 +4,11 @@
  */
 
 import { createHash, randomUUID } from 'node:crypto';
-import { type AccountRegion, PARTITION } from '../../core/ids.ts';
+import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../core/ids.ts';
 import type { ConnectionErrorCodeType, ConnectionStateType } from '../../core/shapes/kms.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
-import { accountRegionPrefix } from './key.ts';
 
 /** The crypto user that Lockholm logs in as. It is reserved for Lockholm. */
 export const KMS_USER = 'kmsuser';

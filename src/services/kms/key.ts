@@ -6,6 +6,7 @@
 import {
   type AccountId,
   type AccountRegion,
+  accountRegionPrefix,
   type KeyId,
   keyArn,
   type MaterialId,
@@ -127,8 +128,6 @@ export const keyTable = defineTable<KeyRecord>({
 export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
   state === 'PendingDeletion' || state === 'PendingReplicaDeletion';
 
-/** Returns the prefix of all row ids of an account in a Region. */
-export const accountRegionPrefix = ({ account, region }: AccountRegion): string => `${account}/${region}/`;
 /** Returns the table and id of a key's row. */
 export const keyRowId = (accountRegion: AccountRegion, id: KeyId): string =>
   accountRegionPrefix(accountRegion) + id;

@@ -4,6 +4,7 @@ import { deniedOrMissing } from '../../core/errors.ts';
 import {
   type AccountRegion,
   type AliasName,
+  accountRegionPrefix,
   aliasArn,
   type KeyId,
   keyArn,
@@ -17,7 +18,7 @@ import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { invalidArn, notFound } from './errors.ts';
-import { accountRegionPrefix, keyRowId, keyTable } from './key.ts';
+import { keyRowId, keyTable } from './key.ts';
 import type { StoredKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { KmsCall, StoredKey } from './kms.ts';

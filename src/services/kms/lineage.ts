@@ -11,11 +11,12 @@
  */
 
 import type { AccountId } from '../../core/ids.ts';
+import { accountRegionPrefix } from '../../core/ids.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import type { ErasureReceipt } from './backend.ts';
-import { accountRegionPrefix, type KeyRecord } from './key.ts';
+import type { KeyRecord } from './key.ts';
 import type { StoredKey } from './kms.ts';
 
 /**

@@ -4,7 +4,7 @@
  * row.
  */
 
-import { assertDefined } from '../../core/ids.ts';
+import { accountRegionPrefix, assertDefined } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { encodeName, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
@@ -13,14 +13,7 @@ import { defineTable } from '../../platform/database/table.ts';
 import type { HsmMaterial, MaterialHandle } from './backend.ts';
 import { materialBinding } from './backends/engine.ts';
 import { invalidState } from './errors.ts';
-import {
-  accountRegionPrefix,
-  arnOf,
-  currentMaterial,
-  type KeyRecord,
-  type KeyStorePlacement,
-  keyTable,
-} from './key.ts';
+import { arnOf, currentMaterial, type KeyRecord, type KeyStorePlacement, keyTable } from './key.ts';
 
 export interface MaterialRow {
   /** Base64. */

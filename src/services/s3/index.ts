@@ -51,3 +51,24 @@ export const s3Service = defineService({
     describeStorageCheck(check),
   ],
 });
+
+// What other folders may use.
+
+export { s3RootTable } from './envelope/s3-root.ts';
+export { isBlocked, policyReach } from './model/buckets/public-access.ts';
+export { isBucketName, isKey, objectArn } from './model/names.ts';
+export {
+  bucketsByAccount,
+  bucketTable,
+  getBucket,
+  getObject,
+  type ObjectRow,
+  type StoredBucket,
+} from './model/rows.ts';
+export {
+  contentTables,
+  isMarker,
+  type StoredVersion,
+  versionsOf,
+  versionTable,
+} from './model/versions/version-rows.ts';

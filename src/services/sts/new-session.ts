@@ -7,7 +7,7 @@ import { checkingPolicy } from '../../platform/auth/directory/errors.ts';
 import { requireAttachablePolicy } from '../../platform/auth/directory/policy-reference.ts';
 import { parsePolicy } from '../../platform/auth/policy/document.ts';
 import { encodeSession, MAX_TOKEN, newSession, padSession } from '../../platform/auth/session.ts';
-import { requireValidTags } from '../iam/rules.ts';
+import { requireValidTags } from '../iam/index.ts';
 import { invalid, invalidParameter, packedPolicyTooLarge } from './errors.ts';
 import type { Sts } from './sts.ts';
 

@@ -9,7 +9,7 @@ import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, accountInArn, parseAccountId, type Region } from '../../core/ids.ts';
 import type { Authenticated } from '../../platform/auth/authenticator.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
-import { providerArn } from '../iam/operations/oidc-providers.ts';
+import { providerArn } from '../iam/index.ts';
 import { invalidToken } from './errors.ts';
 import { IssuerKeys } from './issuer-keys.ts';
 

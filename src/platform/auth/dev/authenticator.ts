@@ -2,13 +2,13 @@
  * Authentication for `--dev`: any signature is accepted, and the access key id alone identifies the caller. Policies,
  * the expiry of sessions and presigned URLs, and payload hashes are still enforced.
  */
+
 import type { Caller, Signature } from '../../../core/call.ts';
 import type { Clock } from '../../../core/clock.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
-import { type AccountId, parseAccountId, rootArn } from '../../../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT, parseAccountId, rootArn } from '../../../core/ids.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { accessKeyTable, callerOf } from '../access-keys.ts';
-import { FIRST_ACCOUNT } from '../accounts.ts';
 import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
 import { decodeSession, isSessionLive, type SessionKeys, sessionCaller } from '../session.ts';

@@ -9,7 +9,7 @@ import { readReceipt } from '../../../hsm/protocol/receipts.ts';
 import type { HsmState } from '../../../hsm/protocol/values.ts';
 import type { HostReply } from '../../../hsm-host/client.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { type Export, recordExport, recordUnwrapped } from '../../kms/export-receipts.ts';
+import { type Export, recordExport, recordUnwrapped } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, putCluster, putHsm, type StoredCluster } from '../cluster.ts';
 import { eventOf } from './progress.ts';

@@ -15,7 +15,7 @@ import {
   text,
   type ValueOf,
 } from '../../../platform/service/operator/shapes.ts';
-import { type ExportReceipt, recordExportReceipt } from '../../kms/export-receipts.ts';
+import { type ExportReceipt, recordExportReceipt } from '../../kms/index.ts';
 import type { ClusterRecord } from '../cluster.ts';
 import type { Clusters } from '../clusters.ts';
 

@@ -4,11 +4,12 @@
  */
 
 import type { AccountRegion } from '../../../core/ids.ts';
+import { accountRegionPrefix } from '../../../core/ids.ts';
 import { errorOrigin, type Log } from '../../../engine/protocol/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { accountRegionPrefix, keyTable } from '../../kms/key.ts';
-import type { KeyStores } from '../../kms/key-stores.ts';
+import type { KeyStores } from '../../kms/index.ts';
+import { keyTable } from '../../kms/index.ts';
 import { type BackupRecord, hsmBackupTable } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';

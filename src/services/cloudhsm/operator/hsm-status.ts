@@ -2,8 +2,7 @@
 
 import { addressText } from '../../../hsm/client/address.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
-import type { KeyStoreRecord } from '../../kms/key-store.ts';
-import type { KeyStores } from '../../kms/key-stores.ts';
+import type { KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { clusterState, isUsable } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';

@@ -1,7 +1,6 @@
 import { custom } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import {
-  type CiphertextSource,
   findCiphertextSource,
   requireMaterial,
   requireUsableKey,

@@ -4,7 +4,7 @@ import type { AliasRecord } from '../aliases.ts';
 import { custom } from '../handler.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import { listingIn, page } from '../responses/paging.ts';
-import { type FoundKey, findKey, requireFound } from '../rules/find-key.ts';
+import { findKey, requireFound } from '../rules/find-key.ts';
 import { predefinedAliases } from '../rules/managed-services.ts';
 
 type Listed = Pick<AliasRecord, 'name'> & Partial<AliasRecord>;

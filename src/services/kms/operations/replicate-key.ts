@@ -35,7 +35,7 @@ export const replicateKey = custom('ReplicateKey', {
     'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck',
     'kms:ReplicaRegion': 'ReplicaRegion',
   },
-  async find(input, call, kms) {
+  async find(input, call, kms): Promise<Replication> {
     const primary = await findKey(input.KeyId, 'id-or-arn', call, kms);
     const region = requireServed(input.ReplicaRegion, kms);
     const key = primary.key?.value;

@@ -23,7 +23,7 @@ interface Found {
 export const retireGrant = custom('RetireGrant', {
   readOnly: false,
   audit: ['KeyId', 'GrantId', 'DryRun'],
-  async find({ GrantToken: token, KeyId: arn, GrantId: id }, call, kms) {
+  async find({ GrantToken: token, KeyId: arn, GrantId: id }, call, kms): Promise<Found> {
     if (token === undefined ? arn === undefined || id === undefined : arn !== undefined || id !== undefined)
       throw validationError('Specify either GrantToken, or both KeyId and GrantId.');
     const name = token === undefined ? parseGrantName(arn ?? '', id ?? '') : parseGrantToken(token);

@@ -22,7 +22,7 @@ export const updatePrimaryRegion = custom('UpdatePrimaryRegion', {
   readOnly: false,
   audit: ['KeyId', 'PrimaryRegion'],
   conditions: { 'kms:PrimaryRegion': 'PrimaryRegion' },
-  async find(input, call, kms) {
+  async find(input, call, kms): Promise<Update> {
     const primary = await findKey(input.KeyId, 'id-or-arn', call, kms);
     const region = parseRegion(input.PrimaryRegion);
     const key = primary.key?.value;

@@ -1,10 +1,10 @@
 /** Finds the key that an operator names, who belongs to no account: by id, ARN, alias or the alias's ARN. */
 
 import { ServiceError } from '../../../core/errors.ts';
-import { aliasArn } from '../../../core/ids.ts';
+import { accountRegionPrefix, aliasArn } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { aliasTable } from '../aliases.ts';
-import { accountRegionPrefix, arnOf, type KeyRecord, keyTable } from '../key.ts';
+import { arnOf, type KeyRecord, keyTable } from '../key.ts';
 import type { Kms, StoredKey } from '../kms.ts';
 
 /**

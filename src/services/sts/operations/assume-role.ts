@@ -4,7 +4,7 @@ import type { AssumeRoleRequest, Tag } from '../../../core/shapes/sts.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
-import { globalTagKey } from '../../iam/conditions.ts';
+import { globalTagKey } from '../../iam/index.ts';
 import { cannotCall, invalid, invalidParameter, refuseMfa } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
 import type { StsCall } from '../sts.ts';
