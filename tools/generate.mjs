@@ -15,7 +15,8 @@ const generators = (root) =>
   readdirSync(join(root, 'tools')).filter((name) => /^generate-.*\.ts$/.test(name));
 
 export const generate = async (root = inRoot()) => {
-  for (const name of generators(root)) {
+  // The other generators import the services, which import their shapes.
+  for (const name of new Set(['generate-shapes.ts', ...generators(root)])) {
     const { code, output } = await run(pinnedNode, [join(root, 'tools', name)], { capture: true });
     if (code !== 0) throw new Failure(`tools/${name} failed:\n${output}`);
   }

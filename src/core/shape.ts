@@ -34,11 +34,13 @@ export interface NumberShape extends Bounds {
 export interface ListShape extends Bounds {
   readonly type: 'list';
   readonly member: Shape;
+  readonly sensitive?: boolean;
 }
 export interface MapShape extends Bounds {
   readonly type: 'map';
   readonly key: Shape;
   readonly value: Shape;
+  readonly sensitive?: boolean;
 }
 export interface StructureShape {
   readonly type: 'structure';

@@ -21,6 +21,9 @@ import { HsmUser, SUBNETS, ZONES } from '../support/cloudhsm.ts';
 import { validValue } from '../support/valid-input.ts';
 
 export interface Sample {
+  readonly operation?: string;
+  /** Absent for S3. */
+  readonly input?: Members;
   /** An action that the request must be authorised for. */
   readonly action: string;
   send(options: S3Options): Promise<S3Reply>;
@@ -28,6 +31,8 @@ export interface Sample {
 
 export const ACCOUNT = '000000000000';
 export const IAM = `arn:aws:iam::${ACCOUNT}`;
+/** The value of sensitive members. */
+export const SECRET = 'NeverInTheJournal1';
 export const Tags = [{ Key: 'env', Value: 'prod' }];
 export const ALLOW_ALL = { Effect: 'Allow', Action: '*', Resource: '*' };
 
@@ -45,7 +50,7 @@ interface Api {
   readonly actions?: Readonly<Record<string, readonly string[]>>;
 }
 
-function inputOf({ model, members }: Api, name: string, variant: Members = {}): Members {
+export function inputOf({ model, members }: Api, name: string, variant: Members = {}): Members {
   const { required = [], members: shapes = {} } = model[name]?.input ?? {};
   const given = { ...members, ...variant };
   return Object.fromEntries(
@@ -56,10 +61,12 @@ function inputOf({ model, members }: Api, name: string, variant: Members = {}): 
   );
 }
 
-const samplesOf = (call: AnyCall, api: Api): Sample[] =>
+export const samplesOf = (call: AnyCall, api: Api): Sample[] =>
   [...api.built].flatMap((name) =>
     (api.actions?.[name] ?? [name]).flatMap((action) =>
       (api.variants?.[name] ?? [{}]).map((variant) => ({
+        operation: name,
+        input: inputOf(api, name, variant),
         action: `${api.service}:${action}`,
         send: (options: S3Options) => call(`${api.service}:${name}`, inputOf(api, name, variant), options),
       })),
@@ -205,6 +212,9 @@ export async function kmsSamples(
       DestinationEncryptionContext: context,
       SourceKeyId: alias.AliasName,
       DestinationKeyId: alias.AliasName,
+      Plaintext: Buffer.from(SECRET),
+      Message: Buffer.from(SECRET),
+      KeyStorePassword: SECRET,
       ValidTo: 4_000_000_000,
       DryRun: true,
     },
@@ -326,7 +336,7 @@ function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: 
 export async function s3Samples(server: Reachable): Promise<Sample[]> {
   const s3 = s3Caller(server);
   succeeded(await s3('PUT', '/sample', { body: xml('CreateBucketConfiguration/Tags', TAG) }));
-  succeeded(await s3('PUT', '/sample/a', { body: 'x', headers: { 'x-amz-tagging': 'env=prod' } }));
+  succeeded(await s3('PUT', '/sample/a', { body: SECRET, headers: { 'x-amz-tagging': 'env=prod' } }));
   const samples: Sample[] = [];
   for (const row of s3Table.filter(({ name }) => !SKIPPED.test(name))) {
     const body = bodies[row.name] ?? '';
@@ -340,6 +350,7 @@ export async function s3Samples(server: Reachable): Promise<Sample[]> {
     for (const action of actions)
       for (const headers of headerVariants[row.name] ?? [{}])
         samples.push({
+          operation: row.name,
           action,
           send: (options) =>
             s3(row.method, pathOf(row, action === row.versionAction), {

@@ -12,7 +12,7 @@ const unindented = (block: string): string => block.replace(/^ {3}/gm, '');
 
 test('the steps for adding an operation match the code of a real operation', () => {
   const text = read('CONTRIBUTING.md');
-  const section = text.slice(text.indexOf('## Adding an operation'), text.indexOf('## Adding a key spec'));
+  const section = text.slice(text.indexOf('## Adding an operation'), text.indexOf('## Adding a service'));
   const blocks = [...section.matchAll(/`((?:src|test)\/[^`]+\.ts)`[^`]*\n {3}```ts\n(.*?)^ {3}```$/gms)];
   assert.equal(blocks.length, 3);
   for (const [, file = '', block = ''] of blocks) assert.ok(read(file).includes(unindented(block)), file);

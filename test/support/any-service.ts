@@ -1,10 +1,9 @@
 /** Calls the operations of the JSON and query services by their action names, and returns the undecoded replies. */
+
 import assert from 'node:assert/strict';
+import { services } from '../../src/services/index.ts';
 import type { Reachable } from '../clients/environment.ts';
 import { type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
-
-const targets: Readonly<Record<string, string>> = { kms: 'TrentService', cloudhsm: 'BaldrApiService' };
-const versions: Readonly<Record<string, string>> = { iam: '2010-05-08', sts: '2011-06-15' };
 
 /** `action` is the service and the operation, such as `iam:GetUser`. */
 export type AnyCall = (action: string, input?: object, options?: S3Options) => Promise<S3Reply>;
@@ -13,13 +12,14 @@ export function anyCaller(server: Reachable): AnyCall {
   const send = s3Caller(server);
   return (action, input = {}, options = {}) => {
     const [service = '', Action] = action.split(':');
-    const Version = versions[service];
+    const { targetPrefix, apiVersion } = services.find(({ name }) => name === service)?.model.metadata ?? {};
+    const Version = targetPrefix === undefined ? apiVersion : undefined;
     const body = Version
       ? new URLSearchParams(fields({ Action, Version, ...input })).toString()
       : JSON.stringify(input);
     const headers = Version
       ? { 'Content-Type': 'application/x-www-form-urlencoded' }
-      : { 'Content-Type': 'application/x-amz-json-1.1', 'X-Amz-Target': `${targets[service]}.${Action}` };
+      : { 'Content-Type': 'application/x-amz-json-1.1', 'X-Amz-Target': `${targetPrefix}.${Action}` };
     return send('POST', '/', { ...options, service, body, headers: { ...headers, ...options.headers } });
   };
 }

@@ -9,7 +9,10 @@ export const validInput = (input: StructureShape): Readonly<Record<string, unkno
 export function validValue(shape: Shape | undefined): unknown {
   switch (shape?.type) {
     case 'string':
-      return shape.enum?.[0] ?? (shape.pattern === undefined ? 'x' : matching(shape.pattern, shape.min ?? 1));
+      return (
+        shape.enum?.[0] ??
+        (shape.pattern === undefined ? 'x'.repeat(shape.min || 1) : matching(shape.pattern, shape.min ?? 1))
+      );
     case 'blob':
       return Buffer.of(1);
     case 'list':
@@ -21,7 +24,7 @@ export function validValue(shape: Shape | undefined): unknown {
     case 'boolean':
       return true;
     default:
-      return 1;
+      return shape !== undefined && 'min' in shape ? Math.max(1, shape.min ?? 1) : 1;
   }
 }
 

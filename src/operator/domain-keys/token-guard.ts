@@ -41,7 +41,9 @@ export function guardTokens(store: Store, domain: GuardedDomain): Store {
   };
 }
 
-const writesToken = ({ put = [] }: StoreChange): boolean => put.some(({ table }) => isTokenTable(table));
+/** Looks at every row, so that a table that no service lists is always refused. */
+const writesToken = ({ put = [] }: StoreChange): boolean =>
+  put.filter(({ table }) => isTokenTable(table)).length > 0;
 
 async function commitTokens(store: Store, domain: GuardedDomain, change: StoreChange) {
   const { version, currentKey } = await domain.settled();

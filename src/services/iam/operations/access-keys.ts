@@ -2,9 +2,11 @@
 
 import type {
   CreateAccessKeyRequest,
+  CreateAccessKeyResponse,
   DeleteAccessKeyRequest,
   GetAccessKeyLastUsedRequest,
   ListAccessKeysRequest,
+  ListAccessKeysResponse,
   UpdateAccessKeyRequest,
 } from '../../../core/shapes/iam.ts';
 import {
@@ -60,7 +62,7 @@ async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsCh
 }
 
 /** This response is the only place where the secret is ever revealed. */
-export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, unknown>(
+export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, CreateAccessKeyResponse>(
   false,
   async (_input, user, call, iam) => {
     const { directory, engine, clock } = iam;
@@ -111,7 +113,7 @@ export const deleteAccessKey = onUserOrCaller<DeleteAccessKeyRequest, void>(
   },
 );
 
-export const listAccessKeys = onUserOrCaller<ListAccessKeysRequest, unknown>(
+export const listAccessKeys = onUserOrCaller<ListAccessKeysRequest, ListAccessKeysResponse>(
   true,
   async (input, user, call, iam) => {
     const keys = await keysOf(user, call, iam);

@@ -5,7 +5,10 @@ import type {
   CreateAccountAliasRequest,
   DeleteAccountAliasRequest,
   GetAccountAuthorizationDetailsRequest,
+  GetAccountAuthorizationDetailsResponse,
+  GetAccountSummaryResponse,
   ListAccountAliasesRequest,
+  ListAccountAliasesResponse,
 } from '../../../core/shapes/iam.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
 import { type Directory, nameTable } from '../../../platform/auth/directory/directory.ts';
@@ -71,7 +74,7 @@ export const deleteAccountAlias = onAccount<DeleteAccountAliasRequest, void>(
   },
 );
 
-export const listAccountAliases = onAccount<ListAccountAliasesRequest, unknown>(
+export const listAccountAliases = onAccount<ListAccountAliasesRequest, ListAccountAliasesResponse>(
   true,
   async (_input, { account }, iam) => {
     const { alias } = (await requireAccount(iam, account)).value;
@@ -85,7 +88,7 @@ async function countOf(directory: Directory, account: AccountId, kind: EntityKin
   return count;
 }
 
-export const getAccountSummary = onAccount<unknown, unknown>(
+export const getAccountSummary = onAccount<unknown, GetAccountSummaryResponse>(
   true,
   async (_input, { account }, { directory }) => {
     const count = (kind: EntityKind) => countOf(directory, account, kind);
@@ -195,20 +198,20 @@ async function groupNames(directory: Directory, user: User): Promise<readonly st
  * AWS's own policies are listed if they are in use, because auditing tools read the documents of all attached
  * policies.
  */
-export const getAccountAuthorizationDetails = onAccount<GetAccountAuthorizationDetailsRequest, unknown>(
-  true,
-  async (input, { account }, iam) => {
-    const all = await Array.fromAsync(details(iam, account));
-    const wanted = all.filter(([kind]) => input.Filter === undefined || input.Filter.includes(kind));
-    const { items, ...page } = await pageOfList(input, wanted, ([kind, name]) => `${kind}/${name}`);
-    const showAll = (kind: Detail[0]) =>
-      Promise.all(items.filter(([each]) => each === kind).map(([, , show]) => show()));
-    return {
-      GroupDetailList: await showAll('Group'),
-      RoleDetailList: await showAll('Role'),
-      UserDetailList: await showAll('User'),
-      Policies: [...(await showAll('AWSManagedPolicy')), ...(await showAll('LocalManagedPolicy'))],
-      ...page,
-    };
-  },
-);
+export const getAccountAuthorizationDetails = onAccount<
+  GetAccountAuthorizationDetailsRequest,
+  GetAccountAuthorizationDetailsResponse
+>(true, async (input, { account }, iam) => {
+  const all = await Array.fromAsync(details(iam, account));
+  const wanted = all.filter(([kind]) => input.Filter === undefined || input.Filter.includes(kind));
+  const { items, ...page } = await pageOfList(input, wanted, ([kind, name]) => `${kind}/${name}`);
+  const showAll = (kind: Detail[0]) =>
+    Promise.all(items.filter(([each]) => each === kind).map(([, , show]) => show()));
+  return {
+    GroupDetailList: await showAll('Group'),
+    RoleDetailList: await showAll('Role'),
+    UserDetailList: await showAll('User'),
+    Policies: [...(await showAll('AWSManagedPolicy')), ...(await showAll('LocalManagedPolicy'))],
+    ...page,
+  };
+});

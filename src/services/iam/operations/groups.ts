@@ -3,10 +3,14 @@
 import type {
   AddUserToGroupRequest,
   CreateGroupRequest,
+  CreateGroupResponse,
   DeleteGroupRequest,
   GetGroupRequest,
+  GetGroupResponse,
   ListGroupsForUserRequest,
+  ListGroupsForUserResponse,
   ListGroupsRequest,
+  ListGroupsResponse,
   RemoveUserFromGroupRequest,
   UpdateGroupRequest,
 } from '../../../core/shapes/iam.ts';
@@ -20,7 +24,7 @@ import { pageOf, pageOfList } from '../paging.ts';
 import { limits } from '../rules.ts';
 import { renaming } from './renaming.ts';
 
-export const createGroup = onNew<CreateGroupRequest, unknown>(
+export const createGroup = onNew<CreateGroupRequest, CreateGroupResponse>(
   'group',
   'GroupName',
   async ({ GroupName: name, Path: path = '/' }, call, { directory }) => {
@@ -40,7 +44,7 @@ export const createGroup = onNew<CreateGroupRequest, unknown>(
   },
 );
 
-export const getGroup = onNamed<'group', GetGroupRequest, unknown>(
+export const getGroup = onNamed<'group', GetGroupRequest, GetGroupResponse>(
   'group',
   'GroupName',
   true,
@@ -85,7 +89,7 @@ export const deleteGroup = onNamed<'group', DeleteGroupRequest, void>(
   },
 );
 
-export const listGroups = onAccount<ListGroupsRequest, unknown>(
+export const listGroups = onAccount<ListGroupsRequest, ListGroupsResponse>(
   true,
   async (input, { account }, { directory }) => {
     const { items, ...page } = await pageOf(
@@ -134,7 +138,7 @@ export const removeUserFromGroup = onNamed<'group', RemoveUserFromGroupRequest, 
   },
 );
 
-export const listGroupsForUser = onNamed<'user', ListGroupsForUserRequest, unknown>(
+export const listGroupsForUser = onNamed<'user', ListGroupsForUserRequest, ListGroupsForUserResponse>(
   'user',
   'UserName',
   true,

@@ -3,10 +3,14 @@
 import type {
   AddRoleToInstanceProfileRequest,
   CreateInstanceProfileRequest,
+  CreateInstanceProfileResponse,
   DeleteInstanceProfileRequest,
   GetInstanceProfileRequest,
+  GetInstanceProfileResponse,
   ListInstanceProfilesForRoleRequest,
+  ListInstanceProfilesForRoleResponse,
   ListInstanceProfilesRequest,
+  ListInstanceProfilesResponse,
   RemoveRoleFromInstanceProfileRequest,
 } from '../../../core/shapes/iam.ts';
 import { deleteConflict, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
@@ -17,7 +21,7 @@ import type { Iam, IamCall } from '../iam.ts';
 import { pageOf, pageOfList } from '../paging.ts';
 import { requireValidTags } from '../rules.ts';
 
-export const createInstanceProfile = onNew<CreateInstanceProfileRequest, unknown>(
+export const createInstanceProfile = onNew<CreateInstanceProfileRequest, CreateInstanceProfileResponse>(
   'instance-profile',
   'InstanceProfileName',
   async ({ InstanceProfileName: name, Path: path = '/', Tags = [] }, call, { directory }) => {
@@ -36,14 +40,13 @@ export const createInstanceProfile = onNew<CreateInstanceProfileRequest, unknown
   },
 );
 
-export const getInstanceProfile = onNamed<'instance-profile', GetInstanceProfileRequest, unknown>(
+export const getInstanceProfile = onNamed<
   'instance-profile',
-  'InstanceProfileName',
-  true,
-  async (_input, { value }, _call, { directory }) => ({
-    InstanceProfile: await showInstanceProfile(directory, value),
-  }),
-);
+  GetInstanceProfileRequest,
+  GetInstanceProfileResponse
+>('instance-profile', 'InstanceProfileName', true, async (_input, { value }, _call, { directory }) => ({
+  InstanceProfile: await showInstanceProfile(directory, value),
+}));
 
 export const deleteInstanceProfile = onNamed<'instance-profile', DeleteInstanceProfileRequest, void>(
   'instance-profile',
@@ -56,7 +59,7 @@ export const deleteInstanceProfile = onNamed<'instance-profile', DeleteInstanceP
   },
 );
 
-export const listInstanceProfiles = onAccount<ListInstanceProfilesRequest, unknown>(
+export const listInstanceProfiles = onAccount<ListInstanceProfilesRequest, ListInstanceProfilesResponse>(
   true,
   async (input, { account }, { directory }) => {
     const { items, ...page } = await pageOf(
@@ -69,25 +72,20 @@ export const listInstanceProfiles = onAccount<ListInstanceProfilesRequest, unkno
   },
 );
 
-export const listInstanceProfilesForRole = onNamed<'role', ListInstanceProfilesForRoleRequest, unknown>(
+export const listInstanceProfilesForRole = onNamed<
   'role',
-  'RoleName',
-  true,
-  async (input, role, _call, { directory }) => {
-    const profiles = await Promise.all(
-      role.value.instanceProfiles.map((id) => directory.byId('instance-profile', id)),
-    );
-    const shown = await Promise.all(
-      profiles.flatMap((each) => (each === undefined ? [] : [showInstanceProfile(directory, each.value)])),
-    );
-    const { items, ...page } = await pageOfList(
-      input,
-      shown,
-      ({ InstanceProfileName }) => InstanceProfileName,
-    );
-    return { InstanceProfiles: items, ...page };
-  },
-);
+  ListInstanceProfilesForRoleRequest,
+  ListInstanceProfilesForRoleResponse
+>('role', 'RoleName', true, async (input, role, _call, { directory }) => {
+  const profiles = await Promise.all(
+    role.value.instanceProfiles.map((id) => directory.byId('instance-profile', id)),
+  );
+  const shown = await Promise.all(
+    profiles.flatMap((each) => (each === undefined ? [] : [showInstanceProfile(directory, each.value)])),
+  );
+  const { items, ...page } = await pageOfList(input, shown, ({ InstanceProfileName }) => InstanceProfileName);
+  return { InstanceProfiles: items, ...page };
+});
 
 /** An instance launched with the profile gets the role's permissions, so the caller also needs iam:PassRole. */
 export const addRoleToInstanceProfile: IamRow = {

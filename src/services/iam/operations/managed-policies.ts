@@ -5,14 +5,21 @@ import { ServiceError } from '../../../core/errors.ts';
 import type { AccountId } from '../../../core/ids.ts';
 import type {
   CreatePolicyRequest,
+  CreatePolicyResponse,
   CreatePolicyVersionRequest,
+  CreatePolicyVersionResponse,
   DeletePolicyRequest,
   DeletePolicyVersionRequest,
   GetPolicyRequest,
+  GetPolicyResponse,
   GetPolicyVersionRequest,
+  GetPolicyVersionResponse,
   ListEntitiesForPolicyRequest,
+  ListEntitiesForPolicyResponse,
   ListPoliciesRequest,
+  ListPoliciesResponse,
   ListPolicyVersionsRequest,
+  ListPolicyVersionsResponse,
   SetDefaultPolicyVersionRequest,
 } from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
@@ -56,7 +63,7 @@ const onCustomerPolicy = <Input extends NamesPolicy, Output>(
   readOnly: false,
 });
 
-export const createPolicy = onNew<CreatePolicyRequest, unknown>(
+export const createPolicy = onNew<CreatePolicyRequest, CreatePolicyResponse>(
   'policy',
   'PolicyName',
   async (input, call, { directory }) => {
@@ -93,7 +100,7 @@ const showAwsPolicy = (policy: AwsPolicy) => ({
   UpdateDate: policy.updated,
 });
 
-export const getPolicy = onPolicy<GetPolicyRequest, unknown>(
+export const getPolicy = onPolicy<GetPolicyRequest, GetPolicyResponse>(
   async (_input, { arn, stored }, { account }, iam) => {
     // Unlike the other operations, GetPolicy returns an empty tag list instead of omitting it.
     if (stored !== undefined) return { Policy: { ...showPolicy(stored.value), Tags: stored.value.tags } };
@@ -151,7 +158,7 @@ async function* holders(
   for await (const { value } of directory.list(account, 'user', { path })) yield { kind: 'User', ...value };
 }
 
-export const listEntitiesForPolicy = onPolicy<ListEntitiesForPolicyRequest, unknown>(
+export const listEntitiesForPolicy = onPolicy<ListEntitiesForPolicyRequest, ListEntitiesForPolicyResponse>(
   async (input, { reference }, { account }, { directory }) => {
     const { PathPrefix = '/', EntityFilter, PolicyUsageFilter } = input;
     const found: PolicyHolder[] = [];
@@ -175,7 +182,7 @@ export const listEntitiesForPolicy = onPolicy<ListEntitiesForPolicyRequest, unkn
   },
 );
 
-export const listPolicies = onAccount<ListPoliciesRequest, unknown>(
+export const listPolicies = onAccount<ListPoliciesRequest, ListPoliciesResponse>(
   true,
   async (input, { account }, { directory }) => {
     const { Scope = 'All', OnlyAttached = false, PathPrefix = '/', PolicyUsageFilter } = input;
@@ -215,7 +222,7 @@ export const deletePolicy = onCustomerPolicy<DeletePolicyRequest, void>(
   },
 );
 
-export const createPolicyVersion = onCustomerPolicy<CreatePolicyVersionRequest, unknown>(
+export const createPolicyVersion = onCustomerPolicy<CreatePolicyVersionRequest, CreatePolicyVersionResponse>(
   async ({ PolicyDocument: document, SetAsDefault = false }, policy, call, { directory }) => {
     const { versions, nextVersion, defaultVersion } = policy.value;
     requireIdentityPolicy(document, 'managed', limits.managedPolicy);
@@ -241,7 +248,7 @@ function requireVersion({ versions }: ManagedPolicy, id: string) {
   return version;
 }
 
-export const getPolicyVersion = onPolicy<GetPolicyVersionRequest, unknown>(
+export const getPolicyVersion = onPolicy<GetPolicyVersionRequest, GetPolicyVersionResponse>(
   async ({ VersionId }, { stored, arn }) => {
     if (stored !== undefined)
       return { PolicyVersion: showVersion(stored.value, requireVersion(stored.value, VersionId), true) };
@@ -259,7 +266,7 @@ const showAwsVersion = (aws: AwsPolicy, withDocument: boolean) => ({
   CreateDate: aws.updated,
 });
 
-export const listPolicyVersions = onPolicy<ListPolicyVersionsRequest, unknown>(
+export const listPolicyVersions = onPolicy<ListPolicyVersionsRequest, ListPolicyVersionsResponse>(
   async (input, { stored, arn }) => {
     const aws = awsPolicies.get(arn);
     const versions = stored

@@ -7,6 +7,8 @@ import type {
   CreateOpenIDConnectProviderRequest,
   DeleteOpenIDConnectProviderRequest,
   GetOpenIDConnectProviderRequest,
+  GetOpenIDConnectProviderResponse,
+  ListOpenIDConnectProvidersResponse,
   RemoveClientIDFromOpenIDConnectProviderRequest,
   UpdateOpenIDConnectProviderThumbprintRequest,
 } from '../../../core/shapes/iam.ts';
@@ -89,18 +91,18 @@ export const createOpenIDConnectProvider: IamRow = {
   },
 };
 
-export const getOpenIDConnectProvider = onProvider<GetOpenIDConnectProviderRequest, unknown>(
-  true,
-  (_input, { value }) => ({
-    Url: value.name,
-    ClientIDList: value.clientIds,
-    ThumbprintList: value.thumbprints,
-    CreateDate: value.created,
-    Tags: value.tags.length === 0 ? undefined : value.tags,
-  }),
-);
+export const getOpenIDConnectProvider = onProvider<
+  GetOpenIDConnectProviderRequest,
+  GetOpenIDConnectProviderResponse
+>(true, (_input, { value }) => ({
+  Url: value.name,
+  ClientIDList: value.clientIds,
+  ThumbprintList: value.thumbprints,
+  CreateDate: value.created,
+  Tags: value.tags.length === 0 ? undefined : value.tags,
+}));
 
-export const listOpenIDConnectProviders = onAccount<unknown, unknown>(
+export const listOpenIDConnectProviders = onAccount<unknown, ListOpenIDConnectProvidersResponse>(
   true,
   async (_input, { account }, { directory }) => {
     const providers = await Array.fromAsync(directory.list(account, 'oidc-provider'));

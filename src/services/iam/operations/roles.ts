@@ -2,11 +2,15 @@
 
 import type {
   CreateRoleRequest,
+  CreateRoleResponse,
   DeleteRoleRequest,
   GetRoleRequest,
+  GetRoleResponse,
   ListRolesRequest,
+  ListRolesResponse,
   UpdateAssumeRolePolicyRequest,
   UpdateRoleDescriptionRequest,
+  UpdateRoleDescriptionResponse,
   UpdateRoleRequest,
 } from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
@@ -34,7 +38,7 @@ function trustFrom(directory: Directory, document: string): Promise<string> {
   return toPrincipalIds(directory, document);
 }
 
-export const createRole = onNew<CreateRoleRequest, unknown>(
+export const createRole = onNew<CreateRoleRequest, CreateRoleResponse>(
   'role',
   'RoleName',
   async (input, call, { directory }) => {
@@ -61,7 +65,7 @@ export const createRole = onNew<CreateRoleRequest, unknown>(
   },
 );
 
-export const getRole = onNamed<'role', GetRoleRequest, unknown>(
+export const getRole = onNamed<'role', GetRoleRequest, GetRoleResponse>(
   'role',
   'RoleName',
   true,
@@ -82,15 +86,14 @@ export const updateRole = onNamed<'role', UpdateRoleRequest, object>(
   },
 );
 
-export const updateRoleDescription = onNamed<'role', UpdateRoleDescriptionRequest, unknown>(
+export const updateRoleDescription = onNamed<
   'role',
-  'RoleName',
-  false,
-  async ({ Description: description }, role, call, { directory }) => {
-    await call.commit(await directory.change('role', role, { description }));
-    return { Role: await showRole(directory, { ...role.value, description }) };
-  },
-);
+  UpdateRoleDescriptionRequest,
+  UpdateRoleDescriptionResponse
+>('role', 'RoleName', false, async ({ Description: description }, role, call, { directory }) => {
+  await call.commit(await directory.change('role', role, { description }));
+  return { Role: await showRole(directory, { ...role.value, description }) };
+});
 
 export const updateAssumeRolePolicy = onNamed<'role', UpdateAssumeRolePolicyRequest, void>(
   'role',
@@ -118,7 +121,7 @@ export const deleteRole = onNamed<'role', DeleteRoleRequest, void>(
   },
 );
 
-export const listRoles = onAccount<ListRolesRequest, unknown>(
+export const listRoles = onAccount<ListRolesRequest, ListRolesResponse>(
   true,
   async (input, { account }, { directory }) => {
     const { items, ...page } = await pageOf(

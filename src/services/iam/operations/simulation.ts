@@ -5,6 +5,7 @@ import { type AccountId, parseAccountId, parseIamArn } from '../../../core/ids.t
 import type {
   ContextEntry,
   GetContextKeysForCustomPolicyRequest,
+  GetContextKeysForPolicyResponse,
   GetContextKeysForPrincipalPolicyRequest,
   SimulateCustomPolicyRequest,
   SimulatePrincipalPolicyRequest,
@@ -252,12 +253,12 @@ async function contextKeys(documents: readonly string[], budget: StepBudget): Pr
   return [...keys].sort();
 }
 
-export const getContextKeysForCustomPolicy = onAccount<GetContextKeysForCustomPolicyRequest, unknown>(
-  true,
-  async ({ PolicyInputList }, { budget }) => ({
-    ContextKeyNames: await contextKeys(PolicyInputList, budget),
-  }),
-);
+export const getContextKeysForCustomPolicy = onAccount<
+  GetContextKeysForCustomPolicyRequest,
+  GetContextKeysForPolicyResponse
+>(true, async ({ PolicyInputList }, { budget }) => ({
+  ContextKeyNames: await contextKeys(PolicyInputList, budget),
+}));
 
 export const getContextKeysForPrincipalPolicy = onPolicySource<GetContextKeysForPrincipalPolicyRequest>(
   async ({ PolicySourceArn, PolicyInputList = [] }, { account, budget }, { directory }) => {

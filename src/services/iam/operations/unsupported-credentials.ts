@@ -2,6 +2,7 @@
  * IAM API reference: operations on unsupported credentials, such as passwords and MFA devices. They respond as AWS does
  * for a user who has none, because Terraform calls them all before it deletes a user.
  */
+import type { ListSAMLProvidersResponse } from '../../../core/shapes/iam.ts';
 import { noSuchEntity } from '../../../platform/auth/directory/errors.ts';
 import { onAccount } from '../handler.ts';
 import { onUserOrCaller } from './user-or-caller.ts';
@@ -17,7 +18,9 @@ export const listSigningCertificates = emptyOfUser('Certificates');
 export const listServiceSpecificCredentials = emptyOfUser('ServiceSpecificCredentials');
 export const listVirtualMFADevices = emptyOfAccount('VirtualMFADevices');
 export const listServerCertificates = emptyOfAccount('ServerCertificateMetadataList');
-export const listSAMLProviders = onAccount<object, unknown>(true, () => ({ SAMLProviderList: [] }));
+export const listSAMLProviders = onAccount<object, ListSAMLProvidersResponse>(true, () => ({
+  SAMLProviderList: [],
+}));
 
 const noLoginProfile = (readOnly: boolean) =>
   onUserOrCaller<object, never>(readOnly, async (_input, user) => {

@@ -1,10 +1,14 @@
 /** IAM API reference: CreateUser, GetUser, UpdateUser, DeleteUser, ListUsers. */
 
+import { assertDefined } from '../../../core/ids.ts';
 import type {
   CreateUserRequest,
+  CreateUserResponse,
   DeleteUserRequest,
   GetUserRequest,
+  GetUserResponse,
   ListUsersRequest,
+  ListUsersResponse,
   UpdateUserRequest,
 } from '../../../core/shapes/iam.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
@@ -17,7 +21,7 @@ import { boundaryFrom, releasePolicy, requireValidTags } from '../rules.ts';
 import { renaming } from './renaming.ts';
 import { onUserOrCaller } from './user-or-caller.ts';
 
-export const createUser = onNew<CreateUserRequest, unknown>(
+export const createUser = onNew<CreateUserRequest, CreateUserResponse>(
   'user',
   'UserName',
   async (input, call, { directory }) => {
@@ -40,11 +44,11 @@ export const createUser = onNew<CreateUserRequest, unknown>(
   },
 );
 
-export const getUser = onUserOrCaller<GetUserRequest, unknown>(
+export const getUser = onUserOrCaller<GetUserRequest, GetUserResponse>(
   true,
   async (_input, user, { caller, account }, { directory, rows }) => {
     if (user !== undefined) return { User: await showUser(directory, user.value) };
-    const CreateDate = (await rows.get(accountTable, account))?.value.created;
+    const CreateDate = assertDefined(await rows.get(accountTable, account), 'account').value.created;
     return { User: { Path: '/', UserName: 'root', UserId: account, Arn: caller.arn, CreateDate } };
   },
 );
@@ -71,7 +75,7 @@ export const deleteUser = onNamed<'user', DeleteUserRequest, void>(
   },
 );
 
-export const listUsers = onAccount<ListUsersRequest, unknown>(
+export const listUsers = onAccount<ListUsersRequest, ListUsersResponse>(
   true,
   async (input, { account }, { directory }) => {
     const { items, ...page } = await pageOf(

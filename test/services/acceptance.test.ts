@@ -1,0 +1,212 @@
+/** What must hold for every service in src/services/index.ts. The tests share one server, and run in order. */
+
+import assert from 'node:assert/strict';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { after, before, test } from 'node:test';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
+import { journalPath, storePath } from '../../src/operator/data-files.ts';
+import type { TokenRow } from '../../src/operator/domain-keys/token-rows.ts';
+import { tokenOf, tokenTables } from '../../src/operator/domain-keys/token-rows.ts';
+import type { DomainDescription } from '../../src/operator/operations/describe-domain.ts';
+import { allTables } from '../../src/operator/tables.ts';
+import { principalOf } from '../../src/platform/service/definition.ts';
+import { services } from '../../src/services/index.ts';
+import { ALLOW_ALL, IAM, type Sample, SECRET } from '../auth/sample-requests.ts';
+import type { S3Options } from '../s3/s3-raw.ts';
+import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { startHypervisor } from '../support/attestation.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import { startServer, type TestServer } from '../support/server.ts';
+import { samplesFor, taggedArns } from './samples.ts';
+
+/** The operations that are not tried with a user without policies, and why. */
+const NOT_REFUSED: Readonly<Record<string, string>> = {
+  'sts:GetCallerIdentity': 'AWS requires no permission',
+  'sts:GetSessionToken': 'AWS requires no permission, and the session has only that of the user',
+  'sts:AssumeRoleWithWebIdentity': 'the caller is the bearer of a token, not a user',
+  's3:PostObject': 'the signature is in the form; test/s3/post-form.test.ts has such requests',
+  's3:PutBucketReplication': 'every request fails as unsupported',
+  's3:PutBucketWebsite': 'every request fails as unsupported',
+};
+/** The services in which a Deny by the tags of a resource has no effect, and why. */
+const NO_RESOURCE_TAGS: Readonly<Record<string, string>> = {
+  s3: 'on AWS the tags of a bucket count only after PutBucketAbac, which is refused',
+};
+
+const folder = await mkdtemp(join(tmpdir(), 'lockholm-acceptance-'));
+const samples = new Map<string, readonly Sample[]>();
+const taggable = services.flatMap(({ resources }) => resources).filter(({ tags }) => tags !== 'none');
+let server: TestServer;
+let call: AnyCall;
+let user: S3Options;
+
+before(async () => {
+  const hypervisor = startHypervisor(Date.now() - 60_000);
+  await writeFile(join(folder, 'roots.pem'), hypervisor.root);
+  server = await startServer({ args: ['--dev', `--attestation-roots=${join(folder, 'roots.pem')}`] });
+  call = anyCaller(server);
+  for (const service of services)
+    samples.set(service.name, await samplesFor(service, { call, server, hypervisor }));
+  succeeded(await call('iam:CreateUser', { UserName: 'probe' }));
+  user = { credentials: credentialsIn(succeeded(await call('iam:CreateAccessKey', { UserName: 'probe' }))) };
+});
+after(async () => {
+  await server.stop();
+  await rm(folder, { recursive: true });
+});
+
+const requestsOf = (service: string, name?: string) =>
+  (samples.get(service) ?? []).filter(({ operation }) => name === undefined || operation === name);
+const setPolicy = async (statement: object) =>
+  succeeded(
+    await call('iam:PutUserPolicy', {
+      UserName: 'probe',
+      PolicyName: 'probe',
+      PolicyDocument: policyOf(statement),
+    }),
+  );
+/** The user is allowed nothing, so no request changes anything. The refusal says whether the Deny applied. */
+const denyIf = (key: string) =>
+  setPolicy({ ...ALLOW_ALL, Effect: 'Deny', Condition: { StringEquals: { [key]: 'prod' } } });
+
+function storedRows(table: string): { readonly id: string; readonly value: object }[] {
+  using db = new DatabaseSync(storePath(server.data), { readOnly: true, timeout: 30_000 });
+  return db
+    .prepare('SELECT id, CAST(content AS TEXT) AS json FROM row WHERE tbl = ?')
+    .all(table)
+    .map(({ id, json }) => ({ id: String(id), value: JSON.parse(String(json)) }));
+}
+
+for (const { name: service, operations } of services)
+  test(`${service}: every operation refuses a user without policies`, async () => {
+    for (const { name } of operations.filter(({ name }) => !(`${service}:${name}` in NOT_REFUSED))) {
+      assert.notEqual(requestsOf(service, name).length, 0, `${name} has no sample request`);
+      for (const { send } of requestsOf(service, name)) {
+        const { status, text } = await send(user);
+        assert.ok(text === '' ? status === 403 : text.includes('AccessDenied'), `${name}: ${status} ${text}`);
+      }
+    }
+  });
+
+for (const { name: service, resources } of services) {
+  if (!(service in NO_RESOURCE_TAGS))
+    test(`${service}: a Deny by the tag of a resource applies`, async () => {
+      await denyIf('aws:ResourceTag/env');
+      const own = await taggedArns(call, service);
+      const tagged = [
+        ...own,
+        ...['user', 'role', 'policy', 'instance-profile'].map((kind) => `${IAM}:${kind}/sample`),
+      ];
+      const denied = new Set<string>();
+      for (const { action, send } of requestsOf(service)) {
+        const { text } = await send(user);
+        const arn = tagged.find((each) => text.includes(`resource: ${each} `));
+        if (arn === undefined) continue;
+        assert.match(text, /explicit deny/, action);
+        denied.add(arn);
+      }
+      for (const { type } of resources.filter(({ tags }) => tags !== 'none'))
+        assert.ok(
+          (await taggedArns(call, type)).some((arn) => denied.has(arn)),
+          `no operation is authorised against a ${type}`,
+        );
+    });
+
+  test(`${service}: a Deny by a tag in the request applies`, async () => {
+    await denyIf('aws:RequestTag/env');
+    for (const { action, input, send } of requestsOf(service))
+      if (input?.Tags ?? input?.TagList ?? action === 's3:TagResource')
+        assert.match((await send(user)).text, /explicit deny/, action);
+  });
+}
+
+for (const { type } of taggable)
+  test(`${type}: the tagging API changes tags, but only with permission on the resource`, async () => {
+    const ResourceARNList = await taggedArns(call, type);
+    assert.notEqual(ResourceARNList.length, 0);
+    const tagging = { ResourceARNList, Tags: { team: 'a' } };
+    await setPolicy({ ...ALLOW_ALL, Action: 'tag:*' });
+    assert.match(succeeded(await call('tagging:TagResources', tagging, user)), /AccessDenied/);
+    const foreign = ResourceARNList.map((arn) => arn.replace(/:(?:\d{12})?:/, ':111122223333:'));
+    succeeded(await call('tagging:TagResources', { ...tagging, ResourceARNList: foreign }));
+    assert.deepEqual(await taggedArns(call, type, 'team'), []);
+    succeeded(await call('tagging:TagResources', tagging));
+    assert.deepEqual(await taggedArns(call, type, 'team'), ResourceARNList);
+    succeeded(await call('tagging:UntagResources', { ResourceARNList, TagKeys: ['team'] }));
+    assert.deepEqual(await taggedArns(call, type, 'team'), []);
+  });
+
+test('the custody report includes every resource that is encrypted under a KMS key', async () => {
+  let reports = '';
+  let After: string | undefined;
+  do {
+    const page = await callOperator<{ Report: string; Next?: string }>(server.data, 'ReportCustody', {
+      After,
+    });
+    reports += page.Report;
+    After = page.Next;
+  } while (After !== undefined);
+  assert.match(reports, /s3:\/\/sample/);
+  for (const type of services.flatMap(({ resources }) => resources))
+    for (const row of storedRows(type.table.name)) {
+      if (type.encryptedUnder === 'none' && !JSON.stringify(row.value).includes('"keyArn"')) continue;
+      const at = type.nameOf({ ...row, version: 1, mac: '' });
+      assert.ok(reports.includes(`"${type.arn(at, at.name)}"`), `the report lacks ${type.type} ${at.name}`);
+    }
+});
+
+test('the files that rows name exist, and every token is declared', () => {
+  for (const { name, files, token } of services.flatMap(({ tables }) => tables))
+    for (const { value } of storedRows(name)) {
+      assert.equal('token' in value, token !== 'none', name);
+      for (const { path } of files === 'none' ? [] : files.of(value))
+        assert.ok(existsSync(join(server.data, path)), path);
+    }
+});
+
+test('every read has the same outcome after the domain key has been rotated and the old one dropped', async () => {
+  const reads = services.flatMap(({ name: service, operations }) =>
+    operations.filter(({ readOnly }) => readOnly).flatMap(({ name }) => requestsOf(service, name)),
+  );
+  const outcomes = () =>
+    Array.fromAsync(reads, async ({ action, send }) => `${action} ${(await send({})).status}`);
+  const earlier = await outcomes();
+  assert.deepEqual(
+    earlier.filter((outcome) => outcome.endsWith(' 500')),
+    [],
+  );
+  await callOperator(server.data, 'RotateDomainKey', {});
+  const { CurrentKey } = await waitFor('the rotation', async () => {
+    const domain = await callOperator<DomainDescription>(server.data, 'DescribeDomain', {});
+    return domain.Rotation === undefined && domain;
+  });
+  for (const table of tokenTables)
+    for (const { value } of storedRows(table))
+      assert.equal(domainKeyOf(tokenOf(value as TokenRow)), CurrentKey, table);
+  assert.deepEqual(await outcomes(), earlier);
+});
+
+test('no sensitive value is in the journal, the log or a row', () => {
+  const journal = readdirSync(journalPath(server.data), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
+    .join();
+  for (const service of services) assert.ok(journal.includes(principalOf(service)), service.name);
+  const rows = JSON.stringify(services.flatMap(({ tables }) => tables).map(({ name }) => storedRows(name)));
+  for (const [place, text] of Object.entries({ journal, rows, log: server.logged() }))
+    for (const secret of [SECRET, btoa(SECRET), user.credentials?.secretAccessKey ?? ''])
+      assert.ok(!text.includes(secret), place);
+});
+
+test('a reset empties the tables that say so, and keeps the other resources', async () => {
+  assert.equal((await fetch(`${server.endpoint}/_lockholm/reset`, { method: 'POST' })).status, 200);
+  for (const { name, onReset } of allTables)
+    if (onReset === 'clear') assert.deepEqual(storedRows(name), [], name);
+  for (const { type, table } of taggable)
+    assert.equal((await taggedArns(call, type)).length > 0, table.onReset === 'keep', type);
+});
