@@ -73,5 +73,8 @@ export interface S3Operation<Input = unknown> {
   run(input: Input, target: S3Target, call: S3Call, s3: S3): Promise<S3Answer> | S3Answer;
 }
 
-/** Type-checks an operation against its input type, then erases that type so that it fits into the table. */
-export const operation = <Input>(row: S3Operation<Input>): S3Operation => row as S3Operation;
+/** Defines an operation, and erases its input type so that it fits the table. The default action is `s3:<name>`. */
+export const operation = <Input>(
+  name: string,
+  row: Omit<S3Operation<Input>, 'name' | 'action'> & Partial<Pick<S3Operation, 'action'>>,
+): S3Operation => ({ name, action: `s3:${name}`, ...row }) as S3Operation;

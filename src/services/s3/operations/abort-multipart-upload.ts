@@ -2,12 +2,10 @@ import { dropParts, requireUpload, uploadTable } from '../model/multipart/upload
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has arrived. */
-export const abortMultipartUpload = operation<string>({
-  name: 'AbortMultipartUpload',
+export const abortMultipartUpload = operation<string>('AbortMultipartUpload', {
   method: 'DELETE',
   on: 'object',
   marker: ['uploadId'],
-  action: 's3:AbortMultipartUpload',
   readOnly: false,
   decode: ({ query }) => query.get('uploadId') ?? '',
   audit: (uploadId) => ({ uploadId }),

@@ -97,8 +97,7 @@ function listed(kind: string, marker: string, root: string): readonly Setting[] 
 
 export const unchangedSettings: readonly S3Operation[] = settings.map(
   ({ name, marker, requires, query, action, answer }) =>
-    operation({
-      name,
+    operation(name, {
       method: 'GET',
       on: 'bucket',
       marker: [marker],

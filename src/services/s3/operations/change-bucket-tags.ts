@@ -9,11 +9,9 @@ export interface TagChange {
 }
 
 /** Sets and removes single tags and keeps the rest. S3 has no such request, so it is not in the operation table. */
-export const changeBucketTags = operation<TagChange>({
-  name: 'PutBucketTagging',
+export const changeBucketTags = operation<TagChange>('PutBucketTagging', {
   method: 'PUT',
   on: 'bucket',
-  action: 's3:PutBucketTagging',
   readOnly: false,
   decode: () => ({ put: {}, remove: [] }),
   bucketTags: ({ put }) => put,

@@ -48,8 +48,7 @@ const TAG_DIRECTIVE = 'x-amz-tagging-directive';
 const SOURCE_MAX = 5 * 1024 ** 3;
 
 /** S3 API reference, "CopyObject". The copy is re-encrypted, and shares neither file nor key with its source. */
-export const copyObject = operation<Input>({
-  name: 'CopyObject',
+export const copyObject = operation<Input>('CopyObject', {
   method: 'PUT',
   on: 'object',
   copies: true,

@@ -28,11 +28,9 @@ const LOCK = 'x-amz-bucket-object-lock-enabled';
 const FIRST_REGION = 'us-east-1';
 
 /** S3 API reference, "CreateBucket". */
-export const createBucket = operation<Input>({
-  name: 'CreateBucket',
+export const createBucket = operation<Input>('CreateBucket', {
   method: 'PUT',
   on: 'bucket',
-  action: 's3:CreateBucket',
   readOnly: false,
   createsBucket: true,
   body: 'document',

@@ -39,8 +39,7 @@ const ALGORITHM = 'x-amz-checksum-algorithm';
 const TYPE = 'x-amz-checksum-type';
 
 /** S3 API reference, "CreateMultipartUpload". It generates the object key under which all parts are encrypted. */
-export const createMultipartUpload = operation<Input>({
-  name: 'CreateMultipartUpload',
+export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
   method: 'POST',
   on: 'object',
   marker: ['uploads'],

@@ -3,8 +3,7 @@ import { operation } from '../operation.ts';
 import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
 /** S3 Control API reference, "DeletePublicAccessBlock". */
-export const deleteAccountPublicAccessBlock = operation({
-  name: 'DeleteAccountPublicAccessBlock',
+export const deleteAccountPublicAccessBlock = operation('DeleteAccountPublicAccessBlock', {
   method: 'DELETE',
   ...accountOperation(PUBLIC_ACCESS_BLOCK),
   action: 's3:PutAccountPublicAccessBlock',

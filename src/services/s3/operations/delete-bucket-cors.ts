@@ -2,8 +2,7 @@ import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketCors". */
-export const deleteBucketCors = operation({
-  name: 'DeleteBucketCors',
+export const deleteBucketCors = operation('DeleteBucketCors', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['cors'],

@@ -2,8 +2,7 @@ import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketEncryption". It resets the default encryption to SSE-S3. */
-export const deleteBucketEncryption = operation({
-  name: 'DeleteBucketEncryption',
+export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['encryption'],

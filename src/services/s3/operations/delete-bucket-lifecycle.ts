@@ -2,8 +2,7 @@ import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketLifecycle". */
-export const deleteBucketLifecycle = operation({
-  name: 'DeleteBucketLifecycle',
+export const deleteBucketLifecycle = operation('DeleteBucketLifecycle', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['lifecycle'],

@@ -2,8 +2,7 @@ import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketOwnershipControls". The bucket is then treated as one with `ObjectWriter`. */
-export const deleteBucketOwnershipControls = operation({
-  name: 'DeleteBucketOwnershipControls',
+export const deleteBucketOwnershipControls = operation('DeleteBucketOwnershipControls', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['ownershipControls'],

@@ -2,12 +2,10 @@ import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketPolicy". It succeeds even if the bucket has no policy. */
-export const deleteBucketPolicy = operation({
-  name: 'DeleteBucketPolicy',
+export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['policy'],
-  action: 's3:DeleteBucketPolicy',
   readOnly: false,
   decode: () => null,
   async run(_, target, call) {

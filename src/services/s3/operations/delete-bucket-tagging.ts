@@ -2,8 +2,7 @@ import { removeBucketSetting } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucketTagging". */
-export const deleteBucketTagging = operation({
-  name: 'DeleteBucketTagging',
+export const deleteBucketTagging = operation('DeleteBucketTagging', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['tagging'],

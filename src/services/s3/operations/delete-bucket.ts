@@ -8,11 +8,9 @@ import { contentTables, versionTable } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeleteBucket". Incomplete uploads are deleted with the bucket. */
-export const deleteBucket = operation({
-  name: 'DeleteBucket',
+export const deleteBucket = operation('DeleteBucket', {
   method: 'DELETE',
   on: 'bucket',
-  action: 's3:DeleteBucket',
   readOnly: false,
   decode: () => null,
   async run(_, { name, bucket: found }, call, { rows, keys, files, reclaimer }) {

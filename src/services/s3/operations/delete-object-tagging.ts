@@ -4,12 +4,10 @@ import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 /** S3 API reference, "DeleteObjectTagging". */
-export const deleteObjectTagging = operation<string | undefined>({
-  name: 'DeleteObjectTagging',
+export const deleteObjectTagging = operation<string | undefined>('DeleteObjectTagging', {
   method: 'DELETE',
   on: 'object',
   marker: ['tagging'],
-  action: 's3:DeleteObjectTagging',
   versionAction: 's3:DeleteObjectVersionTagging',
   readOnly: false,
   query: ['versionId'],

@@ -7,11 +7,9 @@ import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 
 /** S3 API reference, "DeleteObject". An unconditional delete succeeds even if the object does not exist. */
-export const deleteObject = operation<Omit<Removal, 'key'>>({
-  name: 'DeleteObject',
+export const deleteObject = operation<Omit<Removal, 'key'>>('DeleteObject', {
   method: 'DELETE',
   on: 'object',
-  action: 's3:DeleteObject',
   versionAction: 's3:DeleteObjectVersion',
   readOnly: false,
   headers: { ...deleteConditionHeaders, ...bypassHeaders },

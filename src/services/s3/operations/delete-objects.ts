@@ -25,8 +25,7 @@ interface Input {
 const MAX_OBJECTS = 1000;
 
 /** S3 API reference, "DeleteObjects". All deletions are committed together. */
-export const deleteObjects = operation<Input>({
-  name: 'DeleteObjects',
+export const deleteObjects = operation<Input>('DeleteObjects', {
   method: 'POST',
   on: 'bucket',
   marker: ['delete'],

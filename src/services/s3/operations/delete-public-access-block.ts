@@ -2,8 +2,7 @@ import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "DeletePublicAccessBlock": the settings of the account remain. */
-export const deletePublicAccessBlock = operation({
-  name: 'DeletePublicAccessBlock',
+export const deletePublicAccessBlock = operation('DeletePublicAccessBlock', {
   method: 'DELETE',
   on: 'bucket',
   marker: ['publicAccessBlock'],

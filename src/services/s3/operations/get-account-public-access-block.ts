@@ -4,11 +4,9 @@ import { operation } from '../operation.ts';
 import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
 /** S3 Control API reference, "GetPublicAccessBlock". */
-export const getAccountPublicAccessBlock = operation({
-  name: 'GetAccountPublicAccessBlock',
+export const getAccountPublicAccessBlock = operation('GetAccountPublicAccessBlock', {
   method: 'GET',
   ...accountOperation(PUBLIC_ACCESS_BLOCK),
-  action: 's3:GetAccountPublicAccessBlock',
   readOnly: true,
   decode: () => null,
   async run(_input, _target, { account }, { rows }) {

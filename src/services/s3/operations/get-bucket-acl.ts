@@ -3,12 +3,10 @@ import { ownersAcl } from '../model/buckets/acl.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketAcl". */
-export const getBucketAcl = operation({
-  name: 'GetBucketAcl',
+export const getBucketAcl = operation('GetBucketAcl', {
   method: 'GET',
   on: 'bucket',
   marker: ['acl'],
-  action: 's3:GetBucketAcl',
   readOnly: true,
   decode: () => null,
   run: (_, { bucket }) => ({

@@ -4,8 +4,7 @@ import { corsXml } from '../model/buckets/cors.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketCors". */
-export const getBucketCors = operation({
-  name: 'GetBucketCors',
+export const getBucketCors = operation('GetBucketCors', {
   method: 'GET',
   on: 'bucket',
   marker: ['cors'],

@@ -3,8 +3,7 @@ import { bucketEncryptionXml } from '../model/encryption.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketEncryption". Every bucket has an encryption configuration. */
-export const getBucketEncryption = operation({
-  name: 'GetBucketEncryption',
+export const getBucketEncryption = operation('GetBucketEncryption', {
   method: 'GET',
   on: 'bucket',
   marker: ['encryption'],

@@ -4,8 +4,7 @@ import { lifecycleXml, MINIMUM_SIZE } from '../model/lifecycle/lifecycle.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketLifecycleConfiguration". */
-export const getBucketLifecycleConfiguration = operation({
-  name: 'GetBucketLifecycleConfiguration',
+export const getBucketLifecycleConfiguration = operation('GetBucketLifecycleConfiguration', {
   method: 'GET',
   on: 'bucket',
   marker: ['lifecycle'],

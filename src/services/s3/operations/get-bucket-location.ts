@@ -2,12 +2,10 @@ import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketLocation". The location constraint of us-east-1 is empty. */
-export const getBucketLocation = operation({
-  name: 'GetBucketLocation',
+export const getBucketLocation = operation('GetBucketLocation', {
   method: 'GET',
   on: 'bucket',
   marker: ['location'],
-  action: 's3:GetBucketLocation',
   readOnly: true,
   anyRegion: true,
   decode: () => null,

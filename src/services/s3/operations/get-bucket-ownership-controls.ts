@@ -4,12 +4,10 @@ import { DEFAULT_OWNERSHIP } from '../model/buckets/acl.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketOwnershipControls". */
-export const getBucketOwnershipControls = operation({
-  name: 'GetBucketOwnershipControls',
+export const getBucketOwnershipControls = operation('GetBucketOwnershipControls', {
   method: 'GET',
   on: 'bucket',
   marker: ['ownershipControls'],
-  action: 's3:GetBucketOwnershipControls',
   readOnly: true,
   decode: () => null,
   run(_, { bucket }) {

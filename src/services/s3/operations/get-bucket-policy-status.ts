@@ -4,12 +4,10 @@ import { policyReach } from '../model/buckets/public-access.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketPolicyStatus". */
-export const getBucketPolicyStatus = operation({
-  name: 'GetBucketPolicyStatus',
+export const getBucketPolicyStatus = operation('GetBucketPolicyStatus', {
   method: 'GET',
   on: 'bucket',
   marker: ['policyStatus'],
-  action: 's3:GetBucketPolicyStatus',
   readOnly: true,
   decode: () => null,
   run(_, target) {

@@ -3,12 +3,10 @@ import { noSuchBucketPolicy } from '../errors.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketPolicy". It returns JSON, with ARNs for the users and roles that still exist. */
-export const getBucketPolicy = operation({
-  name: 'GetBucketPolicy',
+export const getBucketPolicy = operation('GetBucketPolicy', {
   method: 'GET',
   on: 'bucket',
   marker: ['policy'],
-  action: 's3:GetBucketPolicy',
   readOnly: true,
   decode: () => null,
   async run(_, target, _call, { principals }) {

@@ -4,12 +4,10 @@ import { taggingXml } from '../model/tags.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketTagging". */
-export const getBucketTagging = operation({
-  name: 'GetBucketTagging',
+export const getBucketTagging = operation('GetBucketTagging', {
   method: 'GET',
   on: 'bucket',
   marker: ['tagging'],
-  action: 's3:GetBucketTagging',
   readOnly: true,
   decode: () => null,
   run(_, { bucket }) {

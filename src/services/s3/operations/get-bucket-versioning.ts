@@ -2,12 +2,10 @@ import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetBucketVersioning": empty if versioning was never enabled. */
-export const getBucketVersioning = operation({
-  name: 'GetBucketVersioning',
+export const getBucketVersioning = operation('GetBucketVersioning', {
   method: 'GET',
   on: 'bucket',
   marker: ['versioning'],
-  action: 's3:GetBucketVersioning',
   readOnly: true,
   decode: () => null,
   run(_, target) {

@@ -9,12 +9,10 @@ interface Input {
 }
 
 /** S3 API reference, "GetObjectAcl". */
-export const getObjectAcl = operation<Input>({
-  name: 'GetObjectAcl',
+export const getObjectAcl = operation<Input>('GetObjectAcl', {
   method: 'GET',
   on: 'object',
   marker: ['acl'],
-  action: 's3:GetObjectAcl',
   versionAction: 's3:GetObjectVersionAcl',
   readOnly: true,
   query: ['versionId'],

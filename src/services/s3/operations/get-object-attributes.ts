@@ -25,12 +25,10 @@ interface Input {
 }
 
 /** S3 API reference, "GetObjectAttributes". */
-export const getObjectAttributes = operation<Input>({
-  name: 'GetObjectAttributes',
+export const getObjectAttributes = operation<Input>('GetObjectAttributes', {
   method: 'GET',
   on: 'object',
   marker: ['attributes'],
-  action: 's3:GetObjectAttributes',
   versionAction: 's3:GetObjectVersionAttributes',
   alsoNeeds: ({ version }) => [version === undefined ? 's3:GetObject' : 's3:GetObjectVersion'],
   readOnly: true,

@@ -6,12 +6,10 @@ import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 
 /** S3 API reference, "GetObjectLegalHold". */
-export const getObjectLegalHold = operation<string | undefined>({
-  name: 'GetObjectLegalHold',
+export const getObjectLegalHold = operation<string | undefined>('GetObjectLegalHold', {
   method: 'GET',
   on: 'object',
   marker: ['legal-hold'],
-  action: 's3:GetObjectLegalHold',
   readOnly: true,
   query: ['versionId'],
   decode: requestedVersion,

@@ -3,8 +3,7 @@ import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetObjectLockConfiguration". */
-export const getObjectLockConfiguration = operation({
-  name: 'GetObjectLockConfiguration',
+export const getObjectLockConfiguration = operation('GetObjectLockConfiguration', {
   method: 'GET',
   on: 'bucket',
   marker: ['object-lock'],

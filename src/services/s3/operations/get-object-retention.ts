@@ -6,12 +6,10 @@ import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 
 /** S3 API reference, "GetObjectRetention". */
-export const getObjectRetention = operation<string | undefined>({
-  name: 'GetObjectRetention',
+export const getObjectRetention = operation<string | undefined>('GetObjectRetention', {
   method: 'GET',
   on: 'object',
   marker: ['retention'],
-  action: 's3:GetObjectRetention',
   readOnly: true,
   query: ['versionId'],
   decode: requestedVersion,

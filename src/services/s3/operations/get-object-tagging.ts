@@ -5,12 +5,10 @@ import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 /** S3 API reference, "GetObjectTagging". */
-export const getObjectTagging = operation<string | undefined>({
-  name: 'GetObjectTagging',
+export const getObjectTagging = operation<string | undefined>('GetObjectTagging', {
   method: 'GET',
   on: 'object',
   marker: ['tagging'],
-  action: 's3:GetObjectTagging',
   versionAction: 's3:GetObjectVersionTagging',
   readOnly: true,
   query: ['versionId'],

@@ -11,11 +11,9 @@ import {
 } from './shared/object-read.ts';
 
 /** S3 API reference, "GetObject". */
-export const getObject = operation<ObjectReadRequest>({
-  name: 'GetObject',
+export const getObject = operation<ObjectReadRequest>('GetObject', {
   method: 'GET',
   on: 'object',
-  action: 's3:GetObject',
   versionAction: 's3:GetObjectVersion',
   readOnly: true,
   headers: objectReadHeaders,

@@ -4,8 +4,7 @@ import { blockOfBucket, publicAccessBlockXml } from '../model/buckets/public-acc
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "GetPublicAccessBlock". */
-export const getPublicAccessBlock = operation({
-  name: 'GetPublicAccessBlock',
+export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
   method: 'GET',
   on: 'bucket',
   marker: ['publicAccessBlock'],

@@ -2,8 +2,7 @@ import { assertDefined } from '../../../core/ids.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "HeadBucket". */
-export const headBucket = operation({
-  name: 'HeadBucket',
+export const headBucket = operation('HeadBucket', {
   method: 'HEAD',
   on: 'bucket',
   action: 's3:ListBucket',

@@ -8,8 +8,7 @@ import {
 } from './shared/object-read.ts';
 
 /** S3 API reference, "HeadObject". Except under SSE-C, the object key is needed only to return the checksum. */
-export const headObject = operation<ObjectReadRequest>({
-  name: 'HeadObject',
+export const headObject = operation<ObjectReadRequest>('HeadObject', {
   method: 'HEAD',
   on: 'object',
   action: 's3:GetObject',

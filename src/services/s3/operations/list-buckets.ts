@@ -19,8 +19,7 @@ const MAX_PAGE_SIZE = 10_000;
 const PAGE = 500;
 
 /** S3 API reference, "ListBuckets". */
-export const listBuckets = operation<Input>({
-  name: 'ListBuckets',
+export const listBuckets = operation<Input>('ListBuckets', {
   method: 'GET',
   on: 'service',
   action: 's3:ListAllMyBuckets',

@@ -13,8 +13,7 @@ interface Input extends ListParameters {
 }
 
 /** S3 API reference, "ListMultipartUploads". */
-export const listMultipartUploads = operation<Input>({
-  name: 'ListMultipartUploads',
+export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
   method: 'GET',
   on: 'bucket',
   marker: ['uploads'],

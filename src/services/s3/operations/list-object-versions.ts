@@ -39,8 +39,7 @@ interface Listing {
 }
 
 /** S3 API reference, "ListObjectVersions". */
-export const listObjectVersions = operation<Input>({
-  name: 'ListObjectVersions',
+export const listObjectVersions = operation<Input>('ListObjectVersions', {
   method: 'GET',
   on: 'bucket',
   marker: ['versions'],

@@ -18,8 +18,7 @@ interface Input extends ListParameters {
 }
 
 /** S3 API reference, "ListObjectsV2". */
-export const listObjectsV2 = operation<Input>({
-  name: 'ListObjectsV2',
+export const listObjectsV2 = operation<Input>('ListObjectsV2', {
   method: 'GET',
   on: 'bucket',
   marker: ['list-type', '2'],

@@ -15,8 +15,7 @@ interface Input extends ListParameters {
 }
 
 /** S3 API reference, "ListObjects". */
-export const listObjects = operation<Input>({
-  name: 'ListObjects',
+export const listObjects = operation<Input>('ListObjects', {
   method: 'GET',
   on: 'bucket',
   action: 's3:ListBucket',

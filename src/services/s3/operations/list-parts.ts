@@ -22,8 +22,7 @@ interface Input {
 const MAX_PAGE_SIZE = 1000;
 
 /** S3 API reference, "ListParts". Under SSE-KMS it needs the key, as on AWS. */
-export const listParts = operation<Input>({
-  name: 'ListParts',
+export const listParts = operation<Input>('ListParts', {
   method: 'GET',
   on: 'object',
   marker: ['uploadId'],

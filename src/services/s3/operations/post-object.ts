@@ -13,8 +13,7 @@ interface Input {
 const { 'if-match': _match, 'if-none-match': _noneMatch, ...headers } = putObject.headers ?? {};
 
 /** S3 API reference, "POST Object". It runs PutObject with the fields of an HTML form as headers. */
-export const postObject = operation<Input>({
-  name: 'PostObject',
+export const postObject = operation<Input>('PostObject', {
   method: 'POST',
   on: 'bucket',
   action: 's3:PutObject',

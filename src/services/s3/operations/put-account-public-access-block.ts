@@ -7,11 +7,9 @@ import { operation } from '../operation.ts';
 import { accountOperation, PUBLIC_ACCESS_BLOCK } from './shared/account-operation.ts';
 
 /** S3 Control API reference, "PutPublicAccessBlock". Clients send no checksum. */
-export const putAccountPublicAccessBlock = operation<PublicAccessBlock>({
-  name: 'PutAccountPublicAccessBlock',
+export const putAccountPublicAccessBlock = operation<PublicAccessBlock>('PutAccountPublicAccessBlock', {
   method: 'PUT',
   ...accountOperation(PUBLIC_ACCESS_BLOCK),
-  action: 's3:PutAccountPublicAccessBlock',
   readOnly: false,
   body: 'document',
   decode: ({ body }) => parsePublicAccessBlock(body),

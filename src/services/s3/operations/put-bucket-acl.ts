@@ -4,12 +4,10 @@ import { type RequestedAcl, requestedAcl } from '../model/buckets/acl-request.ts
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "PutBucketAcl". It changes nothing, because it accepts only the ACL that every bucket has. */
-export const putBucketAcl = operation<RequestedAcl>({
-  name: 'PutBucketAcl',
+export const putBucketAcl = operation<RequestedAcl>('PutBucketAcl', {
   method: 'PUT',
   on: 'bucket',
   marker: ['acl'],
-  action: 's3:PutBucketAcl',
   readOnly: false,
   body: 'document',
   headers: { 'x-amz-': 'any' },

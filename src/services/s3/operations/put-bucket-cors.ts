@@ -12,8 +12,7 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketCors". */
-export const putBucketCors = operation<Input>({
-  name: 'PutBucketCors',
+export const putBucketCors = operation<Input>('PutBucketCors', {
   method: 'PUT',
   on: 'bucket',
   marker: ['cors'],

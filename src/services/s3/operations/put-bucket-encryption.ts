@@ -13,8 +13,7 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketEncryption". */
-export const putBucketEncryption = operation<Input>({
-  name: 'PutBucketEncryption',
+export const putBucketEncryption = operation<Input>('PutBucketEncryption', {
   method: 'PUT',
   on: 'bucket',
   marker: ['encryption'],

@@ -20,8 +20,7 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketLifecycleConfiguration". */
-export const putBucketLifecycleConfiguration = operation<Input>({
-  name: 'PutBucketLifecycleConfiguration',
+export const putBucketLifecycleConfiguration = operation<Input>('PutBucketLifecycleConfiguration', {
   method: 'PUT',
   on: 'bucket',
   marker: ['lifecycle'],

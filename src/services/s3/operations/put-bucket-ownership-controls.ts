@@ -12,12 +12,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketOwnershipControls". */
-export const putBucketOwnershipControls = operation<Input>({
-  name: 'PutBucketOwnershipControls',
+export const putBucketOwnershipControls = operation<Input>('PutBucketOwnershipControls', {
   method: 'PUT',
   on: 'bucket',
   marker: ['ownershipControls'],
-  action: 's3:PutBucketOwnershipControls',
   readOnly: false,
   body: 'document',
   headers: checksumHeaders,

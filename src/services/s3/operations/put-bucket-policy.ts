@@ -11,12 +11,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketPolicy". */
-export const putBucketPolicy = operation<Input>({
-  name: 'PutBucketPolicy',
+export const putBucketPolicy = operation<Input>('PutBucketPolicy', {
   method: 'PUT',
   on: 'bucket',
   marker: ['policy'],
-  action: 's3:PutBucketPolicy',
   readOnly: false,
   body: 'document',
   headers: { ...checksumHeaders, 'x-amz-confirm-remove-self-bucket-access': 'any' },

@@ -12,12 +12,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketTagging". */
-export const putBucketTagging = operation<Input>({
-  name: 'PutBucketTagging',
+export const putBucketTagging = operation<Input>('PutBucketTagging', {
   method: 'PUT',
   on: 'bucket',
   marker: ['tagging'],
-  action: 's3:PutBucketTagging',
   readOnly: false,
   body: 'document',
   headers: checksumHeaders,

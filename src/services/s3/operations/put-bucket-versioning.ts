@@ -15,12 +15,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutBucketVersioning". The exclusive lock waits for writes that use the previous setting. */
-export const putBucketVersioning = operation<Input>({
-  name: 'PutBucketVersioning',
+export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
   method: 'PUT',
   on: 'bucket',
   marker: ['versioning'],
-  action: 's3:PutBucketVersioning',
   readOnly: false,
   body: 'document',
   headers: checksumHeaders,

@@ -11,12 +11,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutObjectAcl". It changes nothing, because it accepts only the ACL that every object has. */
-export const putObjectAcl = operation<Input>({
-  name: 'PutObjectAcl',
+export const putObjectAcl = operation<Input>('PutObjectAcl', {
   method: 'PUT',
   on: 'object',
   marker: ['acl'],
-  action: 's3:PutObjectAcl',
   versionAction: 's3:PutObjectVersionAcl',
   readOnly: false,
   body: 'document',

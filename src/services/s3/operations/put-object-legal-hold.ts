@@ -16,12 +16,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutObjectLegalHold". */
-export const putObjectLegalHold = operation<Input>({
-  name: 'PutObjectLegalHold',
+export const putObjectLegalHold = operation<Input>('PutObjectLegalHold', {
   method: 'PUT',
   on: 'object',
   marker: ['legal-hold'],
-  action: 's3:PutObjectLegalHold',
   readOnly: false,
   body: 'document',
   headers: checksumHeaders,

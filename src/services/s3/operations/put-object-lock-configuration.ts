@@ -17,8 +17,7 @@ interface Input {
  * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. The exclusive lock
  * waits for writes that use the previous default retention.
  */
-export const putObjectLockConfiguration = operation<Input>({
-  name: 'PutObjectLockConfiguration',
+export const putObjectLockConfiguration = operation<Input>('PutObjectLockConfiguration', {
   method: 'PUT',
   on: 'bucket',
   marker: ['object-lock'],

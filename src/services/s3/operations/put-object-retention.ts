@@ -28,12 +28,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutObjectRetention". */
-export const putObjectRetention = operation<Input>({
-  name: 'PutObjectRetention',
+export const putObjectRetention = operation<Input>('PutObjectRetention', {
   method: 'PUT',
   on: 'object',
   marker: ['retention'],
-  action: 's3:PutObjectRetention',
   readOnly: false,
   body: 'document',
   headers: { ...checksumHeaders, ...bypassHeaders },

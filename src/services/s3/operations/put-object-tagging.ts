@@ -15,12 +15,10 @@ interface Input {
 }
 
 /** S3 API reference, "PutObjectTagging". */
-export const putObjectTagging = operation<Input>({
-  name: 'PutObjectTagging',
+export const putObjectTagging = operation<Input>('PutObjectTagging', {
   method: 'PUT',
   on: 'object',
   marker: ['tagging'],
-  action: 's3:PutObjectTagging',
   versionAction: 's3:PutObjectVersionTagging',
   readOnly: false,
   body: 'document',

@@ -38,11 +38,9 @@ interface Input {
 }
 
 /** S3 API reference, "PutObject". */
-export const putObject = operation<Input>({
-  name: 'PutObject',
+export const putObject = operation<Input>('PutObject', {
   method: 'PUT',
   on: 'object',
-  action: 's3:PutObject',
   readOnly: false,
   body: 'object',
   headers: {

@@ -11,8 +11,7 @@ interface Input {
 }
 
 /** S3 API reference, "PutPublicAccessBlock". */
-export const putPublicAccessBlock = operation<Input>({
-  name: 'PutPublicAccessBlock',
+export const putPublicAccessBlock = operation<Input>('PutPublicAccessBlock', {
   method: 'PUT',
   on: 'bucket',
   marker: ['publicAccessBlock'],

@@ -82,8 +82,7 @@ interface Input {
 }
 
 const put = ({ name, marker, action, root, members, needsMember }: RefusedSetting): S3Operation =>
-  operation<Input>({
-    name,
+  operation<Input>(name, {
     method: 'PUT',
     on: 'bucket',
     marker: [marker],
@@ -107,8 +106,7 @@ const put = ({ name, marker, action, root, members, needsMember }: RefusedSettin
 
 /** Defines a delete operation that does nothing, because the setting never exists. */
 const remove = (name: string, marker: string, action: S3Operation['action']): S3Operation =>
-  operation({
-    name,
+  operation(name, {
     method: 'DELETE',
     on: 'bucket',
     marker: [marker],

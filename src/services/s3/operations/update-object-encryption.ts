@@ -23,12 +23,10 @@ interface Input {
 const SSE_KMS = 'SSE-KMS';
 
 /** S3 API reference, "UpdateObjectEncryption". It rewraps the object key and leaves the content untouched. */
-export const updateObjectEncryption = operation<Input>({
-  name: 'UpdateObjectEncryption',
+export const updateObjectEncryption = operation<Input>('UpdateObjectEncryption', {
   method: 'PUT',
   on: 'object',
   marker: ['encryption'],
-  action: 's3:UpdateObjectEncryption',
   readOnly: false,
   body: 'document',
   headers: checksumHeaders,

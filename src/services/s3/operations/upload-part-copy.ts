@@ -27,8 +27,7 @@ const RANGE = 'x-amz-copy-source-range';
 const PART_MAX = 5 * 1024 ** 3;
 
 /** S3 API reference, "UploadPartCopy". */
-export const uploadPartCopy = operation<Input>({
-  name: 'UploadPartCopy',
+export const uploadPartCopy = operation<Input>('UploadPartCopy', {
   method: 'PUT',
   on: 'object',
   marker: ['uploadId'],

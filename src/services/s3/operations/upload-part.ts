@@ -17,8 +17,7 @@ interface Input {
 }
 
 /** S3 API reference, "UploadPart". */
-export const uploadPart = operation<Input>({
-  name: 'UploadPart',
+export const uploadPart = operation<Input>('UploadPart', {
   method: 'PUT',
   on: 'object',
   marker: ['uploadId'],
