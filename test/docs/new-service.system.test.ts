@@ -1,15 +1,7 @@
 /** Follows "Adding a service" of CONTRIBUTING.md in a copy of the project. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempDisposableSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
@@ -25,7 +17,9 @@ test('the example service compiles, and passes the acceptance suite', () => {
       recursive: true,
       filter: (path) => !SKIPPED.includes(basename(path)),
     });
-  symlinkSync(join(root, 'node_modules'), inCopy('node_modules'));
+  // The sandbox of the engines refuses a symbolic link, and hard links need both folders on one disk.
+  const modules = [join(root, 'node_modules'), copy.path];
+  if (spawnSync('cp', ['-al', ...modules]).status !== 0) spawnSync('cp', ['-a', ...modules]);
   const [, section = ''] = readFileSync(inCopy('CONTRIBUTING.md'), 'utf8').split('## Adding a service');
   for (const [, file = '', block = ''] of section.matchAll(/`([^`]+)`:\n\n {3}```\w+\n(.*?)^ {3}```$/gms)) {
     mkdirSync(dirname(inCopy(file)), { recursive: true });

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { domainKeyOf } from '../../src/engine/protocol/token-header.ts';
 import { journalPath, storePath } from '../../src/operator/data-files.ts';
@@ -20,7 +21,6 @@ import { ALLOW_ALL, IAM, type Sample, SECRET } from '../auth/sample-requests.ts'
 import type { S3Options } from '../s3/s3-raw.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { startHypervisor } from '../support/attestation.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { samplesFor, taggedArns } from './samples.ts';
 
@@ -181,13 +181,15 @@ test('every read has the same outcome after the domain key has been rotated and 
     [],
   );
   await callOperator(server.data, 'RotateDomainKey', {});
-  const { CurrentKey } = await waitFor('the rotation', async () => {
-    const domain = await callOperator<DomainDescription>(server.data, 'DescribeDomain', {});
-    return domain.Rotation === undefined && domain;
-  });
+  let domain: DomainDescription;
+  do {
+    await setTimeout(500);
+    domain = await callOperator(server.data, 'DescribeDomain', {});
+    assert.equal(domain.Rotation?.FailedRuns ?? 0, 0, server.logged());
+  } while (domain.Rotation !== undefined);
   for (const table of tokenTables)
     for (const { value } of storedRows(table))
-      assert.equal(domainKeyOf(tokenOf(value as TokenRow)), CurrentKey, table);
+      assert.equal(domainKeyOf(tokenOf(value as TokenRow)), domain.CurrentKey, table);
   assert.deepEqual(await outcomes(), earlier);
 });
 
