@@ -1,5 +1,5 @@
 /**
- * node tools/bundle.mjs <folder>: bundles each program of src/ into one file, with common modules in `shared/`.
+ * node tools/bundle.mjs <folder>: bundles each program of src/ with its libraries. Common modules go to `shared/`.
  * Unbundled, a server spends most of its startup time loading a thousand modules.
  */
 import { rolldown } from 'rolldown';
@@ -7,11 +7,10 @@ import { programs } from '../src/core/program-file.ts';
 import { inRoot } from './project.mjs';
 
 const [dir] = process.argv.slice(2);
-const isDependency = (id) => !id.startsWith('.') && !id.startsWith('/');
 
 const bundle = async (names, codeSplitting) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
-  const sources = await rolldown({ input, platform: 'node', external: isDependency });
+  const sources = await rolldown({ input, platform: 'node' });
   await sources.write({
     dir,
     entryFileNames: '[name].js',

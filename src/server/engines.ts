@@ -30,6 +30,7 @@ interface Engine {
   readonly liveness: Liveness;
   starts: number;
   ready: boolean;
+  wasReady: boolean;
   holdsRoot: boolean;
   /** A pair with the front is being made. */
   pairing: boolean;
@@ -95,10 +96,11 @@ export class Engines {
       failed: (error) => this.#options.onFatal(error.message),
       message: (message) => this.#receive(lane, message as FromEngine),
       ended: (code) => this.#ended(lane, code),
+      wasReady: () => this.#engines[lane].wasReady,
     };
     const child = new Child(plan, this.#options.backoff ?? defaultBackoff, this.#options.log);
     const liveness = this.#liveness(plan.name, lane, child);
-    return { child, liveness, starts: 0, ready: false, holdsRoot: false, pairing: false };
+    return { child, liveness, starts: 0, ready: false, wasReady: false, holdsRoot: false, pairing: false };
   }
 
   #liveness(name: string, lane: Lane, child: Child): Liveness {
@@ -134,6 +136,7 @@ export class Engines {
     if (message.type === 'peer-lost') void this.#pairEngines();
     if (message.type !== 'ready') return;
     engine.ready = true;
+    engine.wasReady = true;
     void this.#pairEngines();
     void this.#pairWithFront(lane);
   }

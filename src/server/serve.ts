@@ -54,6 +54,9 @@ export async function serve(settings: Settings, read: () => Settings): Promise<R
     onRefused: (message) => {
       refusal = message;
     },
+    onFatal: (message) => {
+      refusal ??= message;
+    },
   });
   stopWithParent(() => supervisor.stop());
   return {

@@ -40,6 +40,8 @@ export interface SupervisorOptions {
   readonly onReady?: (endpoint: string) => void;
   /** Called with advice for the operator if the front cannot start. The server then stops. */
   readonly onRefused?: (message: string) => void;
+  /** Called with the cause whenever the server stops because of an error. */
+  readonly onFatal?: (message: string) => void;
 }
 
 export interface Supervisor {
@@ -75,6 +77,7 @@ class Running implements Supervisor {
   /** The settings for the next start of the front. */
   #settings: JsonObject;
   #stopping = false;
+  #wasReady = false;
   /** Set to 0 if children must be killed at once. */
   #graceMs: 0 | undefined;
 
@@ -110,13 +113,14 @@ class Running implements Supervisor {
       message: (message: unknown) => {
         if (!isFromFront(message)) return;
         if (message.type === 'pong') this.#liveness.answered();
-        else if (message.type === 'ready') options.onReady?.(message.endpoint);
+        else if (message.type === 'ready') this.#frontReady(message.endpoint);
         else if (message.type === 'refused') options.onRefused?.(message.message);
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'reload') this.#reload();
         else this.#engines.requestPair(message.lane);
       },
       ended: (code: number | null) => this.#frontEnded(code),
+      wasReady: () => this.#wasReady,
     };
     this.#front = new Child(plan, backoff, this.#log);
     this.#liveness = killHung(
@@ -173,6 +177,11 @@ class Running implements Supervisor {
     this.#front.send(message, socket);
   }
 
+  #frontReady(endpoint: string): void {
+    this.#wasReady = true;
+    this.#options.onReady?.(endpoint);
+  }
+
   #frontEnded(code: number | null): boolean {
     this.#liveness.stop();
     if (this.#stopping) return false;
@@ -184,6 +193,7 @@ class Running implements Supervisor {
   #fail(message: string): void {
     if (this.#stopping) return;
     this.#log('fatal', { message });
+    this.#options.onFatal?.(message);
     void this.#shutDown(1, 0);
   }
 

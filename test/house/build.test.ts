@@ -55,5 +55,5 @@ function run(args: readonly string[]): string {
 test('the program runs on the Node installed with it, and reports if that is missing', () => {
   assert.match(run(['version']), new RegExp(`, node ${process.versions.node}\n$`));
   rmSync(join(folder, 'node_modules'));
-  assert.throws(() => run(['version']), /runs on Node 26 or newer.*\n.*--omit=optional/);
+  assert.throws(() => run(['version']), /runs on Node 26 or newer.*the package for your platform/);
 });

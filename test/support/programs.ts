@@ -27,7 +27,9 @@ const sources = {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     file: join(cache, 'venv', '.installed-requirements'),
   },
+  sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'systemd-analyze': { command: 'apt-get install systemd' },
+  tar: { command: 'apt-get install tar', conda: 'tar' },
   unshare: { command: 'apt-get install util-linux' },
 } satisfies Record<string, Source>;
 

@@ -76,7 +76,7 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
 }
 
 /** The endpoint that the first line names. Rejects with all that was said when the server ends before. */
-function endpointOf(child: ChildProcess): Promise<string> {
+export function endpointOf(child: ChildProcess): Promise<string> {
   let output = '';
   return new Promise((resolve, reject) => {
     child.stderr?.on('data', (chunk) => {

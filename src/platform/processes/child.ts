@@ -12,7 +12,11 @@ export interface ChildPlan {
   message(message: unknown): void;
   /** The process has ended. Returns whether to restart it. */
   ended(code: number | null): boolean;
+  /** Whether the process was ever ready. While this is false, repeated exits go to `failed` and end the restarts. */
+  wasReady?(): boolean;
 }
+
+const MAX_FAILED_STARTS = 5;
 
 /** Runs a process and restarts it with backoff, until `stop` is called or the plan's `ended` returns false. */
 export class Child {
@@ -22,6 +26,7 @@ export class Child {
   #process: ChildProcess | undefined;
   #restart: NodeJS.Timeout | undefined;
   #stopped = false;
+  #failedStarts = 0;
 
   constructor(plan: ChildPlan, backoff: BackoffOptions, log: Log) {
     this.#plan = plan;
@@ -87,6 +92,11 @@ export class Child {
     if (!this.#plan.ended(code) || this.#stopped) return;
     const waitMs = this.#backoff.next(livedMs);
     const end = signal ?? code ?? 'not started';
+    if (this.#plan.wasReady?.() === false && ++this.#failedStarts === MAX_FAILED_STARTS) {
+      const what = `the process ${this.#plan.name} ended ${MAX_FAILED_STARTS} times before it was ready (exit: ${end})`;
+      this.#plan.failed(new Error(`${what}: fix the error above, or reinstall Lockholm`));
+      return;
+    }
     this.#log('child-restart', { child: this.#plan.name, end, waitMs });
     this.#restart = setTimeout(() => {
       try {

@@ -10,6 +10,9 @@ import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { programFolder } from '../../core/program-file.ts';
 
+/** In a build, each sandboxed program is one file that contains its libraries. */
+const isBundled = !import.meta.filename.endsWith('.ts');
+
 /** Starts a program in the sandbox without this process's environment. `flags` come from `sandboxFlags`. */
 export function startSandboxed(
   flags: readonly string[],
@@ -31,7 +34,7 @@ export function startSandboxed(
  */
 function compileCache(): { readonly flags: readonly string[]; readonly environment: NodeJS.ProcessEnv } {
   const { NODE_COMPILE_CACHE } = process.env;
-  if (!NODE_COMPILE_CACHE || !import.meta.filename.endsWith('.ts')) return { flags: [], environment: {} };
+  if (!NODE_COMPILE_CACHE || isBundled) return { flags: [], environment: {} };
   const path = resolve(NODE_COMPILE_CACHE);
   return {
     flags: [`--allow-fs-read=${path}`, `--allow-fs-write=${path}`],
@@ -44,7 +47,7 @@ function sandboxFlags(folders: readonly string[], packages: readonly string[] = 
   const readable = [
     ...folders.map((folder) => join(programFolder, folder)),
     join(programFolder, '..', 'package.json'),
-    ...packageFolders(packages),
+    ...(isBundled ? [] : packageFolders(packages)),
   ];
   return ['--permission', '--no-experimental-sqlite', ...readable.map((path) => `--allow-fs-read=${path}`)];
 }

@@ -1,0 +1,143 @@
+/** Runs docs/install.md as an ordinary user without a registry. It packs once, and without compression. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { after, before, type TestContext, test } from 'node:test';
+import { root } from '../clients/environment.ts';
+import { HsmUser } from '../support/cloudhsm.ts';
+import { shellBlocks } from '../support/documents.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { endpointOf } from '../support/server.ts';
+
+await requirePrograms('tar', 'sha256sum');
+
+const work = mkdtempSync(join(tmpdir(), 'lockholm-install-'));
+const [release, tools, newNode, noNode] = [
+  join(work, 'release'),
+  join(work, 'tools'),
+  join(work, 'new-node'),
+  join(work, 'no-node'),
+];
+const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
+const [pack = '', check = '', ...installs] = shellBlocks('docs/install.md').map((block) =>
+  block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`),
+);
+const inRelease = (ending: string): string =>
+  join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
+
+before(() => {
+  chmodSync(work, 0o755);
+  execFileSync('sh', ['-c', `${pack} -- --compression 0 --out "$0"`, release], { cwd: root });
+  // These are copies, because the user may be unable to read the clone.
+  cpSync(join(root, 'node_modules', 'pnpm'), join(tools, 'lib'), { recursive: true });
+  symlinkSync('lib/bin/pnpm.cjs', join(tools, 'pnpm'));
+  cpSync(process.execPath, join(newNode, 'node'));
+  mkdirSync(noNode);
+  writeFileSync(join(noNode, 'node'), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
+});
+after(() => rmSync(work, { recursive: true, force: true }));
+
+/** Creates a home folder with an empty project and the release. Returns the options for a process, given its Node. */
+function createHome(t: TestContext) {
+  const home = mkdtempSync(join(work, 'home-'));
+  t.after(() => rmSync(home, { recursive: true }));
+  for (const name of readdirSync(release)) linkSync(join(release, name), join(home, name));
+  writeFileSync(join(home, 'package.json'), '{}');
+  if (user) for (const path of [home, join(home, 'package.json')]) chownSync(path, user.uid, user.gid);
+  const bin = join(home, 'global', 'bin');
+  const options = (node: string) => ({
+    ...user,
+    cwd: home,
+    env: {
+      PATH: [node, bin, tools, process.env.PATH].join(delimiter),
+      HOME: home,
+      PNPM_HOME: bin,
+      npm_config_prefix: join(home, 'global'),
+      npm_config_offline: 'true',
+      npm_config_update_notifier: 'false',
+      LOCKHOLM_LISTEN: '127.0.0.1:0',
+    },
+  });
+  return { home, bin, options };
+}
+
+test('the checksums match, and the bill of materials has every dependency and Node', () => {
+  assert.equal(
+    execFileSync('sh', ['-c', check], { cwd: release, encoding: 'utf8' }).match(/: OK$/gm)?.length,
+    3,
+  );
+  const { components }: { components: Record<string, string>[] } = JSON.parse(
+    readFileSync(inRelease('.cdx.json'), 'utf8'),
+  );
+  const versions = Object.fromEntries(components.map(({ name, version }) => [name, version]));
+  assert.partialDeepStrictEqual(
+    versions,
+    JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).dependencies,
+  );
+  assert.equal(versions.typescript, undefined);
+  assert.deepEqual(
+    components.filter(({ cpe }) => cpe).map(({ version }) => version),
+    [process.versions.node],
+  );
+});
+
+for (const [install = '', serve = ''] of installs.map((block) => block.split('\n'))) {
+  test(`the server works after ${install}`, async (t) => {
+    const { home, bin, options } = createHome(t);
+    const installed = spawnSync('sh', ['-c', install], options(newNode));
+    assert.equal(installed.status, 0, `${installed.stdout}${installed.stderr}`);
+    for (const folder of [bin, join(home, 'node_modules', '.bin')])
+      assert.ok(!existsSync(join(folder, 'node')));
+    const server = spawn(
+      'sh',
+      ['-c', `exec ${serve}`],
+      options(install.includes('without-node') ? newNode : noNode),
+    );
+    const exited = once(server, 'exit');
+    try {
+      const tenant = new HsmUser({
+        endpoint: await endpointOf(server),
+        data: join(home, 'data'),
+        credentialsFile: join(home, 'data', 'credentials'),
+        configFile: join(home, 'data', 'config'),
+      });
+      // A certificate request needs every kind of process: front, engines, HSM host and HSM.
+      await tenant.withCsr().finally(() => tenant.close());
+    } finally {
+      server.kill();
+      await exited;
+    }
+    assert.equal(server.exitCode, 0);
+  });
+}
+
+test('a start with a damaged installation ends with one sentence', (t) => {
+  const { home, options } = createHome(t);
+  execFileSync('tar', ['-xzf', inRelease('without-node.tgz'), '--strip-components=1'], options(newNode));
+  writeFileSync(join(home, 'dist', 'engine', 'main.js'), "import 'missing';");
+  const { status, stderr } = spawnSync('bin/lockholm', ['serve'], { ...options(newNode), timeout: 120_000 });
+  assert.equal(status, 1);
+  assert.match(String(stderr), /\nlockholm: the process engine-\w+ ended 5 times before it was ready.*\n$/);
+});
+
+test('npm pack names the command to use instead', () => {
+  const { status, stderr } = spawnSync('npm', ['pack', '--dry-run', '--ignore-scripts=false'], { cwd: root });
+  assert.equal(status, 1);
+  assert.match(String(stderr), /Use `npm run package`/);
+});

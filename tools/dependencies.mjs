@@ -1,0 +1,46 @@
+/** Describes the third-party code in a package: the run-time dependencies of the lock file, and this platform's Node. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { inRoot } from './project.mjs';
+
+const shipped = () =>
+  Object.entries(JSON.parse(readFileSync(inRoot('package-lock.json'), 'utf8')).packages)
+    .filter(([path, { dev }]) => path !== '' && !dev && existsSync(inRoot(path)))
+    .map(([path, locked]) => ({ ...locked, path, name: path.split('node_modules/').at(-1) }));
+
+/** Returns the licence texts, which must accompany the bundled code. */
+export const licenceNotices = () =>
+  shipped()
+    .flatMap(({ path, name, version, license }) => [
+      `===== ${name} ${version} (${license}) =====`,
+      ...readdirSync(inRoot(path))
+        .filter((file) => /^(?:licen[cs]e|notice|copy)/i.test(file))
+        .map((file) => readFileSync(inRoot(path, file), 'utf8')),
+    ])
+    .join('\n\n');
+
+const component = (type, { name, version, license }) => ({
+  type,
+  name,
+  version,
+  licenses: [{ expression: license }],
+});
+
+/** Returns a CycloneDX 1.5 document. The hashes are those of the registry's tarballs. */
+export const billOfMaterials = (product) => ({
+  bomFormat: 'CycloneDX',
+  specVersion: '1.5',
+  version: 1,
+  metadata: { component: component('application', product) },
+  components: shipped().map((locked) => ({
+    ...component('library', locked),
+    purl: `pkg:npm/${locked.name.replace('@', '%40')}@${locked.version}`,
+    // Scanners find Node's vulnerabilities by this name, not by that of its npm package.
+    ...(locked.bin?.node && { cpe: `cpe:2.3:a:nodejs:node.js:${locked.version}:*:*:*:*:*:*:*` }),
+    hashes: [
+      {
+        alg: 'SHA-512',
+        content: Buffer.from(locked.integrity.replace('sha512-', ''), 'base64').toString('hex'),
+      },
+    ],
+  })),
+});
