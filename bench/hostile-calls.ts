@@ -161,7 +161,7 @@ export const hostileCalls: readonly HostileCall[] = [
   },
   {
     name: 'large-context',
-    answer: /^400 .*at most 4096 pairs/,
+    answer: /^400 .*at most 8150 bytes/,
     prepare: async (target) =>
       kmsMessage('Encrypt', { KeyId: await makeKey(target), Plaintext, EncryptionContext: contextOf(4097) }),
   },

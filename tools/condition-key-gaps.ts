@@ -43,6 +43,7 @@ export const conditionKeyGaps: readonly Gap[] = [
       'iam:CreateOpenIDConnectProvider',
       'iam:CreatePolicy',
       'iam:CreateRole',
+      'iam:CreateServiceLinkedRole',
       'iam:CreateUser',
     ],
     reason: 'The resource does not exist yet. Use `aws:RequestTag`.',

@@ -19,6 +19,7 @@ import type { S3Operation } from '../src/services/s3/operation.ts';
 import { operationTable as s3Operations } from '../src/services/s3/operation-table.ts';
 import { refusedSettings } from '../src/services/s3/operations/refused-settings.ts';
 import { conditionKeyGaps } from './condition-key-gaps.ts';
+import { type TestedTool, testedTools } from './tested-tools.ts';
 
 const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');
 
@@ -56,13 +57,58 @@ const sections: Readonly<Record<string, () => string>> = {
   s3: s3Section,
 };
 
+/** The number of operations that AWS has. The models in tools/models cannot supply it, because some are excerpts. */
+const awsOperations: Readonly<Record<string, number>> = {
+  cloudhsm: 18,
+  iam: 210,
+  kms: 56,
+  s3: 119,
+  s3control: 97,
+  sts: 15,
+  tagging: 9,
+};
+
+function countOnAws(service: string): number {
+  const count = awsOperations[service];
+  if (count === undefined) throw new Error(`Add ${service} to awsOperations in ${import.meta.filename}.`);
+  return count;
+}
+
+function summaryLines({ name, model, operations: rows }: ServiceDefinition): readonly string[] {
+  const line = (title: string, built: number, service = name) =>
+    `| ${title} | ${built} | ${countOnAws(service)} |`;
+  const title = model.metadata.serviceFullName;
+  if (name !== 's3') return [line(title, rows.length)];
+  // Form uploads are not an operation of AWS's model.
+  const modelled = s3Table.filter((row) => row.body !== 'form');
+  const control = modelled.filter((row) => row.on === 'account').length;
+  return [line(title, modelled.length - control), line('AWS S3 Control', control, 's3control')];
+}
+
+const toolLine = ({ name, version, ran, test }: TestedTool): string =>
+  `| ${name} | ${version} | ${ran} | ${test === undefined ? 'by hand' : `[test](../${test})`} |`;
+
 /** Returns the Markdown text of the page. */
 export function compatibility(): string {
   const kmsFirst = new Set([kmsService, ...services]);
   return `# Compatibility
 
-\`npm run generate\` generates this page from the definitions of the services. A test checks that it is up to
-date, and calls each operation on a running server to confirm that it behaves as listed.
+Lockholm implements the parts of AWS that encrypt data and control access to it. Any other service or operation gets an
+error with a message. S3's websites, replication, notifications and ACL grants are refused, as are IAM's passwords, MFA and SAML.
+
+| service | operations here | operations on AWS |
+|---|---|---|
+${[...kmsFirst].flatMap(summaryLines).join('\n')}
+
+AWS's numbers are those of botocore 1.45.2. Ours include the operations that report that a refused feature is not in use,
+such as \`ListMFADevices\`. \`npm run generate\` generates this page from the definitions of the services, and a test checks
+that it is up to date.
+
+## Tested tools
+
+| tool | version | what was run | how |
+|---|---|---|---|
+${testedTools.map(toolLine).join('\n')}
 
 ${[...kmsFirst].map((service) => sections[service.name]?.() ?? plainSection(service)).join('\n')}
 ${conditionKeySection()}`;
@@ -139,8 +185,8 @@ Stores of type \`AWS_CLOUDHSM\` are supported, on clusters in the same account a
 ### What differs
 
 - A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
-- A principal can have 1,000 grants on one key. A grant with the constraint \`SourceArn\`, which a grant for a service
-  must have, is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
+- A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
+  is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
   caller's permissions.
 - Policies are evaluated as on AWS ([policy-decide.md](policy-decide.md)). In a data folder created by 0.1, they apply
   to an account's root user only after the operator enables that ([operating.md](operating.md)).
@@ -151,6 +197,8 @@ Stores of type \`AWS_CLOUDHSM\` are supported, on clusters in the same account a
   \`ThrottlingException\`, which SDKs retry after a delay.
 - Imported material becomes unusable exactly at its \`ValidTo\`. It is erased within seconds or, if the clock is in
   doubt, after an operator confirms the clock.
+- The encryption context of a new ciphertext can have 8,150 bytes of keys and values. AWS does not document its limit,
+  which is near that.
 - Everything is strongly consistent: an acknowledged change is visible to the next call.
 - Request rates are not limited by default. If the setting \`request-quotas\` is \`aws\`, AWS's quotas apply to each
   account, Region and kind of request, except for ML-KEM keys, whose quotas AWS does not publish.
@@ -173,13 +221,13 @@ below have no value here. Policies may name them, but **a Deny that requires one
 |---|---|---|
 ${lines.join('\n')}
 
-The test does not cover \`s3:BypassGovernanceRetention\` and \`s3:UntagResource\`, nor the keys that only users, chained
+The test does not cover \`s3:BypassGovernanceRetention\`, nor the keys that only users, chained
 sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](decisions/condition-keys.md) lists the
 values that are not confirmed on AWS.
 `;
 }
 
-function plainSection({ model, operations: rows, errors }: ServiceDefinition): string {
+function plainSection({ name: service, model, operations: rows, errors }: ServiceDefinition): string {
   const all = Object.values(model.operations);
   const lines = all.map(({ name, input }) => {
     const accepts = rows.find((row) => row.name === name)?.accepts;
@@ -191,7 +239,8 @@ function plainSection({ model, operations: rows, errors }: ServiceDefinition): s
   });
   return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
 
-${rows.length} of ${all.length} operations. The others return \`${errors.unsupported('').code}\`.
+${rows.length} of ${countOnAws(service)} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
+is refused as unknown.
 
 | operation | built |
 |---|---|
@@ -265,7 +314,7 @@ const s3Table = s3Operations.filter((row) => !refusedSettings.includes(row));
 function s3Section(): string {
   return `## Amazon Simple Storage Service (2006-03-01)
 
-${s3Table.length} operations, in path style and, with \`--s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
+The operations below work in path style and, with \`--s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
 (such as those of access points), and every query parameter, condition and \`x-amz-\`
 header that is not in this table, unless it changes nothing. How to use them: [s3.md](s3.md).
 
@@ -296,7 +345,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them
   (\`BucketOwnerPreferred\`, \`ObjectWriter\`), other ACLs are refused, and so are uploads that the bucket's account would
   not own. Use bucket policies instead.
-- S3 Control supports only account-level Block Public Access. Access points are refused.
+- S3 Control supports only the tags of buckets and account-level Block Public Access. Access points are refused.
 `;
 }
 

@@ -1,5 +1,5 @@
 /** Writes new access keys to a credentials file, or shows them once. */
-import { configSection, credentialsSection } from '../operator/aws-files.ts';
+import { configSection, credentialsSection, s3ControlSection } from '../operator/aws-files.ts';
 import type { AccessKeySecret } from '../operator/operations/access-key-secret.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, quoteForShell } from './output.ts';
@@ -97,7 +97,9 @@ function showKey(profile: string, made: NewKey): void {
   const { accountId, root, endpoint, region } = made;
   const all = sections(profile, made);
   const credentials = all.map(([name, key]) => credentialsSection(name, inAwsForm(key)));
-  const config = all.map(([name]) => configSection(name, endpoint, region));
+  const config = all.map(
+    ([name]) => configSection(name, endpoint, region) + s3ControlSection(name, endpoint),
+  );
   const intro =
     root === undefined
       ? `Root access key of account ${accountId}. Its secret is shown this once.\n`

@@ -20,6 +20,9 @@ export function canonicalContext(context: EncryptionContext | undefined): Buffer
   return out;
 }
 
+/** Returns the bytes of the keys and values in a canonical encoding, without the count and the lengths. */
+export const textSize = (encoded: Buffer): number => encoded.length - 4 - 8 * encoded.readUInt32BE(0);
+
 function writeText(out: Buffer, text: string, at: number): number {
   const length = out.write(text, at + 4);
   out.writeUInt32BE(length, at);

@@ -112,3 +112,7 @@ export const accountRegionPrefix = ({ account, region }: AccountRegion): string 
 
 /** The account that a server creates at its first start. */
 export const FIRST_ACCOUNT = assertDefined(parseAccountId('000000000000'), 'account');
+
+/** Returns `logs.eu-west-1` for `logs.eu-west-1.amazonaws.com`, or undefined if the name is not that of a service. */
+export const parseServicePrincipal = (name: string): string | undefined =>
+  /^([a-z][a-z0-9.-]*)\.amazonaws\.com$/.exec(name)?.[1];

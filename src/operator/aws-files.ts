@@ -24,6 +24,21 @@ s3 =
   signature_version = s3v4
 `;
 
+/**
+ * Formats the last line of a profile and the section that it refers to. Clients of S3 Control put the account id before
+ * the host, which therefore must be a name. Returns an empty text unless the host is the address of `localhost`.
+ */
+export function s3ControlSection(profile: string, endpoint: string): string {
+  const named = endpoint.replace(/\/\/(?:127\.0\.0\.1|\[::1\])(?=:|$)/, '//localhost');
+  if (named === endpoint) return '';
+  return `services = ${profile}-endpoints
+
+[services ${profile}-endpoints]
+s3_control =
+  endpoint_url = ${named}
+`;
+}
+
 /** Whether the name can be used in a section header without quoting. */
 export const isProfileName = (name: string): boolean => /^[A-Za-z0-9][A-Za-z0-9_.@-]{0,127}$/.test(name);
 

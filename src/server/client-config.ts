@@ -5,7 +5,7 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Log } from '../core/log.ts';
-import { configSection } from '../operator/aws-files.ts';
+import { configSection, s3ControlSection } from '../operator/aws-files.ts';
 import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 
 export interface ClientConfig {
@@ -23,7 +23,7 @@ const digest = (section: string): string => hash('sha256', section).slice(0, 16)
 
 function render({ endpoint, region, caBundle }: ClientConfig): string {
   const trust = caBundle === undefined ? '' : `ca_bundle = ${caBundle}\n`;
-  const section = configSection('default', endpoint, region) + trust;
+  const section = configSection('default', endpoint, region) + trust + s3ControlSection('default', endpoint);
   return (
     `# Written by Lockholm, and again when the endpoint changes, unless you edit it [${digest(section)}]\n` +
     section

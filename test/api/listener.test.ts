@@ -82,7 +82,9 @@ describe('the listener', () => {
     const headers = { 'Content-Type': 'application/x-amz-json-1.1' };
     for (const target of [{}, { 'X-Amz-Target': '' }, { 'X-Amz-Target': 'Notes.None' }]) {
       const answer = await server.send('POST', '/', { ...headers, ...target }, '{}');
-      assert.deepEqual([answer.status, answer.body], [400, '{"__type":"UnknownOperationException"}']);
+      const { __type, message } = JSON.parse(answer.body);
+      assert.deepEqual([answer.status, __type], [400, 'UnknownOperationException']);
+      assert.match(message, /names no operation|does not support Notes\.None/);
     }
   });
 

@@ -127,6 +127,8 @@ export async function iamSamples(call: AnyCall): Promise<Sample[]> {
     ActionNames: ['kms:Decrypt'],
     ThumbprintList: ['a'.repeat(40)],
     AccountAlias: 'sample',
+    AWSServiceName: 'rds.amazonaws.com',
+    DeletionTaskId: 'task/aws-service-role/rds.amazonaws.com/sample/1',
     AccessKeyId: '',
   };
   const api = {
@@ -274,6 +276,7 @@ const bodies: Readonly<Record<string, string>> = {
   PutObjectRetention: xml('Retention', xml('Mode', 'GOVERNANCE') + xml('RetainUntilDate', UNTIL)),
   PutObjectTagging: xml('Tagging/TagSet', TAG),
   PutPublicAccessBlock: BLOCK,
+  TagResource: xml('TagResourceRequest/Tags', TAG),
   UpdateObjectEncryption: xml('ObjectEncryption/SSE-KMS/KMSKeyArn', KEY_ARN),
 };
 
@@ -323,6 +326,7 @@ const headerVariants: Readonly<Record<string, readonly Headers[]>> = {
 const SKIPPED = /^(?:Head|PostObject|PutBucketReplication|PutBucketWebsite)/;
 
 function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: boolean): string {
+  if (marker?.[0] === 'tags/') return '/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Asample?tagKeys=env';
   if (on === 'account') return `/v20180820/${marker?.[0]}`;
   const numbers = query.filter((name) =>
     [requires, 'prefix', 'delimiter', 'max-keys', 'partNumber'].includes(name),

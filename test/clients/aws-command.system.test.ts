@@ -164,8 +164,16 @@ test('an unsupported service is refused with an error that names it', async () =
     ['ec2', 'describe-volumes'],
     ['lambda', 'list-functions'],
     ['dynamodb', 'list-tables'],
+    ['cloudwatch', 'list-metrics'],
+    ['route53', 'list-hosted-zones'],
+    ['sns', 'list-topics'],
+    ['resourcegroupstaggingapi', 'describe-report-creation'],
   ] as const) {
     const { errors } = await run([operation], service);
-    assert.match(errors, /An error occurred \(UnknownOperationException\)/, service);
+    assert.match(
+      errors,
+      /An error occurred \(UnknownOperationException\).*: (?:No such|Lockholm does not)/,
+      service,
+    );
   }
 });

@@ -5,6 +5,7 @@ import { after, before, test } from 'node:test';
 import { operations as hsmOperations } from '../../src/core/shapes/cloudhsmv2.ts';
 import { operations } from '../../src/core/shapes/kms.ts';
 import { compatibility } from '../../tools/generate-compatibility.ts';
+import { testedTools } from '../../tools/tested-tools.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { validInput } from '../support/valid-input.ts';
 
@@ -35,6 +36,19 @@ test('each operation answers as the page says', async () => {
 test('each operation of CloudHSM is on the page', async () => {
   const said = await saidOf('AWS CloudHSM V2');
   assert.deepEqual([...said.keys()].sort(), Object.keys(hsmOperations).sort());
+});
+
+test('the summary counts against the whole of IAM', async () => {
+  const built = [...(await saidOf('AWS Identity')).values()].filter((said) => said === 'yes').length;
+  assert.ok(compatibility().includes(`| AWS Identity and Access Management | ${built} | 210 |`));
+});
+
+test('the tools that tests run are listed with the versions that are pinned', async () => {
+  const files = ['../requirements.txt', '../support/programs.ts', '../../package.json'];
+  const pins = (await Promise.all(files.map((file) => readFile(join(import.meta.dirname, file))))).join();
+  for (const { name, version } of testedTools.filter((tool) => tool.test !== undefined))
+    for (const [number] of version.matchAll(/[0-9.]+/g))
+      assert.ok(pins.includes(number), `${name} ${number}`);
 });
 
 /** Returns what the section says about each operation. */

@@ -64,7 +64,7 @@ test('a new data folder gets an account, and client files that only the owner ca
   );
   assert.match(
     text('config'),
-    /^#.*\n\[default\]\nregion = us-east-1\nendpoint_url = http:\/\/127.0.0.1:4566\ns3 =\n {2}signature_version = s3v4\n$/,
+    /^#.*\n\[default\]\nregion = us-east-1\nendpoint_url = http:\/\/127.0.0.1:4566\ns3 =\n {2}signature_version = s3v4\nservices = (\S+)\n\n\[services \1\]\ns3_control =\n {2}endpoint_url = http:\/\/localhost:4566\n$/,
   );
   assert.deepEqual(await accessKeys(), { [keyInFile()]: 'Active' });
   const events = (await operator.journalled()).filter((event) => event.includes(keyInFile()));

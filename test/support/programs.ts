@@ -1,6 +1,6 @@
 /** How a system test asks for the programs that it needs beside Node. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 
@@ -30,6 +30,11 @@ const sources = {
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'systemd-analyze': { command: 'apt-get install systemd' },
   tar: { command: 'apt-get install tar', conda: 'tar' },
+  terraform: { command: 'install micromamba, then npm run test:system', conda: 'terraform=1.15.5' },
+  'terraform-provider-aws': {
+    command: 'install micromamba, then npm run test:system',
+    conda: 'terraform-provider-aws=6.46.0',
+  },
   unshare: { command: 'apt-get install util-linux' },
 } satisfies Record<string, Source>;
 
@@ -59,7 +64,12 @@ export async function requirePrograms(...programs: readonly Program[]): Promise<
 }
 
 const searchPath = (): readonly string[] => (process.env.PATH ?? '').split(delimiter);
-const isOnPath = (name: string): boolean => searchPath().some((folder) => existsSync(join(folder, name)));
+/** Returns the file that the PATH has for a program. */
+export const findOnPath = (name: string): string | undefined =>
+  searchPath()
+    .map((folder) => join(folder, name))
+    .find((file) => existsSync(file));
+const isOnPath = (name: string): boolean => findOnPath(name) !== undefined;
 
 function provide(name: string, { conda, file }: Source): boolean {
   if (file !== undefined) return existsSync(file);
@@ -87,6 +97,8 @@ function installFromConda(name: string, conda: string): void {
     rmSync(folder, { recursive: true });
     return;
   }
-  symlinkSync(join(prefix, 'bin', name), join(folder, name));
+  // Terraform's providers have their version in their name.
+  const [versioned] = globSync(`**/${name}_v*`, { cwd: prefix });
+  symlinkSync(join(prefix, versioned ?? join('bin', name)), join(folder, name));
   renameSync(join(folder, name), join(installed, name));
 }

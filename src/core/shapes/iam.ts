@@ -301,6 +301,12 @@ export interface DeleteRolePolicyRequest {
   readonly RoleName: string;
 }
 
+export type DeleteServiceLinkedRoleRequest = DeleteRoleRequest;
+
+export interface DeleteServiceLinkedRoleResponse {
+  readonly DeletionTaskId: string;
+}
+
 export interface DeleteUserRequest {
   readonly UserName: string;
 }
@@ -317,6 +323,13 @@ export type DetachGroupPolicyRequest = AttachGroupPolicyRequest;
 export type DetachRolePolicyRequest = AttachRolePolicyRequest;
 
 export type DetachUserPolicyRequest = AttachUserPolicyRequest;
+
+export type ReportStateType = 'STARTED' | 'INPROGRESS' | 'COMPLETE';
+
+export interface GenerateCredentialReportResponse {
+  readonly State?: ReportStateType | undefined;
+  readonly Description?: string | undefined;
+}
 
 export interface GetAccessKeyLastUsedRequest {
   readonly AccessKeyId: string;
@@ -483,6 +496,14 @@ export interface GetContextKeysForPrincipalPolicyRequest {
   readonly PolicySourceArn: string;
 }
 
+export type ReportFormatType = 'text/csv';
+
+export interface GetCredentialReportResponse {
+  readonly Content?: Uint8Array | undefined;
+  readonly ReportFormat?: ReportFormatType | undefined;
+  readonly GeneratedTime?: number | undefined;
+}
+
 export interface GetGroupRequest {
   readonly GroupName: string;
   readonly Marker?: string | undefined;
@@ -552,6 +573,25 @@ export interface GetRolePolicyResponse {
   readonly PolicyDocument: string;
   readonly PolicyName: string;
   readonly RoleName: string;
+}
+
+export type GetServiceLinkedRoleDeletionStatusRequest = DeleteServiceLinkedRoleResponse;
+
+export type DeletionTaskStatusType = 'SUCCEEDED' | 'IN_PROGRESS' | 'FAILED' | 'NOT_STARTED';
+
+export interface RoleUsageType {
+  readonly Region?: string | undefined;
+  readonly Resources?: readonly string[] | undefined;
+}
+
+export interface DeletionTaskFailureReasonType {
+  readonly Reason?: string | undefined;
+  readonly RoleUsageList?: readonly RoleUsageType[] | undefined;
+}
+
+export interface GetServiceLinkedRoleDeletionStatusResponse {
+  readonly Status: DeletionTaskStatusType;
+  readonly Reason?: DeletionTaskFailureReasonType | undefined;
 }
 
 export type GetUserRequest = CreateAccessKeyRequest;
@@ -1652,6 +1692,16 @@ const deleteRolePolicyRequest: StructureShape = {
   required: ['RoleName', 'PolicyName'],
 };
 
+const deleteServiceLinkedRoleRequest = deleteRoleRequest;
+
+const deletionTaskIdType: Shape = { type: 'string', min: 1, max: 1000 };
+
+const deleteServiceLinkedRoleResponse: StructureShape = {
+  type: 'structure',
+  members: { DeletionTaskId: deletionTaskIdType },
+  required: ['DeletionTaskId'],
+};
+
 const deleteUserRequest: StructureShape = {
   type: 'structure',
   members: { UserName: existingUserNameType },
@@ -1675,6 +1725,17 @@ const detachGroupPolicyRequest = attachGroupPolicyRequest;
 const detachRolePolicyRequest = attachRolePolicyRequest;
 
 const detachUserPolicyRequest = attachUserPolicyRequest;
+
+export const reportStateTypeValues = ['STARTED', 'INPROGRESS', 'COMPLETE'] as const;
+const reportStateType: Shape = { type: 'string', enum: reportStateTypeValues };
+
+const reportStateDescriptionType: Shape = { type: 'string' };
+
+const generateCredentialReportResponse: StructureShape = {
+  type: 'structure',
+  members: { State: reportStateType, Description: reportStateDescriptionType },
+  required: [],
+};
 
 const getAccessKeyLastUsedRequest: StructureShape = {
   type: 'structure',
@@ -1926,6 +1987,17 @@ const getContextKeysForPrincipalPolicyRequest: StructureShape = {
   required: ['PolicySourceArn'],
 };
 
+const reportContentType: Shape = { type: 'blob' };
+
+export const reportFormatTypeValues = ['text/csv'] as const;
+const reportFormatType: Shape = { type: 'string', enum: reportFormatTypeValues };
+
+const getCredentialReportResponse: StructureShape = {
+  type: 'structure',
+  members: { Content: reportContentType, ReportFormat: reportFormatType, GeneratedTime: dateType },
+  required: [],
+};
+
 const getGroupRequest: StructureShape = {
   type: 'structure',
   members: { GroupName: groupNameType, Marker: markerType, MaxItems: maxItemsType },
@@ -2008,6 +2080,37 @@ const getRolePolicyResponse: StructureShape = {
   type: 'structure',
   members: { PolicyDocument: policyDocumentType, PolicyName: policyNameType, RoleName: roleNameType },
   required: ['RoleName', 'PolicyName', 'PolicyDocument'],
+};
+
+const getServiceLinkedRoleDeletionStatusRequest = deleteServiceLinkedRoleResponse;
+
+export const deletionTaskStatusTypeValues = ['SUCCEEDED', 'IN_PROGRESS', 'FAILED', 'NOT_STARTED'] as const;
+const deletionTaskStatusType: Shape = { type: 'string', enum: deletionTaskStatusTypeValues };
+
+const reasonType: Shape = { type: 'string', max: 1000 };
+
+const regionNameType: Shape = { type: 'string', min: 1, max: 100 };
+
+const arnListType: Shape = { type: 'list', member: arnType };
+
+const roleUsageType: StructureShape = {
+  type: 'structure',
+  members: { Region: regionNameType, Resources: arnListType },
+  required: [],
+};
+
+const roleUsageListType: Shape = { type: 'list', member: roleUsageType };
+
+const deletionTaskFailureReasonType: StructureShape = {
+  type: 'structure',
+  members: { Reason: reasonType, RoleUsageList: roleUsageListType },
+  required: [],
+};
+
+const getServiceLinkedRoleDeletionStatusResponse: StructureShape = {
+  type: 'structure',
+  members: { Status: deletionTaskStatusType, Reason: deletionTaskFailureReasonType },
+  required: ['Status'],
 };
 
 const getUserRequest = createAccessKeyRequest;
@@ -2979,6 +3082,11 @@ export const operations = {
     null,
   ),
   DeleteRolePolicy: op<DeleteRolePolicyRequest, void>('DeleteRolePolicy', deleteRolePolicyRequest, null),
+  DeleteServiceLinkedRole: op<DeleteServiceLinkedRoleRequest, DeleteServiceLinkedRoleResponse>(
+    'DeleteServiceLinkedRole',
+    deleteServiceLinkedRoleRequest,
+    deleteServiceLinkedRoleResponse,
+  ),
   DeleteUser: op<DeleteUserRequest, void>('DeleteUser', deleteUserRequest, null),
   DeleteUserPermissionsBoundary: op<DeleteUserPermissionsBoundaryRequest, void>(
     'DeleteUserPermissionsBoundary',
@@ -2989,6 +3097,11 @@ export const operations = {
   DetachGroupPolicy: op<DetachGroupPolicyRequest, void>('DetachGroupPolicy', detachGroupPolicyRequest, null),
   DetachRolePolicy: op<DetachRolePolicyRequest, void>('DetachRolePolicy', detachRolePolicyRequest, null),
   DetachUserPolicy: op<DetachUserPolicyRequest, void>('DetachUserPolicy', detachUserPolicyRequest, null),
+  GenerateCredentialReport: op<object, GenerateCredentialReportResponse>(
+    'GenerateCredentialReport',
+    { type: 'structure', members: {}, required: [] },
+    generateCredentialReportResponse,
+  ),
   GetAccessKeyLastUsed: op<GetAccessKeyLastUsedRequest, GetAccessKeyLastUsedResponse>(
     'GetAccessKeyLastUsed',
     getAccessKeyLastUsedRequest,
@@ -3025,6 +3138,11 @@ export const operations = {
     getContextKeysForPrincipalPolicyRequest,
     getContextKeysForPolicyResponse,
   ),
+  GetCredentialReport: op<object, GetCredentialReportResponse>(
+    'GetCredentialReport',
+    { type: 'structure', members: {}, required: [] },
+    getCredentialReportResponse,
+  ),
   GetGroup: op<GetGroupRequest, GetGroupResponse>('GetGroup', getGroupRequest, getGroupResponse),
   GetGroupPolicy: op<GetGroupPolicyRequest, GetGroupPolicyResponse>(
     'GetGroupPolicy',
@@ -3057,6 +3175,14 @@ export const operations = {
     'GetRolePolicy',
     getRolePolicyRequest,
     getRolePolicyResponse,
+  ),
+  GetServiceLinkedRoleDeletionStatus: op<
+    GetServiceLinkedRoleDeletionStatusRequest,
+    GetServiceLinkedRoleDeletionStatusResponse
+  >(
+    'GetServiceLinkedRoleDeletionStatus',
+    getServiceLinkedRoleDeletionStatusRequest,
+    getServiceLinkedRoleDeletionStatusResponse,
   ),
   GetUser: op<GetUserRequest, GetUserResponse>('GetUser', getUserRequest, getUserResponse),
   GetUserPolicy: op<GetUserPolicyRequest, GetUserPolicyResponse>(

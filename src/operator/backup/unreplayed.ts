@@ -15,7 +15,10 @@ const accessChanges: ReadonlyMap<string, RegExp> = new Map([
   // Every change counts, except the creation of something that the restored store does not have.
   ['iam.amazonaws.com', /^(?!Create)|^CreatePolicyVersion$/],
   ['kms.amazonaws.com', /^(?:Tag|Untag)Resource$|Alias$|^(?:Disconnect|Update|Delete)CustomKeyStore$/],
-  ['s3.amazonaws.com', /(?:OwnershipControls|Cors|Tagging|Encryption)$|^DeleteBucket$|^PutBucketLifecycle/],
+  [
+    's3.amazonaws.com',
+    /(?:OwnershipControls|Cors|Tagging|Encryption|(?:Tag|Untag)Resource)$|^DeleteBucket$|^PutBucketLifecycle/,
+  ],
   ['cloudhsm.amazonaws.com', /^(?:Tag|Untag)Resource$|^Delete/],
   [OPERATOR_EVENTS, /^EnforcePolicies$/],
 ]);

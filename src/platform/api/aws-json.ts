@@ -3,10 +3,10 @@
  * empty body; an error has `__type` and a message.
  */
 import type { Service } from '../../core/call.ts';
-import { ServiceError } from '../../core/errors.ts';
+import type { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
-import { statusOf } from './errors.ts';
+import { statusOf, unknownOperation } from './errors.ts';
 import { jsonRoute } from './json/route.ts';
 import type { Protocol, Reply, Route } from './protocol.ts';
 import { bindOperations } from './services.ts';
@@ -39,7 +39,7 @@ export class AwsJson implements Protocol {
     const target = head.get('x-amz-target');
     // Without a target or a JSON content type, the request may belong to another protocol on the same path.
     if (target === undefined && !head.get('content-type')?.startsWith(CONTENT_TYPES)) return undefined;
-    return this.#routes.get(target ?? '') ?? new ServiceError('UnknownOperationException');
+    return this.#routes.get(target ?? '') ?? unknownOperation(target);
   }
 
   errorReply(error: ServiceError): Reply {

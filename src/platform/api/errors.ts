@@ -61,3 +61,12 @@ export const tooManyEvents = (admission: Admission): ServiceError =>
 /** Returns the error for a body that exceeds its route's `bodyLimit`. */
 export const bodyTooLarge = (): ServiceError =>
   new ServiceError('RequestEntityTooLargeException', 'The request body is larger than any valid request.');
+
+/** Returns the error for an operation that no service has. `name` comes from the client, so it is shortened. */
+export const unknownOperation = (name = ''): ServiceError =>
+  new ServiceError(
+    'UnknownOperationException',
+    name === ''
+      ? 'The request names no operation.'
+      : `Lockholm does not support ${name.slice(0, 128)}. See docs/compatibility.md for what it supports.`,
+  );

@@ -4,6 +4,7 @@ import { unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { DAY_MS } from '../../core/clock.ts';
+import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { Settings } from '../settings/settings.ts';
 import { openLocalAuthority } from './local-authority.ts';
@@ -36,6 +37,9 @@ export async function openTls(settings: Settings, log: Log): Promise<Tls | undef
   if (tls === 'off') return undefined;
   const authority = await openLocalAuthority(data);
   const names = [
+    // S3 Control is at ACCOUNT.localhost. OpenSSL does not accept a wildcard for a top-level domain.
+    '*.localhost',
+    `${FIRST_ACCOUNT}.localhost`,
     ...(isAny(listen.host) ? [] : [listen.host]),
     ...(s3Domain === null ? [] : [s3Domain, `*.${s3Domain}`]),
   ];

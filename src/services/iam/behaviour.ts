@@ -10,6 +10,7 @@ import { type Conditional, iamConditions } from './conditions.ts';
 import type { IamRow } from './handler.ts';
 import type { Iam, IamCall } from './iam.ts';
 import { operationTable } from './operation-table.ts';
+import { protectLinkedRole } from './service-links.ts';
 
 /**
  * IAM is global, so policies see this Region whichever one a request is signed for (IAM user guide,
@@ -51,7 +52,10 @@ function behaviourOf(name: string, row: IamRow, shared: Iam): Behaviour {
       }
       return { resolved: iam, targets };
     },
-    run: (given, call, iam: Iam) => row.run(given as never, call as IamCall, iam),
+    async run(given, call, iam: Iam) {
+      if (!row.readOnly) await protectLinkedRole(name, given as object, call.account, iam.directory);
+      return row.run(given as never, call as IamCall, iam);
+    },
   };
 }
 

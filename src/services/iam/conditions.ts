@@ -15,6 +15,7 @@ import { tagCondition } from '../../platform/auth/tag-conditions.ts';
 export interface Conditional {
   readonly Tags?: readonly Tag[];
   readonly TagKeys?: readonly string[];
+  readonly AWSServiceName?: string;
   readonly PolicyArn?: string;
   readonly PermissionsBoundary?: string;
 }
@@ -55,6 +56,8 @@ export function iamConditions(
         return findByArn(directory, account, resource).then((entity) =>
           tagCondition(globalTagKey(key), { ...tags, resource: entity?.tags }),
         );
+      case 'iam:awsservicename':
+        return one(input.AWSServiceName);
       case 'iam:policyarn':
         return NAMES_POLICY.test(operation) ? one(input.PolicyArn) : undefined;
       case 'iam:permissionsboundary':

@@ -11,7 +11,7 @@ import {
   parsePolicy,
   type Statement,
 } from '../../platform/auth/policy/document.ts';
-import { requireSize, requireUniqueSids } from './rules.ts';
+import { requireSize, requireValidSids } from './rules.ts';
 
 /** Throws MalformedPolicyDocument or LimitExceeded. Only managed policies must have version 2012-10-17. */
 export function requireIdentityPolicy(document: string, kind: 'managed' | 'inline', limit: number): void {
@@ -22,7 +22,7 @@ export function requireIdentityPolicy(document: string, kind: 'managed' | 'inlin
   const { statements } = policy ?? { statements: [] };
   const resources = statements.flatMap(({ resource }) => resource?.values ?? []);
   if (policy === undefined || resources.some(isLegacyArn)) throw malformedPolicy(LEGACY_PARSING);
-  requireUniqueSids(policy);
+  requireValidSids(policy);
   const refusal = firstOf(resources, refusalOfResource) ?? firstOf(statements, refusalOfStatement);
   if (refusal !== undefined) throw malformedPolicy(refusal);
   // A policy that these rules accept must also parse when it is evaluated.
@@ -72,7 +72,7 @@ function isLegacyArn(resource: string): boolean {
 }
 
 const IAM_PATH =
-  /^(?:\*|(?:user|federated-user|role|group|instance-profile|mfa|server-certificate|policy|sms-mfa|saml-provider|oidc-provider|report|access-report)\/)/;
+  /^(?:\*|root$|(?:user|federated-user|role|group|instance-profile|mfa|server-certificate|policy|sms-mfa|saml-provider|oidc-provider|report|access-report)\/)/;
 
 function refusalOfResource(resource: string): string | undefined {
   if (resource === '*') return undefined;
@@ -89,7 +89,7 @@ function refusalOfResource(resource: string): string | undefined {
   if (service === 's3' && hasRegion && account === '')
     return `Resource ${resource} can not contain region information.`;
   if (service === 'iam' && rest.length > 0 && !IAM_PATH.test(rest.join(':')))
-    return 'IAM resource path must either be "*" or start with user/, federated-user/, role/, group/, instance-profile/, mfa/, server-certificate/, policy/, sms-mfa/, saml-provider/, oidc-provider/, report/, access-report/.';
+    return 'IAM resource path must either be "*", root, or start with user/, federated-user/, role/, group/, instance-profile/, mfa/, server-certificate/, policy/, sms-mfa/, saml-provider/, oidc-provider/, report/, access-report/.';
   return undefined;
 }
 

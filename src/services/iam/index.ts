@@ -40,4 +40,4 @@ export const iamService = defineService({
 export { globalTagKey } from './conditions.ts';
 export { providerArn } from './operations/oidc-providers.ts';
 export { policiesOf } from './operations/simulation.ts';
-export { requireValidTags } from './rules.ts';
+export { requireValidSids, requireValidTags } from './rules.ts';

@@ -5,12 +5,14 @@ import { requirePolicy } from '../../platform/auth/directory/policy-reference.ts
 import { arnOfNamed, type IamRow } from './handler.ts';
 import * as accessKeys from './operations/access-keys.ts';
 import * as account from './operations/account.ts';
+import * as credentialReport from './operations/credential-report.ts';
 import { boundaryOperations, policyOperations } from './operations/entity-policies.ts';
 import * as groups from './operations/groups.ts';
 import * as instanceProfiles from './operations/instance-profiles.ts';
 import * as managedPolicies from './operations/managed-policies.ts';
 import * as oidcProviders from './operations/oidc-providers.ts';
 import * as roles from './operations/roles.ts';
+import * as serviceLinkedRoles from './operations/service-linked-roles.ts';
 import * as simulation from './operations/simulation.ts';
 import { tagOperations } from './operations/tags.ts';
 import * as unsupportedCredentials from './operations/unsupported-credentials.ts';
@@ -19,11 +21,13 @@ import * as users from './operations/users.ts';
 const families = [
   accessKeys,
   account,
+  credentialReport,
   groups,
   instanceProfiles,
   managedPolicies,
   oidcProviders,
   roles,
+  serviceLinkedRoles,
   simulation,
   unsupportedCredentials,
   users,

@@ -31,7 +31,9 @@ const sizeOf = (document: string): number => document.replace(/\s+/g, '').length
 export function requireTrustPolicy(document: string): PolicyDocument {
   requireSize(document, limits.trustPolicy);
   const policy = checkingPolicy(() => parsePolicy(document, 'trust'));
-  requireUniqueSids(policy);
+  requireValidSids(policy);
+  if (policy.statements.some(({ action }) => action.values.length === 0))
+    throw malformedPolicy('Missing required field Action');
   return policy;
 }
 
@@ -40,12 +42,16 @@ export function requireSize(document: string, limit: number): void {
   if (sizeOf(document) > limit) throw limitExceeded(`Cannot exceed quota for PolicySize: ${limit}`);
 }
 
-/** Throws MalformedPolicyDocument if two statements have the same Sid. */
-export function requireUniqueSids({ statements }: PolicyDocument): void {
+/** Throws MalformedPolicyDocument if a Sid is repeated or not alphanumeric. KMS and S3 accept any text. */
+export function requireValidSids({ statements }: PolicyDocument): void {
   // A statement without a Sid has its position as its id.
   const sids = statements.map(({ id }) => id).filter((id, index) => id !== String(index));
   if (new Set(sids).size !== sids.length)
     throw malformedPolicy('Statement IDs (SID) in a single policy must be unique.');
+  if (sids.some((sid) => /[^0-9A-Za-z]/.test(sid)))
+    throw malformedPolicy(
+      'Statement IDs (SID) must be alpha-numeric. Check that your input satisfies the regular expression [0-9A-Za-z]*',
+    );
 }
 
 /** AWS's quota ignores white space, which alone would allow 20 MB in one row. */

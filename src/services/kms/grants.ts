@@ -30,6 +30,9 @@ export interface GrantRecord {
   /** The unique id of a principal (platform/auth/directory/principal-ids.ts), or the name of a service. */
   readonly grantee: string;
   readonly retirer?: string;
+  /** Set if a service was given as GranteePrincipal or RetiringPrincipal, so that listings return it in that member. */
+  readonly granteeAsPrincipal?: true;
+  readonly retirerAsPrincipal?: true;
   readonly operations: readonly GrantOperation[];
   readonly constraints?: GrantConstraints;
   /** The account that created the grant. */

@@ -79,6 +79,9 @@ function behaviourOf(
       const found =
         bucket === '' || row.createsBucket ? undefined : await requireBucket(row, input, call as S3Call, s3);
       const account = found?.value.account ?? call.account;
+      // No bucket policy opens S3 Control to anonymous callers or other accounts.
+      if (row.on === 'account' && (account !== named || call.caller.type === 'Anonymous'))
+        throw accessDenied('Access Denied');
       const requestConditions = conditionsOf(
         input.request,
         async (header) => {

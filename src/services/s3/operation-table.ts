@@ -46,6 +46,7 @@ import { listObjectVersions } from './operations/list-object-versions.ts';
 import { listObjects } from './operations/list-objects.ts';
 import { listObjectsV2 } from './operations/list-objects-v2.ts';
 import { listParts } from './operations/list-parts.ts';
+import { listTagsForResource } from './operations/list-tags-for-resource.ts';
 import { postObject } from './operations/post-object.ts';
 import { putAccountPublicAccessBlock } from './operations/put-account-public-access-block.ts';
 import { putBucketAcl } from './operations/put-bucket-acl.ts';
@@ -64,6 +65,8 @@ import { putObjectRetention } from './operations/put-object-retention.ts';
 import { putObjectTagging } from './operations/put-object-tagging.ts';
 import { putPublicAccessBlock } from './operations/put-public-access-block.ts';
 import { refusedSettings } from './operations/refused-settings.ts';
+import { tagResource } from './operations/tag-resource.ts';
+import { untagResource } from './operations/untag-resource.ts';
 import { updateObjectEncryption } from './operations/update-object-encryption.ts';
 import { uploadPart } from './operations/upload-part.ts';
 import { uploadPartCopy } from './operations/upload-part-copy.ts';
@@ -133,6 +136,9 @@ export const operationTable: readonly S3Operation[] = [
   getObjectTagging,
   putObjectTagging,
   updateObjectEncryption,
+  listTagsForResource,
+  tagResource,
+  untagResource,
   ...refusedSettings,
   ...unchangedSettings,
 ];

@@ -7,7 +7,7 @@ import { checkingPolicy } from '../../platform/auth/directory/errors.ts';
 import { requireAttachablePolicy } from '../../platform/auth/directory/policy-reference.ts';
 import { parsePolicy } from '../../platform/auth/policy/document.ts';
 import { encodeSession, MAX_TOKEN, newSession, padSession } from '../../platform/auth/session.ts';
-import { requireValidTags } from '../iam/index.ts';
+import { requireValidSids, requireValidTags } from '../iam/index.ts';
 import { invalid, invalidParameter, packedPolicyTooLarge } from './errors.ts';
 import type { Sts } from './sts.ts';
 
@@ -47,7 +47,7 @@ export async function sessionLimits(
   if (PolicyArns.length > MAX_MANAGED) throw tooLong('policyArns', MAX_MANAGED);
   const size = PolicyArns.reduce((sum, { arn = '' }) => sum + arn.length, Policy.length);
   if (size > MAX_POLICIES) throw tooLarge(size, MAX_POLICIES);
-  if (Policy !== '') checkingPolicy(() => parsePolicy(Policy, 'identity'));
+  if (Policy !== '') requireValidSids(checkingPolicy(() => parsePolicy(Policy, 'identity')));
   const managed = await Promise.all(
     PolicyArns.map(({ arn = '' }) => requireAttachablePolicy(directory, account, arn)),
   );

@@ -1,5 +1,11 @@
 import type { SupportedRow } from '../key-material.ts';
 
-/** Accepts only a key as long as the hash: 28, 32, 48 or 64 bytes (KMS developer guide, "Importing key material"). */
+const MAX_KEY_BYTES = 128;
+
+/** A key is at least as long as the hash, and at most 1,024 bits (KMS developer guide, "Importing key material"). */
+export const isHmacKeySize = (bytes: number, hashBits: number): boolean =>
+  bytes >= hashBits / 8 && bytes <= MAX_KEY_BYTES;
+
+/** Returns the material, or undefined if its size is not valid for the key spec. */
 export const importHmacKey = (material: Buffer, { size }: SupportedRow): Buffer | undefined =>
-  material.length === size / 8 ? material : undefined;
+  isHmacKeySize(material.length, size) ? material : undefined;

@@ -4,6 +4,7 @@ import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenedToken, OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { keySpecOf } from '../key-material.ts';
+import { isHmacKeySize } from './import.ts';
 
 /** KMS API reference, "GenerateMac": 1 to 4,096 bytes. */
 const MAX_MESSAGE = 4096;
@@ -22,10 +23,10 @@ export const hmacUses = (open: OpenToken): Handlers<'generateMac' | 'verifyMac'>
   },
 });
 
-/** Computes the MAC. The key size determines the hash, because each key spec has exactly one algorithm. */
+/** Computes the MAC. The key spec determines the hash, because it has exactly one algorithm. */
 function macOf({ binding, secret }: OpenedToken, message: Uint8Array): Buffer {
   const { family, size } = keySpecOf(binding);
-  if (family !== 'hmac' || secret.symmetricKeySize !== size / 8)
+  if (family !== 'hmac' || !isHmacKeySize(secret.symmetricKeySize ?? 0, size))
     throw new EngineError('refused', 'the key material does not support this operation');
   if (message.length < 1 || message.length > MAX_MESSAGE)
     throw new EngineError('refused', 'a message has 1 to 4,096 bytes');

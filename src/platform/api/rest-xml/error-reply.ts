@@ -1,5 +1,6 @@
 /** S3's XML error responses. */
 import type { ServiceError } from '../../../core/errors.ts';
+import type { HttpHead } from '../../../core/http-head.ts';
 import { MalformedSessionToken } from '../../auth/sigv4/verifier.ts';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
 import { RestXmlError } from './error.ts';
@@ -36,8 +37,15 @@ function statusAndCode(error: ServiceError): readonly [number, string] {
   return common.get(error.code) ?? (error.fault === 'server' ? [500, 'InternalError'] : [400, error.code]);
 }
 
-/** Returns the `<Error>` response. An unmapped server fault becomes InternalError. */
-export function errorReply(error: ServiceError, requestIdHeader: string): Reply {
+/**
+ * Returns the `<Error>` response, inside `<ErrorResponse>` if `isWrapped`, as clients of S3 Control expect. An unmapped
+ * server fault becomes InternalError.
+ */
+export function errorReply(
+  error: ServiceError,
+  requestIdHeader: string,
+  isWrapped: (head: HttpHead) => boolean,
+): Reply {
   const [status, code] = statusAndCode(error);
   const facts = error instanceof RestXmlError ? error.facts : {};
   const texts = Object.entries({ Message: error.wireMessage ?? code, ...facts.elements });
@@ -46,12 +54,14 @@ export function errorReply(error: ServiceError, requestIdHeader: string): Reply 
     contentType: XML_TYPE,
     requestIdHeader,
     headers: facts.headers ?? [],
-    body: ({ head, requestId }: AnsweredRequest) =>
-      writeXml('Error', {
+    body({ head, requestId: RequestId }: AnsweredRequest) {
+      const members = {
         Code: code,
         ...Object.fromEntries(texts.map(([name, text]) => [name, errorText(text)])),
-        Resource: head.path,
-        RequestId: requestId,
-      }),
+      };
+      return isWrapped(head)
+        ? writeXml('ErrorResponse', { Error: members, RequestId })
+        : writeXml('Error', { ...members, Resource: head.path, RequestId });
+    },
   };
 }

@@ -3,11 +3,11 @@
  * use for the services whose models list it first (smithy.io, "Smithy RPC v2 CBOR protocol").
  */
 import type { Service } from '../../../core/call.ts';
-import { ServiceError } from '../../../core/errors.ts';
+import type { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { Authenticator } from '../../auth/authenticator.ts';
 import { messageMember } from '../aws-json.ts';
-import { statusOf } from '../errors.ts';
+import { statusOf, unknownOperation } from '../errors.ts';
 import { jsonBodyLimit } from '../json/body-limit.ts';
 import type { BufferedRoute, Protocol, Reply } from '../protocol.ts';
 import { type BoundOperation, bindOperations } from '../services.ts';
@@ -35,7 +35,8 @@ export class RpcV2Cbor implements Protocol {
   route(head: HttpHead): BufferedRoute | ServiceError | undefined {
     if (head.method !== 'POST' || head.get(HEADER) !== NAME) return undefined;
     const [, service, operation] = PATH.exec(head.path) ?? [];
-    return this.#routes.get(`${service}.${operation}`) ?? new ServiceError('UnknownOperationException');
+    const name = service === undefined ? '' : `${service}.${operation}`;
+    return this.#routes.get(name) ?? unknownOperation(name);
   }
 
   errorReply(error: ServiceError): Reply {

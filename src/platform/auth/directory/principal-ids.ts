@@ -3,6 +3,7 @@
  * saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide, "Principal").
  */
 import { parseAccountId, rootArn } from '../../../core/ids.ts';
+import { normalisePolicy } from '../policy/normalise.ts';
 import type { Directory } from './directory.ts';
 import { entityArn, type Role } from './entity.ts';
 import { malformedPolicy } from './errors.ts';
@@ -15,9 +16,13 @@ const ENTITY_ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(user|role|assumed-role)
 const sessionArn = ({ account, name }: Role, session: string): string =>
   `arn:aws:sts::${account}:assumed-role/${name}/${session}`;
 
-/** Replaces user and role ARNs with unique ids. Throws MalformedPolicyDocument if one of them does not exist. */
-export const toPrincipalIds = (directory: Directory, document: string): Promise<string> =>
-  replacePrincipals(document, async (name) => {
+/**
+ * Replaces user and role ARNs with unique ids, in a new policy whose syntax is valid. Throws MalformedPolicyDocument if
+ * one of them does not exist, or a list of principals is empty.
+ */
+export async function toPrincipalIds(directory: Directory, document: string): Promise<string> {
+  refuseEmptyPrincipals(document);
+  return replacePrincipals(document, async (name) => {
     const [, owner = '', kind, path = ''] = ENTITY_ARN.exec(name) ?? [];
     const account = parseAccountId(owner);
     if (account === undefined) return name;
@@ -32,10 +37,21 @@ export const toPrincipalIds = (directory: Directory, document: string): Promise<
     }
     throw malformedPolicy(`Invalid principal in policy: "AWS":"${name}"`);
   });
+}
 
-/** Reverses `toPrincipalIds`. As on AWS, the id of a deleted user or role stays in place. */
+function refuseEmptyPrincipals(document: string): void {
+  for (const { Principal, NotPrincipal } of statementsOf(JSON.parse(document))) {
+    const principal = Principal ?? NotPrincipal;
+    if (principal === '*') continue;
+    const lists = Object.values(principal as Record<string, string | string[]>);
+    if (lists.length === 0 || lists.some(({ length }) => length === 0))
+      throw malformedPolicy('Invalid principal in policy: the list of principals is empty.');
+  }
+}
+
+/** Reverses `toPrincipalIds`, and normalises the policy. As on AWS, the id of a deleted user or role stays in place. */
 export const toPrincipalArns = (directory: Directory, document: string): Promise<string> =>
-  replacePrincipals(document, async (name) => {
+  replacePrincipals(JSON.stringify(normalisePolicy(JSON.parse(document))), async (name) => {
     const [id = '', session] = name.split(':');
     if (id.startsWith('AIDA')) {
       const user = await directory.byId('user', id);
@@ -85,12 +101,13 @@ interface Written {
   readonly Statement: unknown;
 }
 
+const statementsOf = ({ Statement }: Written) => [Statement].flat() as Record<string, unknown>[];
+
 /** Parses the policy, because JSON escapes could hide a name. If nothing is replaced, the original text is kept. */
 async function replacePrincipals(document: string, replace: Replace): Promise<string> {
   const policy = JSON.parse(document) as Written;
-  const statements = [policy.Statement].flat() as Record<string, unknown>[];
   let isChanged = false;
-  for (const statement of statements)
+  for (const statement of statementsOf(policy))
     for (const element of ['Principal', 'NotPrincipal']) {
       const principal = statement[element] as { AWS?: string | string[] } | string | undefined;
       if (typeof principal !== 'object' || principal.AWS === undefined) continue;

@@ -11,6 +11,7 @@ import { type AccessRequest, type CompiledPolicy, compilePolicy } from './compil
 import { type Decision, decide, type Policies, type PolicyKind } from './decide.ts';
 import { type Attachment, PolicyError, readPolicy } from './document.ts';
 import { type DecidingStatement, decidingStatements } from './explain.ts';
+import { findFixedRule } from './fixed-rules.ts';
 import { type Context, lowerCase } from './pattern.ts';
 
 const members = { additionalProperties: false };
@@ -80,6 +81,8 @@ export interface DecisionResult {
   readonly because: readonly Omit<DecidingStatement, 'kind'>[];
   /** For an implicit deny: the kinds of policy that would have had to allow the request. */
   readonly missing?: readonly PolicyKind[];
+  /** Set if a rule of the service overrode the policies: the text of that rule. */
+  readonly rule?: string;
   readonly expected?: Decision['outcome'];
 }
 
@@ -107,6 +110,15 @@ export function decideCase(document: unknown): DecisionResult {
     { resourceAccount, policyIsRequired: attachment !== 'resource' },
     policies,
   );
+  const expected = expect !== undefined && { expected: expect };
+  const rule = findFixedRule(request, typeof asked.principal === 'string' ? asked.principal : '');
+  if (rule !== undefined && (rule.isAllowed || decision.outcome !== 'explicitDeny'))
+    return {
+      decision: rule.isAllowed ? 'allowed' : 'implicitDeny',
+      because: [],
+      rule: rule.reason,
+      ...expected,
+    };
   return {
     decision: decision.outcome,
     because: decidingStatements(decision, request, policies).map(({ policy, statement }) => ({
@@ -114,7 +126,7 @@ export function decideCase(document: unknown): DecisionResult {
       statement,
     })),
     ...(decision.outcome === 'implicitDeny' && { missing: decision.missing }),
-    ...(expect !== undefined && { expected: expect }),
+    ...expected,
   };
 }
 

@@ -1,5 +1,6 @@
 /** Compares the desired state in an init file with the server's actual state. */
 import { canonicalJson } from '../../../core/canonical-json.ts';
+import { normalisePolicy } from '../../auth/policy/normalise.ts';
 
 /** A tag in the form that IAM and S3 return. */
 export interface ShownTag {
@@ -7,10 +8,10 @@ export interface ShownTag {
   readonly Value: string;
 }
 
-/** Whether two policies differ as JSON. `shown` is the text that a service returned, which IAM URL-encodes. */
+/** Whether two policies differ once normalised. `shown` is the text that a service returned, which IAM URL-encodes. */
 export const isDifferentPolicy = (wanted: object, shown: string): boolean =>
-  canonicalJson(wanted) !==
-  canonicalJson(JSON.parse(shown.startsWith('%') ? decodeURIComponent(shown) : shown));
+  canonicalJson(normalisePolicy(wanted)) !==
+  canonicalJson(normalisePolicy(JSON.parse(shown.startsWith('%') ? decodeURIComponent(shown) : shown)));
 
 /** Converts the tags of an init file to the form that IAM and S3 accept. */
 export const listOfTags = (tags: Readonly<Record<string, string>> = {}): readonly ShownTag[] =>

@@ -30,7 +30,8 @@ import { onUserOrCaller } from './user-or-caller.ts';
 
 type User = StoredEntity<'user'>;
 
-const keysOf = async (
+/** Returns the access keys of a user, or without one, those of the account's root. */
+export const keysOf = async (
   user: User | undefined,
   { account }: IamCall,
   { rows }: Iam,

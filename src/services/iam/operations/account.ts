@@ -29,9 +29,11 @@ import { onAccount } from '../handler.ts';
 import type { Iam } from '../iam.ts';
 import { pageOfList } from '../paging.ts';
 import { limits } from '../rules.ts';
+import { keysOf } from './access-keys.ts';
 import { usedAwsPolicies } from './managed-policies.ts';
 
-async function requireAccount({ rows }: Iam, id: AccountId) {
+/** Returns the row of an account. Throws NoSuchEntity. */
+export async function requireAccount({ rows }: Iam, id: AccountId) {
   const found = await rows.get(accountTable, id);
   if (found === undefined) throw noSuchEntity(`The account ${id} cannot be found.`);
   return found;
@@ -90,8 +92,8 @@ async function countOf(directory: Directory, account: AccountId, kind: EntityKin
 
 export const getAccountSummary = onAccount<unknown, GetAccountSummaryResponse>(
   true,
-  async (_input, { account }, { directory }) => {
-    const count = (kind: EntityKind) => countOf(directory, account, kind);
+  async (_input, call, iam) => {
+    const count = (kind: EntityKind) => countOf(iam.directory, call.account, kind);
     return {
       SummaryMap: {
         Users: await count('user'),
@@ -111,6 +113,8 @@ export const getAccountSummary = onAccount<unknown, GetAccountSummaryResponse>(
         PolicySizeQuota: limits.managedPolicy,
         AssumeRolePolicySizeQuota: limits.trustPolicy,
         VersionsPerPolicyQuota: limits.policyVersions,
+        AccountAccessKeysPresent: Math.min(1, (await keysOf(undefined, call, iam)).length),
+        AccountSigningCertificatesPresent: 0,
         MFADevices: 0,
         MFADevicesInUse: 0,
         AccountMFAEnabled: 0,

@@ -14,17 +14,18 @@ import type {
   UpdateRoleRequest,
 } from '../../../core/shapes/iam.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
-import { deleteConflict, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
+import { deleteConflict, invalidInput, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
 import { toPrincipalIds } from '../../../platform/auth/directory/principal-ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { showRole, showUsedRole } from '../entity-responses.ts';
 import { onAccount, onNamed, onNew } from '../handler.ts';
 import { pageOf } from '../paging.ts';
 import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
+import { LINKED_PATH } from '../service-links.ts';
 import { requireLimitedTrust } from '../shared-issuers.ts';
 
 /** Seconds. */
-const DEFAULT_SESSION = 3600;
+export const DEFAULT_SESSION = 3600;
 
 /** The actions that are valid in a trust policy. A misspelt action would silently allow nothing. */
 const TRUST_ACTION =
@@ -43,6 +44,8 @@ export const createRole = onNew<CreateRoleRequest, CreateRoleResponse>(
   'RoleName',
   async (input, call, { directory }) => {
     const { account, time: created } = call;
+    if (input.Path?.toLowerCase().startsWith(LINKED_PATH))
+      throw invalidInput(`The path prefix ${LINKED_PATH} is reserved. Use CreateServiceLinkedRole.`);
     const { boundary, counted } = await boundaryFrom(directory, account, input.PermissionsBoundary);
     const { value, change } = await directory.create('role', {
       account,

@@ -4,6 +4,7 @@ import { arnOf } from '../key.ts';
 import {
   grantId,
   grantToken,
+  isServiceName,
   requireCompatibleKey,
   requirePrincipal,
   requireValidGrant,
@@ -60,6 +61,8 @@ export const createGrant = onKey('CreateGrant', {
       name: input.Name ?? '',
       grantee,
       ...(retirer !== undefined && { retirer }),
+      ...(isServiceName(GranteePrincipal) && { granteeAsPrincipal: true }),
+      ...(isServiceName(RetiringPrincipal) && { retirerAsPrincipal: true }),
       operations: [...new Set(input.Operations)].sort(),
       ...(input.Constraints !== undefined && { constraints: input.Constraints }),
       issuer: call.account,

@@ -5,7 +5,7 @@ import { retirableOrder } from '../grants.ts';
 import { custom } from '../handler.ts';
 import { grantListEntry } from '../responses/grant-list-entry.ts';
 import { page } from '../responses/paging.ts';
-import { requirePrincipal } from '../rules/grants.ts';
+import { isServiceName, requirePrincipal } from '../rules/grants.ts';
 
 /**
  * KMS API reference, "ListRetirableGrants". The principal belongs to the caller's account; the keys can be in any
@@ -17,7 +17,7 @@ export const listRetirableGrants = custom('ListRetirableGrants', {
   find({ RetiringPrincipal: principal, RetiringServicePrincipal: service }) {
     if ((principal === undefined) === (service === undefined))
       throw validationError('Specify either RetiringPrincipal or RetiringServicePrincipal.');
-    if (principal !== undefined && callerByArn(principal) === undefined)
+    if (principal !== undefined && !isServiceName(principal) && callerByArn(principal) === undefined)
       throw invalidArn(`ARN is not valid: ${principal}`);
     return parseAccountId(accountInArn(principal ?? ''));
   },
@@ -28,7 +28,7 @@ export const listRetirableGrants = custom('ListRetirableGrants', {
     const { RetiringPrincipal: arn, RetiringServicePrincipal: service = '' } = input;
     const retirer = arn === undefined ? service : await requirePrincipal(arn, kms);
     // A service can retire grants in every account, but the caller may see only those on its own account's keys.
-    const owner = arn === undefined ? account : undefined;
+    const owner = arn === undefined || isServiceName(arn) ? account : undefined;
     const { items, ...rest } = await page(
       `grants that ${arn ?? service} can retire`,
       input,

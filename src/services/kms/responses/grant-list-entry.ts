@@ -13,11 +13,11 @@ export async function grantListEntry(grant: GrantRecord, { principals }: Kms): P
     GrantId: grant.id,
     Name: grant.name,
     CreationDate: grant.created,
-    ...(isService(grantee)
+    ...(isService(grantee) && !grant.granteeAsPrincipal
       ? { GranteeServicePrincipal: grantee }
       : { GranteePrincipal: await principals.arnOf(grantee) }),
     ...(retirer !== undefined &&
-      (isService(retirer)
+      (isService(retirer) && !grant.retirerAsPrincipal
         ? { RetiringServicePrincipal: retirer }
         : { RetiringPrincipal: await principals.arnOf(retirer) })),
     IssuingAccount: `arn:aws:iam::${grant.issuer}:root`,

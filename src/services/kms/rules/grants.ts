@@ -1,7 +1,13 @@
 /** Validates and identifies grants (KMS API reference, "CreateGrant"). */
 import { createHash } from 'node:crypto';
 import { canonicalJson } from '../../../core/canonical-json.ts';
-import { type KeyId, type KmsArn, parseKeyId, parseKmsArn } from '../../../core/ids.ts';
+import {
+  type KeyId,
+  type KmsArn,
+  parseKeyId,
+  parseKmsArn,
+  parseServicePrincipal,
+} from '../../../core/ids.ts';
 import type {
   CreateGrantRequest,
   GrantConstraints,
@@ -80,9 +86,12 @@ function contextsOf({ EncryptionContextEquals, EncryptionContextSubset }: GrantC
   };
 }
 
-/** Returns the unique id of the principal that an ARN names. Throws InvalidArnException. */
+/** GranteePrincipal and RetiringPrincipal accept the name of a service in place of an ARN. */
+export const isServiceName = (name = ''): boolean => parseServicePrincipal(name) !== undefined;
+
+/** Returns the unique id of the principal that an ARN names, or the name of a service. Throws InvalidArnException. */
 export async function requirePrincipal(arn: string, { principals }: Kms): Promise<string> {
-  const id = await principals.idOf(arn);
+  const id = isServiceName(arn) ? arn : await principals.idOf(arn);
   if (id === undefined) throw invalidArn(`ARN does not refer to a valid principal: ${arn}`);
   return id;
 }

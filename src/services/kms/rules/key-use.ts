@@ -1,5 +1,5 @@
 /** Code shared by the cryptographic operations. */
-import { canonicalContext, type EncryptionContext } from '../../../core/encryption-context.ts';
+import { canonicalContext, type EncryptionContext, textSize } from '../../../core/encryption-context.ts';
 import { EngineError } from '../../../engine/protocol/messages.ts';
 import type { KeyWith, UseName, UseReply, UseRequest } from '../backend.ts';
 import { dryRunSucceeded, invalidCiphertext, validationError } from '../errors.ts';
@@ -18,19 +18,25 @@ export async function useCurrentMaterial<N extends UseName>(
   return used;
 }
 
-/** Two such contexts fit the limit on values in a request, so every new ciphertext can be decrypted and re-encrypted. */
-const MAX_CONTEXT_PAIRS = 4096;
+/**
+ * Bytes of keys and values. AWS does not document its limit, which is near this. Two such contexts fit the limit on
+ * values in a request, so every new ciphertext can be decrypted and re-encrypted.
+ */
+const MAX_CONTEXT_BYTES = 8150;
 
 /**
- * Encodes the context of a new ciphertext, and refuses empty values as AWS does. Decryption still accepts them, because
- * existing ciphertexts may have them.
+ * Encodes the context of a new ciphertext, and refuses empty values and large contexts as AWS does. Decryption still
+ * accepts them, because existing ciphertexts may have them.
  */
 export function encodeNewContext(context: EncryptionContext | undefined): Buffer {
   const values = context === undefined ? [] : Object.values(context);
-  if (values.length > MAX_CONTEXT_PAIRS)
-    throw validationError(`An EncryptionContext can have at most ${MAX_CONTEXT_PAIRS} pairs.`);
   if (values.includes('')) throw validationError('Invalid EncryptionContext');
-  return canonicalContext(context);
+  const encoded = canonicalContext(context);
+  if (textSize(encoded) > MAX_CONTEXT_BYTES)
+    throw validationError(
+      `The keys and values of an EncryptionContext can have at most ${MAX_CONTEXT_BYTES} bytes.`,
+    );
+  return encoded;
 }
 
 /** Ends a dry run that passed all checks, by throwing DryRunOperationException. */

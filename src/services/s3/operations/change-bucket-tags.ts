@@ -1,19 +1,16 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { bucketTable } from '../model/rows.ts';
 import { bucketTagLimit, checkTags, type Tags } from '../model/tags.ts';
-import { operation } from '../operation.ts';
+import { operation, type S3Operation } from '../operation.ts';
 
 export interface TagChange {
   readonly put: Tags;
   readonly remove: readonly string[];
 }
 
-/** Sets and removes single tags and keeps the rest. S3 has no such request, so it is not in the operation table. */
-export const changeBucketTags = operation<TagChange>('PutBucketTagging', {
-  method: 'PUT',
-  on: 'bucket',
+/** Sets and removes single tags and keeps the rest. */
+export const tagChange: Omit<S3Operation<TagChange>, 'name' | 'action' | 'method' | 'on' | 'decode'> = {
   readOnly: false,
-  decode: () => ({ put: {}, remove: [] }),
   bucketTags: ({ put }) => put,
   removedBucketTags: ({ remove }) => remove,
   audit: ({ put, remove }) => ({ tagging: { ...put }, removedTagKeys: [...remove] }),
@@ -26,4 +23,12 @@ export const changeBucketTags = operation<TagChange>('PutBucketTagging', {
     await call.commit(bucketTable.update(stored, changed));
     return { status: 204 };
   },
+};
+
+/** The tagging API runs this. S3 has no such request, so it is not in the operation table. */
+export const changeBucketTags = operation<TagChange>('PutBucketTagging', {
+  ...tagChange,
+  method: 'PUT',
+  on: 'bucket',
+  decode: () => ({ put: {}, remove: [] }),
 });

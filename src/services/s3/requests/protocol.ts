@@ -27,7 +27,7 @@ import { customerKeysOf } from '../model/customer-key.ts';
 import { isAccessPoint } from '../model/names.ts';
 import type { S3Answer, S3Operation } from '../operation.ts';
 import { operationTable } from '../operation-table.ts';
-import { accountRequest } from '../operations/shared/account-operation.ts';
+import { accountRequest, isAccountRequest } from '../operations/shared/account-operation.ts';
 import { COPY_SOURCE } from '../operations/shared/copy-source.ts';
 import {
   createRequest,
@@ -121,7 +121,7 @@ export class S3Protocol implements Protocol {
   errorReply(error: ServiceError): Reply {
     const clientError =
       error instanceof UnservedRegion ? wrongRegion(error.requestedRegion, this.#home) : clientErrorOf(error);
-    return errorReply(clientError, REQUEST_ID);
+    return errorReply(clientError, REQUEST_ID, isAccountRequest);
   }
 
   /** Whether a request is for S3: it is signed for S3, or it has no signature and names a bucket. */

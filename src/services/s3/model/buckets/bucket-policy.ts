@@ -46,6 +46,8 @@ function checkStatement(
   bucket: string,
   budget: StepBudget,
 ): void {
+  if (action.values.length === 0) throw malformedPolicy('Missing required field Action');
+  if (resource?.values.length === 0) throw malformedPolicy('Missing required field Resource');
   if (!action.values.every((name) => ACTION.test(name))) throw malformedPolicy('Policy has invalid action');
   if (!resource?.values.every((name) => isWithin(name, bucket, budget)))
     throw malformedPolicy('Policy has invalid resource');

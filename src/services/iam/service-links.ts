@@ -1,0 +1,77 @@
+/** The names of service-linked roles, and their protection (IAM user guide, "Create a service-linked role"). */
+import { ServiceError } from '../../core/errors.ts';
+import { type AccountId, parseServicePrincipal } from '../../core/ids.ts';
+import type { CreateServiceLinkedRoleRequest, UpdateRoleRequest } from '../../core/shapes/iam.ts';
+import type { Directory } from '../../platform/auth/directory/directory.ts';
+import { invalidInput } from '../../platform/auth/directory/errors.ts';
+
+export const LINKED_PATH = '/aws-service-role/';
+const MAX_ROLE_NAME = 64;
+
+/** The common services whose role is not named after the capitalised words of their principal. */
+const irregularNames: ReadonlyMap<string, string> = new Map([
+  ['autoscaling', 'AutoScaling'],
+  ['cloudhsm', 'CloudHSM'],
+  ['cloudtrail', 'CloudTrail'],
+  ['cks.kms', 'KeyManagementServiceCustomKeyStores'],
+  ['dynamodb.application-autoscaling', 'ApplicationAutoScaling_DynamoDBTable'],
+  ['ec2fleet', 'EC2Fleet'],
+  ['ecs', 'ECS'],
+  ['ecs.application-autoscaling', 'ApplicationAutoScaling_ECSService'],
+  ['eks', 'AmazonEKS'],
+  ['eks-fargate', 'AmazonEKSForFargate'],
+  ['eks-nodegroup', 'AmazonEKSNodegroup'],
+  ['elasticache', 'ElastiCache'],
+  ['elasticbeanstalk', 'ElasticBeanstalk'],
+  ['elasticfilesystem', 'AmazonElasticFileSystem'],
+  ['elasticloadbalancing', 'ElasticLoadBalancing'],
+  ['es', 'AmazonElasticsearchService'],
+  ['guardduty', 'AmazonGuardDuty'],
+  ['inspector2', 'AmazonInspector2'],
+  ['macie', 'AmazonMacie'],
+  ['mrk.kms', 'KeyManagementServiceMultiRegionKeys'],
+  ['opensearchservice', 'AmazonOpenSearchService'],
+  ['ops.apigateway', 'APIGateway'],
+  ['rds', 'RDS'],
+  ['securityhub', 'SecurityHub'],
+  ['spot', 'EC2Spot'],
+  ['spotfleet', 'EC2SpotFleet'],
+  ['ssm', 'AmazonSSM'],
+  ['trustedadvisor', 'TrustedAdvisor'],
+]);
+
+const capitalise = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
+
+/** Returns the path and name of a service's role, such as `AWSServiceRoleForAccessAnalyzer`. Throws InvalidInput. */
+export function linkedRoleName({ AWSServiceName, CustomSuffix }: CreateServiceLinkedRoleRequest) {
+  const service = parseServicePrincipal(AWSServiceName);
+  if (service === undefined)
+    throw invalidInput(`${AWSServiceName} is not a service principal, such as autoscaling.amazonaws.com.`);
+  const words = irregularNames.get(service) ?? service.split(/[.-]/).map(capitalise).join('');
+  const name = `AWSServiceRoleFor${words}${CustomSuffix === undefined ? '' : `_${CustomSuffix}`}`;
+  if (name.length > MAX_ROLE_NAME)
+    throw invalidInput(`The role name ${name} has more than ${MAX_ROLE_NAME} characters.`);
+  return { path: `${LINKED_PATH}${AWSServiceName}/`, name };
+}
+
+/** CreateRole is listed so that it fails with EntityAlreadyExists. */
+const PERMITTED = /^(?:(?:Create|Tag|Untag|Update|DeleteServiceLinked)Role|UpdateRoleDescription)$/;
+
+/**
+ * Throws UnmodifiableEntity if a write would change more than the tags or description of a service-linked role. Key
+ * policies trust such a role because only its service can assume it.
+ */
+export async function protectLinkedRole(
+  operation: string,
+  { RoleName, MaxSessionDuration }: Partial<UpdateRoleRequest>,
+  account: AccountId,
+  directory: Directory,
+): Promise<void> {
+  if (RoleName === undefined || (PERMITTED.test(operation) && MaxSessionDuration === undefined)) return;
+  const role = await directory.find(account, 'role', RoleName);
+  if (role?.value.linkedService !== undefined)
+    throw new ServiceError(
+      'UnmodifiableEntity',
+      `Cannot perform the operation on the protected role '${role.value.name}' - this role is only modifiable by AWS`,
+    );
+}

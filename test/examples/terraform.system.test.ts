@@ -1,0 +1,74 @@
+/** Runs examples/terraform with the files that the server writes for clients, and no settings of the provider. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { after, test } from 'node:test';
+import { promisify } from 'node:util';
+import { clientEnvironment, root } from '../clients/environment.ts';
+import { findOnPath, requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
+
+await requirePrograms('terraform', 'terraform-provider-aws');
+
+const server = await startServer();
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-terraform-'));
+/** The method and status of each call of S3 Control for tags. */
+const tagCalls = new Set<string>();
+
+/** Stands in for the line in /etc/hosts, because not every machine resolves subdomains of `localhost`. */
+const proxy = createServer((incoming, outgoing) => {
+  const { method, headers, url = '' } = incoming;
+  const { hostname, port, origin } = new URL(url);
+  if (hostname !== '000000000000.localhost') return void outgoing.writeHead(403).end();
+  const path = url.slice(origin.length);
+  const forwarded = request({ host: '127.0.0.1', port, method, path, headers, agent: false }, (response) => {
+    if (path.includes('/tags/')) tagCalls.add(`${method} ${response.statusCode}`);
+    response.pipe(outgoing.writeHead(response.statusCode ?? 502, response.headers));
+  });
+  incoming.pipe(forwarded).on('error', () => outgoing.destroy());
+});
+await once(proxy.listen(0, '127.0.0.1'), 'listening');
+
+after(async () => {
+  proxy.close();
+  await server.stop();
+  rmSync(folder, { recursive: true });
+});
+
+async function terraform(...args: readonly string[]): Promise<string> {
+  const env = {
+    ...clientEnvironment(server),
+    HOME: folder,
+    HTTP_PROXY: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+    CHECKPOINT_DISABLE: '1',
+    TF_CLI_ARGS: '-no-color -input=false',
+  };
+  return (await promisify(execFile)(findOnPath('terraform') ?? '', args, { cwd: folder, env })).stdout;
+}
+
+/** Links the provider into the folder that `terraform init` searches instead of the registry. */
+function linkProvider(): void {
+  const provider = realpathSync(findOnPath('terraform-provider-aws') ?? '');
+  const [, version = ''] = /_v([0-9.]+)/.exec(basename(provider)) ?? [];
+  const platform = `${process.platform}_${process.arch.replace('x64', 'amd64')}`;
+  const place = join(folder, 'terraform.d/plugins/registry.terraform.io/hashicorp/aws', version, platform);
+  mkdirSync(place, { recursive: true });
+  symlinkSync(provider, join(place, basename(provider)));
+}
+
+test('the example applies, plans no changes, updates its tags, and is destroyed', async () => {
+  copyFileSync(join(root, 'examples/terraform/main.tf'), join(folder, 'main.tf'));
+  linkProvider();
+  await terraform('init');
+  assert.match(await terraform('apply', '-auto-approve'), /8 added, 0 changed, 0 destroyed/);
+  assert.match(await terraform('plan'), /No changes/);
+  assert.match(await terraform('apply', '-auto-approve', '-var=tags={team="audit"}'), /0 added, 2 changed/);
+  // The provider falls back to S3's own operations after some errors, which would hide a failure.
+  assert.deepEqual([...tagCalls].sort(), ['DELETE 204', 'GET 200', 'POST 204']);
+  assert.match(await terraform('destroy', '-auto-approve'), /8 destroyed/);
+});
