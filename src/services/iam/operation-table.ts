@@ -73,6 +73,8 @@ const taggedPolicy = tagOperations({
       );
     return stored;
   },
+  read: async ({ PolicyArn }, { account: owner }, { directory }) =>
+    (await requirePolicy(directory, owner, String(PolicyArn))).stored,
 });
 
 export const operationTable: ReadonlyMap<string, IamRow> = new Map([

@@ -44,7 +44,7 @@ function statusAndCode(error: ServiceError): readonly [number, string] {
 export function errorReply(
   error: ServiceError,
   requestIdHeader: string,
-  isWrapped: (head: HttpHead) => boolean,
+  isWrapped: (head: HttpHead) => boolean = () => false,
 ): Reply {
   const [status, code] = statusAndCode(error);
   const facts = error instanceof RestXmlError ? error.facts : {};

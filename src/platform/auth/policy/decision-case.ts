@@ -92,7 +92,8 @@ export function decideCase(document: unknown): DecisionResult {
   if (asked.resource !== '*' && !asked.resource.startsWith('arn:'))
     throw new SchemaError(`request.resource must be an ARN or *, not ${asked.resource}`);
   const caller = callerOf(asked.principal);
-  const owner = accountInArn(asked.resource);
+  // AWS managed policies are authorised as resources of the caller's account.
+  const owner = accountInArn(asked.resource).replace(/^aws$/, '');
   const resourceAccount = parseAccountId(
     asked.resourceAccount ?? (owner || (caller.principal.account ?? '')),
   );

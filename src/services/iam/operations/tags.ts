@@ -14,10 +14,18 @@ interface Subject {
   readonly kind: Tagged;
   resource(input: Input, call: IamCall, iam: Iam): Promise<string> | string;
   find(input: Input, call: IamCall, iam: Iam): Promise<StoredEntity<Tagged>>;
+  /** Replaces `find` for listings. Returns undefined for an entity that cannot have tags. */
+  read?(input: Input, call: IamCall, iam: Iam): Promise<StoredEntity<Tagged> | undefined>;
 }
 
 /** Returns the Tag, Untag and List...Tags operations for one kind, by operation name. */
-export function tagOperations({ name, kind, resource, find }: Subject): Readonly<Record<string, IamRow>> {
+export function tagOperations({
+  name,
+  kind,
+  resource,
+  find,
+  read = find,
+}: Subject): Readonly<Record<string, IamRow>> {
   const change = (changed: (tags: readonly Tag[], input: Input) => readonly Tag[]): IamRow => ({
     readOnly: false,
     resource,
@@ -42,9 +50,9 @@ export function tagOperations({ name, kind, resource, find }: Subject): Readonly
       readOnly: true,
       resource,
       async run(input: Input & PageRequest, call: IamCall, iam: Iam) {
-        const { value } = await find(input, call, iam);
+        const tags = (await read(input, call, iam))?.value.tags ?? [];
         // The marker is a position, because a key can be longer than a Marker.
-        const ordered = value.tags
+        const ordered = tags
           .toSorted((a, b) => (a.Key < b.Key ? -1 : 1))
           .map((tag, index) => ({ tag, position: String(index).padStart(2, '0') }));
         const { items, ...page } = await pageOfList(input, ordered, ({ position }) => position);
