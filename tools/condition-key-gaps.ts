@@ -70,6 +70,16 @@ export const conditionKeyGaps: readonly Gap[] = [
     reason: 'AWS supplies the tags of a bucket only after `PutBucketAbac`, which is refused.',
   },
   {
+    keys: ['aws:RequestTag/*', 'aws:TagKeys'],
+    actions: ['s3:ListTagsForResource'],
+    reason: 'The request has no tags.',
+  },
+  {
+    keys: ['aws:RequestTag/*'],
+    actions: ['s3:UntagResource'],
+    reason: 'The request has only keys. Use `aws:TagKeys`.',
+  },
+  {
     keys: ['s3:*AccessPoint*', 's3:AccessGrant*'],
     actions: ['s3:*'],
     reason: 'There are no access points and no S3 Access Grants.',
