@@ -84,7 +84,8 @@ export interface SessionClaims {
 export interface Signature {
   /** Where the signature is, in the words of `s3:authType`. */
   readonly type: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
-  /** The signing time, in milliseconds since the epoch. */
+  readonly isVersion2?: true;
+  /** The signing time, in milliseconds since the epoch. Version 2 signs none and gets 0, which exceeds any age limit. */
   readonly time: number;
   /** The hash of the body that the signature covers, or a placeholder such as UNSIGNED-PAYLOAD. */
   readonly payloadHash: string;

@@ -48,6 +48,11 @@ export class HttpHead {
     this.values = values;
   }
 
+  /** Whether the path is `/`. Clients that append it to an endpoint with a trailing slash send `//`. */
+  get isForRoot(): boolean {
+    return this.path === '/' || this.path === '//';
+  }
+
   /** Returns the value of the first line of this name. */
   get(name: string): string | undefined {
     if (this.names.length > INDEX_THRESHOLD) return this.#indexed().get(name)?.[0];

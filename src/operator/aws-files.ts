@@ -14,7 +14,7 @@ export const credentialsSection = (profile: string, key: ProfileKey): string =>
 
 /**
  * Formats a section of a config file, where every profile but `default` has a prefix. Without the S3 setting, Python
- * clients sign URLs and forms with Signature Version 2, which the server refuses.
+ * clients sign URLs and forms with Signature Version 2, which does not work with SSE-KMS.
  */
 export const configSection = (profile: string, endpoint: string, region: string): string =>
   `[${profile === 'default' ? profile : `profile ${profile}`}]

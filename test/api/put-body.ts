@@ -26,7 +26,7 @@ export class PutBody implements Protocol {
       bodyLimit: LIMIT,
       body: (head, source) => declaredBody(head, source),
       decode: (head, body) => ({ Name: PATH.exec(head.path)?.[1], Body: body }),
-      opening: { status: 200, contentType: 'text/plain', body: 'WELL,' },
+      opening: () => ({ status: 200, contentType: 'text/plain', body: 'WELL,' }),
       encode: (output) => ({
         status: 201,
         contentType: 'text/plain',

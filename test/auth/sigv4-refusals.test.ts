@@ -223,11 +223,11 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('host, x-amz-... and content-type that are not signed', async () => {
+  test('host and x-amz-... that are not signed', async () => {
     const unsign = (name: string) => withAuthorization((text) => text.replace(new RegExp(`${name};?`), ''));
     const told = (name: string) => `'${name}' must be a 'SignedHeader' in the AWS Authorization.`;
     await refused(unsign('host'), 'InvalidSignatureException', told("Host' or ':authority"));
-    for (const name of ['x-amz-target', 'x-amz-date', 'content-type']) {
+    for (const name of ['x-amz-target', 'x-amz-date']) {
       const headers = sign();
       const Authorization = (headers.Authorization ?? '').replace(`${name};`, '').replace(`;${name},`, ',');
       await refused(headOf({ ...headers, Authorization }), 'InvalidSignatureException', told(name));

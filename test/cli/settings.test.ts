@@ -46,6 +46,7 @@ test('defaults need no file', () => {
     init: null,
     s3Domain: null,
     s3CustomerKeys: 'tls',
+    s3OldSignatures: 'on',
     tls: 'off',
     tlsCert: null,
     tlsKey: null,
@@ -114,7 +115,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
   };
   // These two are valid only together.
   const partners: Readonly<Record<string, string>> = { tlsCert: 'tlsKey', tlsKey: 'tlsCert' };
-  const withTwoValues = ['tls', 's3CustomerKeys', 'dev', 'devOpen', 'requestQuotas'];
+  const withTwoValues = ['tls', 's3CustomerKeys', 's3OldSignatures', 'dev', 'devOpen', 'requestQuotas'];
   for (const { name, key, env, takes } of settingRows.filter((row) => !withTwoValues.includes(row.name))) {
     const [inFile, inVariable, inFlag] = values[name] ?? assert.fail(`${name} is not tested`);
     const partner = partners[name] === undefined ? {} : { [partners[name]]: '/partner' };

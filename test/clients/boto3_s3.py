@@ -8,7 +8,9 @@ import urllib.error
 import urllib.request
 
 import boto3
+import urllib3
 from boto3.s3.transfer import TransferConfig
+from botocore.config import Config
 from botocore.exceptions import ClientError, MissingDependencyException
 
 
@@ -47,6 +49,32 @@ class S3(unittest.TestCase):
         self.s3.delete_bucket(Bucket='boto3-eu')
         self.fails('404', 404, self.s3.head_bucket, Bucket='boto3-eu')
         self.fails('NoSuchBucket', 404, self.s3.get_object, Bucket='boto3-eu', Key='a')
+
+    def test_signature_version_2(self):
+        session = boto3.client('sts').get_session_token()['Credentials']
+        temporary = boto3.Session(session['AccessKeyId'], session['SecretAccessKey'], session['SessionToken'])
+        http = urllib3.PoolManager()
+        named = {'Bucket': 'boto3', 'Key': 'old/ü +?~(&.txt'}
+        for signer in (boto3, temporary):
+            old = signer.client('s3', config=Config(signature_version='s3'))
+
+            def send(method, operation, body=None, headers=None, **more):
+                url = old.generate_presigned_url(operation, {**named, **more})
+                self.assertIn('AWSAccessKeyId=', url)
+                response = http.request(method, url, body=body, headers=headers)
+                self.assertLess(response.status, 300, response.data)
+                return response
+
+            send('PUT', 'put_object', b'old', {'Content-Type': 'a/b'}, ContentType='a/b', Metadata={'a': 'b c'})
+            got = send('GET', 'get_object', ResponseContentDisposition='inline; filename="é & b"', VersionId='null')
+            self.assertEqual((got.data, got.headers['x-amz-meta-a']), (b'old', 'b c'))
+            upload = self.s3.create_multipart_upload(**named)['UploadId']
+            send('PUT', 'upload_part', b'x', UploadId=upload, PartNumber=1)
+            send('DELETE', 'abort_multipart_upload', UploadId=upload)
+            form = old.generate_presigned_post(**named)
+            posted = http.request('POST', form['url'], fields={**form['fields'], 'file': ('a', b'x')})
+            self.assertEqual(posted.status, 204, posted.data)
+            send('DELETE', 'delete_object')
 
     def test_objects(self):
         put = self.put('a/ü +?.txt', ContentType='text/plain', Metadata={'colour': 'blue'})

@@ -49,7 +49,7 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test('boto3 works with buckets and objects', () => runPythonSuite('boto3_s3', server, 9));
+test('boto3 works with buckets and objects', () => runPythonSuite('boto3_s3', server, 10));
 
 describe('the aws command', () => {
   const run = (args: readonly string[]) =>

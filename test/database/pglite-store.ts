@@ -73,6 +73,15 @@ export class PgliteStore implements Store {
     return rows[0];
   }
 
+  async getTogether(refs: readonly RowRef[]): Promise<readonly Row[]> {
+    const { rows } = await this.#open().query<Row>(
+      `SELECT tbl AS table, id, version, content, mac FROM stored_row
+       WHERE (tbl, id) IN (SELECT * FROM unnest($1::text[], $2::text[]))`,
+      [refs.map(({ table }) => table), refs.map(({ id }) => id)],
+    );
+    return rows;
+  }
+
   async scan(table: TableName, prefix: string, { after, limit }: ScanOptions): Promise<readonly Row[]> {
     checkTable(table);
     checkPrefix(prefix);

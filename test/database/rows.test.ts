@@ -26,6 +26,7 @@ class HeldReads {
 
   constructor(store: Store) {
     this.store = {
+      getTogether: (refs) => store.getTogether(refs),
       get: async (table, id) => {
         this.reads += 1;
         const found = await store.get(table, id);

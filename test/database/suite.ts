@@ -35,6 +35,12 @@ export function storeSuite(name: string, open: () => Promise<OpenStore>): void {
 }
 
 function versions(store: () => Store): void {
+  it('reads several rows together, and leaves out missing ones', async () => {
+    await store().commit({ put: [row('a'), row('b'), row('c')] });
+    const found = await store().getTogether([row('a'), { table: 'alias', id: 'b' }, row('c')]);
+    assert.deepEqual(found.map(({ id }) => id).sort(), ['a', 'c']);
+  });
+
   it('keeps what was committed, byte for byte', async () => {
     const content = randomBytes(300);
     await store().commit({ put: [{ ...row('a/b'), content, mac: new Uint8Array(0) }] });

@@ -122,6 +122,8 @@ test('a token works only for operations of its kind', async () => {
   const scope = { date: '20261124', region: 'eu-central-1', service: 'kms' };
   assert.equal((await fast.signingKey({ ...access, ...scope }, session)).key.length, 32);
   assert.throws(() => fast.signingKey({ ...key, ...scope }, session), code('refused'));
+  const signed = { message: Buffer.of(), signature: '' };
+  assert.throws(() => fast.verifySignatureV2({ ...key, ...signed }, session), code('refused'));
   assert.throws(
     () => fast.encrypt({ ...access, plaintext: Buffer.of(1), context }, session),
     code('refused'),

@@ -7,7 +7,7 @@ import { after, before, describe, test } from 'node:test';
 import { crc32 } from 'node:zlib';
 import type { AnsweredRequest } from '../../src/platform/api/protocol.ts';
 import { errorReply } from '../../src/platform/api/rest-xml/error-reply.ts';
-import { expired } from '../../src/platform/auth/sigv4/verifier.ts';
+import { expired } from '../../src/platform/auth/signature-errors.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
@@ -78,13 +78,8 @@ describe('errors', () => {
     }
     const { hostname, port } = url;
     const version2 = { Authorization: 'AWS AKIAIOSFODNN7EXAMPLE:frJIUN8DYpKDtOLCwo//yllqDzg=' };
-    for (const [path, headers] of [
-      ['/bucket/key', version2],
-      ['/bucket/key?AWSAccessKeyId=AKIAIOSFODNN7EXAMPLE&Expires=1&Signature=x', {}],
-    ] as const) {
-      const old = await send({ hostname, port, method: 'GET', path, headers }, '');
-      assert.deepEqual([old.status, old.code], [400, 'InvalidRequest']);
-    }
+    const old = await send({ hostname, port, method: 'GET', path: '/bucket/key', headers: version2 }, '');
+    assert.deepEqual([old.status, old.code], [400, 'InvalidRequest']);
     // One that is signed declares its body.
     await refused([400, 'InvalidRequest'], 'GET', '/bucket/key', {
       alter: ({ headers }) => {

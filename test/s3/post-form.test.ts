@@ -146,7 +146,7 @@ describe('a form', () => {
       ['403 SignatureDoesNotMatch', { ...signed(key, [key]), policy: 'e30=' }],
       ['400 InvalidArgument', { ...signed({}, [key]) }],
       ['400 InvalidArgument', { ...key, policy: 'e30=' }],
-      ['400 InvalidRequest', { ...key, AWSAccessKeyId: 'AKIA', signature: 'x', policy: 'e30=' }],
+      ['403 InvalidAccessKeyId', { ...key, AWSAccessKeyId: 'AKIA', signature: 'x', policy: 'e30=' }],
       ['403 AccessDenied', key],
     ];
     for (const [expected, fields] of cases)

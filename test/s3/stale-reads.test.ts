@@ -2,13 +2,20 @@
 
 import assert from 'node:assert/strict';
 import { after, beforeEach, test } from 'node:test';
+import { HttpHead } from '../../src/core/http-head.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import { toOperationRow } from '../../src/services/s3/behaviour.ts';
+import { EarlyReply, predictVersion } from '../../src/services/s3/model/early-reply.ts';
 import { ObjectReads } from '../../src/services/s3/model/object-reads.ts';
+import { PinnedRows } from '../../src/services/s3/model/pinned-rows.ts';
 import { bucketTable, type ObjectRow, type StoredBucket } from '../../src/services/s3/model/rows.ts';
 import type { S3 } from '../../src/services/s3/model/s3.ts';
 import { requireObject, tagsOf } from '../../src/services/s3/model/stored-object.ts';
 import { findVersion } from '../../src/services/s3/model/versions/find-version.ts';
 import { VersionChange } from '../../src/services/s3/model/versions/version-change.ts';
+import { operationTable } from '../../src/services/s3/operation-table.ts';
+import { createRequest, parseRequestTarget } from '../../src/services/s3/operations/shared/request.ts';
+import { findOperation } from '../../src/services/s3/requests/find-operation.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { temporaryStore } from '../database/temporary.ts';
 import { overwriteRow } from '../support/rows.ts';
@@ -87,3 +94,60 @@ for (const existed of [true, false])
     await add('object');
     await assert.rejects(requireObject(bucket, { key }, s3), conflict);
   });
+
+test('a version that changes tables before every read is found', async () => {
+  const version = await add('object');
+  let marker: string | undefined = await add('marker');
+  const moving = new PinnedRows(rows);
+  moving.get = async (table, id) => {
+    const row = await rows.get(table, id);
+    if (marker !== undefined) await remove(marker);
+    marker = marker === undefined ? await add('marker') : undefined;
+    return row;
+  };
+  assert.equal((await findVersion(bucket, key, version, moving))?.value.version, version);
+});
+
+for (const [method, target, copies] of [
+  ['GET', '?delimiter=e'],
+  ['GET', '?list-type=2'],
+  ['GET', '?versions'],
+  ['GET', '?uploads'],
+  ['GET', '/key'],
+  ['HEAD', '/key'],
+  ['GET', '/key?tagging'],
+  ['GET', '/key?acl'],
+  ['DELETE', `/key?uploadId=${'0'.repeat(32)}`],
+  ['PUT', '/key', true],
+] as const)
+  test(`${copies ? 'a copy' : `${method} ${target}`} does not read a new bucket of the same name`, async () => {
+    await add('object');
+    await overwriteRow(rows, 'bucket', 'copies', { encryption: { algorithm: 'AES256' } });
+    const path = `/${copies ? 'copies' : bucket.id}${target}`;
+    const head = new HttpHead(method, path, copies ? ['x-amz-copy-source', `${bucket.id}/key`] : [], '');
+    const request = createRequest(head, parseRequestTarget(head), {});
+    const row = findOperation(operationTable, method, request, copies);
+    const input = { ...request, request, customerKeys: {}, input: await row.decode(request) };
+    const { resolve, run } = toOperationRow(row).bind({ s3: { rows } as unknown as S3 }, {} as never);
+    const call = { caller: {}, record: { resources: [] } } as never;
+    const { resolved } = await resolve(input as never, call);
+    await overwriteRow(rows, 'bucket', bucket.id, { ...bucket.value, key: 'of another tenant' });
+    await assert.rejects(async () => run(input as never, call, resolved as never), { code: 'NoSuchBucket' });
+  });
+
+test('a long copy keeps the version id that it has sent, unless that is no longer the newest', async () => {
+  const predicted = await predictVersion(bucket, key, rows);
+  const [sent, unsent] = [new EarlyReply(), new EarlyReply()];
+  assert.equal(sent.send(), undefined);
+  for (const reply of [sent, unsent]) reply.offer([], predicted);
+  assert.deepEqual(sent.send(), ['x-amz-version-id', predicted]);
+  await add('object');
+  const { version } = await prepareAddition('object');
+  assert.deepEqual(
+    [sent.settle(version), unsent.settle(version), unsent.send()],
+    [predicted, version, undefined],
+  );
+  for (const next of [undefined, await predictVersion(bucket, key, rows)])
+    assert.throws(() => sent.settle(next), { code: 'SlowDown' });
+  assert.throws(() => sent.offer(['x-amz-copy-source-version-id', version]), { code: 'SlowDown' });
+});

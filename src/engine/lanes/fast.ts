@@ -2,6 +2,7 @@
 import { createSecretKey, randomBytes } from 'node:crypto';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';
 import { sessionSecret } from '../algorithms/access-key/session.ts';
+import { isSignatureV2Valid } from '../algorithms/access-key/signature-v2.ts';
 import { deriveSigningKey } from '../algorithms/access-key/signing-key.ts';
 import { hmacUses } from '../algorithms/hmac/use.ts';
 import { envelope, plaintextFor } from '../algorithms/recipient/envelope.ts';
@@ -22,6 +23,12 @@ export function fastLane(
   opened: OpenedTokens = new OpenedTokens(),
 ): Handlers<MessagesOf<'fast'>> {
   const open: OpenToken = ({ token, binding }) => opened.open(domain.state, token, binding);
+  const openSession = (keyId: number, claims: Uint8Array) => {
+    const secret = sessionSecret(domain.state.sessionKeys, keyId, claims);
+    const key = createSecretKey(secret);
+    secret.fill(0);
+    return key;
+  };
   return {
     ...symmetricUses(open),
     ...hmacUses(open),
@@ -42,12 +49,17 @@ export function fastLane(
       secret.fill(0);
       return { secret: text };
     },
-    sessionSigningKey(request) {
-      const secret = sessionSecret(domain.state.sessionKeys, request.keyId, request.claims);
-      const key = createSecretKey(secret);
-      secret.fill(0);
-      return { key: deriveSigningKey(key, request) };
+    sessionSigningKey: (request) => ({
+      key: deriveSigningKey(openSession(request.keyId, request.claims), request),
+    }),
+    verifySignatureV2(request) {
+      const key = open(request);
+      requireAccessKey(key.binding);
+      return { valid: isSignatureV2Valid(key.secret, request.message, request.signature) };
     },
+    verifySessionSignatureV2: ({ keyId, claims, message, signature }) => ({
+      valid: isSignatureV2Valid(openSession(keyId, claims), message, signature),
+    }),
     generateS3DataKey(request) {
       const plaintext = randomBytes(DATA_KEY_SIZE);
       const wrapped = wrapDataKey(open(request), randomBytes(DATA_KEY_NONCE), plaintext, request.context);

@@ -96,6 +96,19 @@ export const messages = {
     struct({ keyId: u64, claims: bytes, date: text, region: text, service: text }),
     struct({ key: secret }),
   ),
+  /** Checks a base64 signature of version 2. Its HMAC key is the secret itself, which a front must not see. */
+  verifySignatureV2: define(
+    28,
+    'fast',
+    struct({ ...bound, message: bytes, signature: text }),
+    struct({ valid: flag }),
+  ),
+  verifySessionSignatureV2: define(
+    29,
+    'fast',
+    struct({ keyId: u64, claims: bytes, message: bytes, signature: text }),
+    struct({ valid: flag }),
+  ),
   /** Drops an opened token from the memory of both engines; the front erases the token itself. */
   forget: define(18, 'both', struct(bound), empty),
   /** `message` has 1 to 4,096 bytes. */

@@ -28,6 +28,7 @@ export interface GuardedDomain {
 export function guardTokens(store: Store, domain: GuardedDomain): Store {
   return {
     get: (table, id) => store.get(table, id),
+    getTogether: (refs) => store.getTogether(refs),
     scan: (table, prefix, options) => store.scan(table, prefix, options),
     count: (table, prefix) => store.count(table, prefix),
     commit: (change) => (writesToken(change) ? commitTokens(store, domain, change) : store.commit(change)),

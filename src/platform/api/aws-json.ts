@@ -35,7 +35,7 @@ export class AwsJson implements Protocol {
   }
 
   route(head: HttpHead): Route | ServiceError | undefined {
-    if (head.method !== 'POST' || head.path !== '/') return undefined;
+    if (head.method !== 'POST' || !head.isForRoot) return undefined;
     const target = head.get('x-amz-target');
     // Without a target or a JSON content type, the request may belong to another protocol on the same path.
     if (target === undefined && !head.get('content-type')?.startsWith(CONTENT_TYPES)) return undefined;

@@ -48,9 +48,9 @@ interface RouteTo {
   encode(output: unknown): Reply;
   /**
    * If the operation takes long, this start of the response is sent early, followed by white space until the operation
-   * ends. The rest of the response follows, even if it is an error.
+   * ends. The rest of the response follows, even if it is an error. Returns undefined while the headers are unknown.
    */
-  readonly opening?: Reply & { readonly body: string };
+  readonly opening?: () => (Reply & { readonly body: string }) | undefined;
 }
 /** A route whose body is read in full before the signature is verified. */
 export interface BufferedRoute extends RouteTo {

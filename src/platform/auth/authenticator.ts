@@ -27,9 +27,21 @@ export interface SignedForm {
   readonly token: string | undefined;
 }
 
-/** Identifies the signer of a form. `head` belongs to the request that submits it. Rejects with ServiceError. */
+/** A URL or form with Signature Version 2, which only S3 accepts. */
+export interface SignedV2 {
+  readonly accessKeyId: string;
+  readonly token: string | undefined;
+  /** The string to sign. */
+  readonly message: Buffer;
+  /** Base64. */
+  readonly signature: string;
+}
+
+/** Identifies the signer of a text, such as a form's policy. `head` belongs to its request. Rejects with ServiceError. */
 export interface FormAuthenticator {
   authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated>;
+  /** The service MUST check the expiry, which is part of the message. */
+  authenticateV2(head: HttpHead, signed: SignedV2, region: Region): Promise<Caller>;
 }
 
 /**

@@ -36,7 +36,10 @@ const globalKeys: Readonly<Record<string, Value>> = {
   'aws:securetransport': ({ tlsVersion }) => String(tlsVersion !== undefined),
   's3:tlsversion': only('s3:', ({ tlsVersion }) => tlsVersion),
   's3:authtype': only('s3:', ({ signature }) => signature?.type),
-  's3:signatureversion': only('s3:', ({ signature }) => signature && 'AWS4-HMAC-SHA256'),
+  's3:signatureversion': only(
+    's3:',
+    ({ signature }) => signature && (signature.isVersion2 ? 'AWS' : 'AWS4-HMAC-SHA256'),
+  ),
   's3:signatureage': only(
     's3:',
     ({ signature, time }) => signature && String(Math.max(0, time - signature.time)),

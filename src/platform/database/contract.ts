@@ -118,6 +118,8 @@ export interface ScanOptions {
 
 export interface Store {
   get(table: TableName, id: string): Promise<Row | undefined>;
+  /** Returns those of the rows that exist. All MUST be read from one snapshot. */
+  getTogether(refs: readonly RowRef[]): Promise<readonly Row[]>;
   /** Rows whose id begins with `prefix`, in byte order. */
   scan(table: TableName, prefix: string, options: ScanOptions): Promise<readonly Row[]>;
   /** Returns how many rows a scan without limit would find. */

@@ -34,6 +34,8 @@ export interface Rows {
   /** Returns the row if it is cached. This is for the hot path, which must not wait. */
   peek<T>(table: Table<T>, id: string): Stored<T> | undefined;
   get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined>;
+  /** Reads rows from one snapshot of the store, bypassing the cache. Missing rows are left out. */
+  getTogether<T>(refs: readonly (readonly [Table<T>, id: string])[]): Promise<readonly Stored<T>[]>;
   scan<T>(table: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
   /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
   count(table: Table<object>, prefix: string): Promise<number>;

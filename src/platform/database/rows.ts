@@ -70,6 +70,13 @@ class AuthenticatedRows implements FrontRows {
     return found as Stored<T> | undefined;
   }
 
+  async getTogether<T>(refs: readonly (readonly [Table<T>, string])[]): Promise<readonly Stored<T>[]> {
+    const valid = refs.filter(([, id]) => isId(id)).map(([{ name }, id]) => ({ table: name, id }));
+    const rows = await this.#store.getTogether(valid);
+    await this.#verify(rows);
+    return rows.map((row) => decodeRow(row) as Stored<T>);
+  }
+
   /** Does not cache what it reads: a long listing would evict the rows in use. */
   async scan<T>(
     { name: table }: Table<T>,

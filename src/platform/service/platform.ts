@@ -71,6 +71,8 @@ export interface ServiceSettings {
   readonly s3Domain: string | null;
   /** With `http`, SSE-C keys are also accepted over plain HTTP. */
   readonly s3CustomerKeys: 'tls' | 'http';
+  /** Whether S3 accepts Signature Version 2 in URLs and forms. */
+  readonly s3OldSignatures: 'on' | 'off';
   readonly tls: 'off' | 'auto';
   /** Absolute paths of PEM files; both or neither. */
   readonly tlsCert: string | null;

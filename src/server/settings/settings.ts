@@ -115,6 +115,12 @@ export const settingRows: readonly SettingRow[] = [
     default: 'tls',
     parse: oneOf(['tls', 'http']),
   }),
+  row('s3OldSignatures', {
+    takes: '<on|off>',
+    description: 'off: refuse S3 URLs and forms with Signature Version 2',
+    default: 'on',
+    parse: oneOf(['on', 'off']),
+  }),
   row('tls', {
     takes: '<off|auto>',
     description: 'auto: serve HTTPS with a CA kept in the data folder, for trials and private networks',

@@ -8,11 +8,14 @@ import type { Behaviour, OperationRow } from '../../platform/service/operation.t
 import { accessDenied, methodNotAllowed, noSuchBucket, wrongRegion } from './errors.ts';
 import { checkAcl } from './model/buckets/acl.ts';
 import { isBlocked, policyReach } from './model/buckets/public-access.ts';
+import { isPublicObject } from './model/buckets/public-object.ts';
 import { type CustomerKeys, customerKeyReply } from './model/customer-key.ts';
+import type { EarlyReply } from './model/early-reply.ts';
 import { encryptionReply } from './model/encryption.ts';
 import { findUpload } from './model/multipart/uploads.ts';
 import { bucketArn, objectArn } from './model/names.ts';
 import { ObjectReads } from './model/object-reads.ts';
+import { PinnedRows } from './model/pinned-rows.ts';
 import { getBucket, type StoredBucket } from './model/rows.ts';
 import type { S3, S3Call, S3Target } from './model/s3.ts';
 import { type ObjectName, requireObject, tagsOf } from './model/stored-object.ts';
@@ -30,6 +33,7 @@ export interface S3Input {
   readonly owner: string | undefined;
   readonly request: Pick<S3Request, 'head' | 'query'>;
   readonly customerKeys: CustomerKeys;
+  readonly early?: EarlyReply | undefined;
   /** The result of the operation's own `decode`. */
   readonly input: unknown;
 }
@@ -70,7 +74,7 @@ function behaviourOf(
 ): Pick<Operation<S3Input, unknown, Resolved>, keyof Behaviour> {
   return {
     async resolve(input, call) {
-      const s3: S3 = { objectReads: new ObjectReads(), ...shared };
+      const s3 = { objectReads: new ObjectReads(), ...shared, rows: new PinnedRows(shared.rows) };
       const { bucket, key } = input;
       const resource = bucket === '' ? '*' : key === '' ? bucketArn(bucket) : objectArn(bucket, key);
       if (resource !== '*') call.record.resources.push(resource);
@@ -158,17 +162,20 @@ function behaviourOf(
         targets: [target, copied, ...needed],
       };
     },
-    async run({ bucket: name, key, request, input, customerKeys }, call, resolved) {
+    async run({ bucket: name, key, request, input, customerKeys, early }, call, resolved) {
       const { s3 } = resolved;
       // The read was not authorised, so it must fail even if the object has been created since.
       if (resolved.missing !== undefined) throw resolved.missing;
       const { account = call.caller.account } = resolved.bucket?.value ?? {};
       if (call.caller.account !== account && POLICY_ACTIONS.has(row.action)) throw methodNotAllowed();
-      await checkAcl(row, request.head, resolved.bucket?.value, call.caller.account, s3.rows);
+      const { bucket } = resolved;
+      const isPublic = async () =>
+        bucket !== undefined && isPublicObject(bucket, key, row.tags?.(input), call, s3);
+      await checkAcl(row, request.head, bucket?.value, call.caller.account, s3.rows, isPublic);
       const withKeys: S3Call = Object.assign(call as S3Call, customerKeys);
       let answer: S3Answer;
       try {
-        answer = await row.run(input, { name, key, ...resolved }, withKeys, s3);
+        answer = await row.run(input, { name, key, early, ...resolved }, withKeys, s3);
       } catch (error) {
         await checkMayKnow(error, row.source?.(input)?.key ?? key, resolved, withKeys, s3);
         throw error;
@@ -308,12 +315,13 @@ async function requireBucket(
   { anyRegion }: Pick<S3Operation, 'anyRegion'>,
   { bucket: name, owner }: Pick<S3Input, 'bucket' | 'owner'>,
   call: S3Call,
-  { rows }: S3,
+  { rows }: { readonly rows: PinnedRows },
 ): Promise<StoredBucket> {
   const bucket = await getBucket(rows, name);
   if (bucket === undefined) throw noSuchBucket(name);
   const { account, region } = bucket.value;
   if (owner !== undefined && owner !== account) throw accessDenied('Access Denied');
   if (region !== call.region && !anyRegion) throw wrongRegion(call.region, region);
+  rows.pin(bucket);
   return bucket;
 }

@@ -170,7 +170,8 @@ export async function startS3(platform: Platform) {
   const takesCustomerKeys = scheme === 'https' || customerKeys === 'http' || dev;
   const anonymousRequests = () => live.current.anonymousRequests;
   const home = regions[0] ?? HOME_REGION;
-  const place = { home, domain, rows, clock, takesCustomerKeys, anonymousRequests };
+  const takesSignatureV2 = live.current.s3OldSignatures === 'on';
+  const place = { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests };
   return { s3, place, check, partFilesOf };
 }
 

@@ -49,7 +49,7 @@ export class AwsQuery implements Protocol {
   }
 
   route(head: HttpHead): BufferedRoute | NamedInBody | ServiceError | undefined {
-    if (head.path !== '/') return undefined;
+    if (!head.isForRoot) return undefined;
     const addressed = serviceInSignature(head);
     if (addressed === undefined) return isForm(head) ? this.#unsigned(head) : undefined;
     const served = this.#services.get(addressed);

@@ -14,7 +14,8 @@ export class LongOperation {
   readonly #request: Request;
   readonly #response: ServerResponse;
   readonly #timer: NodeJS.Timeout | undefined;
-  #hasBegun = false;
+  /** The start of the body, once it is sent. */
+  #sent: string | undefined;
   #hasEnded = false;
 
   /** `isLast` returns whether the connection closes after the response. */
@@ -26,9 +27,8 @@ export class LongOperation {
   ) {
     this.#request = request;
     this.#response = response;
-    const { opening } = request.route;
-    if (opening !== undefined)
-      this.#timer = setInterval(() => this.#sendHeartbeat(opening, isLast), earlyAnswerMs).unref();
+    if (request.route.opening !== undefined)
+      this.#timer = setInterval(() => this.#sendHeartbeat(isLast), earlyAnswerMs).unref();
     else if (heartbeatMs > 0) this.#timer = setInterval(() => this.#sendProcessing(), heartbeatMs).unref();
   }
 
@@ -39,8 +39,8 @@ export class LongOperation {
   end(reply: Reply): boolean {
     this.#hasEnded = true;
     clearInterval(this.#timer);
-    if (!this.#hasBegun) return false;
-    const opening = String(this.#request.route.opening?.body);
+    const opening = this.#sent;
+    if (opening === undefined) return false;
     const { text } = answerBody(reply, this.#request);
     this.#response.end(text.startsWith(opening) ? text.slice(opening.length) : text);
     return true;
@@ -50,15 +50,17 @@ export class LongOperation {
     if (!this.#response.headersSent) this.#response.writeProcessing();
   }
 
-  #sendHeartbeat(opening: Reply, isLast: () => boolean): void {
-    if (this.#hasBegun) {
+  #sendHeartbeat(isLast: () => boolean): void {
+    if (this.#sent !== undefined) {
       this.#response.write(WHITESPACE);
       return;
     }
-    const { protocol, head, requestId } = this.#request;
+    const { protocol, head, requestId, route } = this.#request;
+    const opening = route.opening?.();
+    if (opening === undefined) return;
     const begin = (reply: Reply): void => {
-      if (this.#hasEnded || this.#hasBegun || this.#response.destroyed) return;
-      this.#hasBegun = true;
+      if (this.#hasEnded || this.#sent !== undefined || this.#response.destroyed) return;
+      this.#sent = opening.body;
       this.#response.writeHead(reply.status, answerHeaders(reply, requestId, undefined, isLast()));
       this.#response.write(opening.body);
     };

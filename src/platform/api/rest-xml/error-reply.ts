@@ -1,7 +1,7 @@
 /** S3's XML error responses. */
 import type { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
-import { MalformedSessionToken } from '../../auth/sigv4/verifier.ts';
+import { MalformedSessionToken } from '../../auth/signature-errors.ts';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
 import { RestXmlError } from './error.ts';
 import { errorText, writeXml, XML_TYPE } from './xml.ts';

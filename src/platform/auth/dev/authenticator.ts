@@ -9,9 +9,16 @@ import type { HttpHead } from '../../../core/http-head.ts';
 import { type AccountId, FIRST_ACCOUNT, parseAccountId, rootArn } from '../../../core/ids.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { accessKeyTable, callerOf } from '../access-keys.ts';
-import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
+import type {
+  Authenticated,
+  Authenticator,
+  FormAuthenticator,
+  SignedForm,
+  SignedV2,
+} from '../authenticator.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
 import { decodeSession, isSessionLive, type SessionKeys, sessionCaller } from '../session.ts';
+import { expired, unrecognized } from '../signature-errors.ts';
 import { type Credential, parseAuthorization } from '../sigv4/authorization.ts';
 import { ANY_SIGNATURE, SIGNED_CHUNKS } from '../sigv4/chunk-signatures.ts';
 import { isPresigned, parsePresigned } from '../sigv4/presigned.ts';
@@ -20,12 +27,10 @@ import { signatureTime } from '../sigv4/time.ts';
 import {
   authorizationHeader,
   checkPayloadHash,
-  expired,
   type SigV4Policy,
   servedRegion,
   standardPolicy,
   UnservedRegion,
-  unrecognized,
 } from '../sigv4/verifier.ts';
 import { refuseCrossSiteRequest } from './cross-site.ts';
 
@@ -82,6 +87,11 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     );
     if (region === undefined) throw new UnservedRegion(credential.regionText);
     return { caller: await this.#callerOf(credential.accessKeyId, form.token), region, signature };
+  }
+
+  async authenticateV2(head: HttpHead, { accessKeyId, token }: SignedV2): Promise<Caller> {
+    refuseCrossSiteRequest(head, this.#parts.domain);
+    return this.#callerOf(accessKeyId, token);
   }
 
   /** Returns the credential, session token and signature from the request's headers or query, without verifying them. */

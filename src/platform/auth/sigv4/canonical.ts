@@ -75,7 +75,7 @@ function canonicalPath(path: string, style: PathStyle): string {
   return PATH_UNRESERVED.test(normal) ? normal : normal.split('/').map(encodeBytes).join('/');
 }
 
-/** Clients may sign a character escaped but send it unescaped. S3 treats `+` as a space. */
+/** Clients may sign a character escaped but send it unescaped. Operations read `+` as a space. */
 const reencode = (segment: string): string => encodeBytes(decodeBytes(segment.replaceAll('+', ' ')));
 
 /** Removes dot segments (RFC 3986, section 5.2.4), and also empty segments. */
@@ -96,7 +96,7 @@ function canonicalQuery(query: string): string {
     const equals = parameter.indexOf('=');
     const [name, value] =
       equals === -1 ? [parameter, ''] : [parameter.slice(0, equals), parameter.slice(equals + 1)];
-    return { name: encodeBytes(decodeBytes(name)), value: encodeBytes(decodeBytes(value)) };
+    return { name: reencode(name), value: reencode(value) };
   });
   pairs.sort((a, b) => compare(a.name, b.name) || compare(a.value, b.value));
   return pairs.map(({ name, value }) => `${name}=${value}`).join('&');

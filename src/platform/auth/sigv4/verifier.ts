@@ -4,7 +4,7 @@
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { Signature } from '../../../core/call.ts';
+import type { Caller, Signature } from '../../../core/call.ts';
 import { type Clock, DAY_MS } from '../../../core/clock.ts';
 import { accessDenied, ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
@@ -12,8 +12,23 @@ import type { Region } from '../../../core/ids.ts';
 import { LruCache, MIB } from '../../../core/lru-cache.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import type { Rows } from '../../database/rows-contract.ts';
-import type { Authenticated, Authenticator, FormAuthenticator, SignedForm } from '../authenticator.ts';
+import type {
+  Authenticated,
+  Authenticator,
+  FormAuthenticator,
+  SignedForm,
+  SignedV2,
+} from '../authenticator.ts';
 import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
+import {
+  expired,
+  invalidSignature,
+  MalformedSessionToken,
+  mismatch,
+  notSigned,
+  unrecognized,
+} from '../signature-errors.ts';
+import { verifyV2 } from '../sigv2.ts';
 import {
   type Credential,
   incomplete,
@@ -46,12 +61,10 @@ export interface SigV4Parts {
 export interface SigV4Policy {
   readonly path: PathStyle;
   readonly presigned?: true;
-  /** Headers that MUST be signed if present, in addition to `host` and `x-amz-...`. */
-  readonly signed?: readonly string[];
   /** Aliases for Regions. They are accepted only if the server serves all Regions. */
   readonly regionNames?: ReadonlyMap<string, Region>;
 }
-export const standardPolicy: SigV4Policy = { path: 'normalised', signed: ['content-type'] };
+export const standardPolicy: SigV4Policy = { path: 'normalised' };
 
 /** Seven days, as for a signature in the query. */
 const MAX_FORM_AGE = 7 * DAY_MS;
@@ -87,7 +100,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     if (time === undefined) throw incomplete('the signature has no time');
     const region = this.#checkScope(terms.credential, service, time, policy);
     checkSkew(time, now);
-    this.#checkSignedHeaders(head, terms, policy);
+    this.#checkSignedHeaders(head, terms, 'REST-HEADER');
     checkPayloadHash(head, payloadHash);
     const chunks = payloadHash.startsWith(SIGNED_CHUNKS);
     const signed: SignedRequest = {
@@ -131,6 +144,12 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     return key === undefined ? this.#load(signed, region, now) : verifySignature(signed, key, region);
   }
 
+  async authenticateV2(head: HttpHead, signed: SignedV2, region: Region): Promise<Caller> {
+    if (this.#parts.regions?.has(region) === false) throw new UnservedRegion(region);
+    this.#checkHost(head);
+    return verifyV2(signed, this.#parts);
+  }
+
   #policyOf(service: string): SigV4Policy {
     return this.#policies.get(service) ?? standardPolicy;
   }
@@ -146,7 +165,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const { sessionToken, ...presigned } = parsePresigned(request, now);
     const { head, terms, time } = presigned;
     const region = this.#checkScope(terms.credential, service, time, policy);
-    this.#checkSignedHeaders(head, terms, policy);
+    this.#checkSignedHeaders(head, terms, 'REST-QUERY-STRING');
     const signed: SignedRequest = {
       ...presigned,
       type: 'REST-QUERY-STRING',
@@ -214,13 +233,19 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   }
 
   /** Refuses unsigned headers that change the meaning of a request, because an intermediary may have added them. */
-  #checkSignedHeaders(head: HttpHead, terms: SignatureTerms, policy: SigV4Policy): void {
+  #checkSignedHeaders(head: HttpHead, terms: SignatureTerms, type: Signature['type']): void {
     const signed = terms.signedHeaders;
     if (!signed.has('host')) throw notSigned("Host' or ':authority");
     for (const name of head.names) {
-      const must = name.startsWith('x-amz-') || policy.signed?.includes(name);
-      if (must && !signed.has(name)) throw notSigned(name);
+      if (!name.startsWith('x-amz-') || signed.has(name)) continue;
+      // This header only repeats what a presigned URL implies.
+      const isImplied = name === 'x-amz-content-sha256' && head.get(name) === 'UNSIGNED-PAYLOAD';
+      if (!isImplied || type !== 'REST-QUERY-STRING') throw notSigned(name);
     }
+    this.#checkHost(head);
+  }
+
+  #checkHost(head: HttpHead): void {
     if (head.repeats('host') || !this.#isAllowedHost(head.get('host') ?? '')) throw mismatch();
   }
 
@@ -278,19 +303,6 @@ function textToSign(signed: SignedRequest, collapsed?: Collapsed): string {
   if (text !== undefined) return text;
   const request = canonicalRequest(head, terms, path, payloadHash, collapsed);
   return stringToSign(time.text, terms.credential.scope, request);
-}
-
-/** Returns the error for expired temporary credentials. */
-export const expired = (): ServiceError =>
-  new ServiceError('ExpiredTokenException', 'The security token included in the request is expired');
-
-const INVALID_TOKEN = 'The security token included in the request is invalid.';
-
-/** Thrown if a session token cannot be decoded. Only S3 has a separate error code for this. */
-export class MalformedSessionToken extends ServiceError {
-  constructor() {
-    super('UnrecognizedClientException', INVALID_TOKEN);
-  }
 }
 
 const invalidRegion = (regionText: string): string =>
@@ -359,16 +371,3 @@ function signatureMatches({ key }: SigningKey, text: string, signature: string):
   given.write(isWhole ? signature : '', 'latin1');
   return timingSafeEqual(expected, given) && isWhole;
 }
-
-const invalidSignature = (message: string): ServiceError =>
-  new ServiceError('InvalidSignatureException', message);
-const notSigned = (name: string): ServiceError =>
-  invalidSignature(`'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
-/** Returns the error for unknown, inactive or deleted credentials. It does not reveal which case applies. */
-export const unrecognized = (): ServiceError =>
-  new ServiceError('UnrecognizedClientException', INVALID_TOKEN);
-const mismatch = (): ServiceError =>
-  invalidSignature(
-    'The request signature we calculated does not match the signature you provided. ' +
-      'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.',
-  );

@@ -4,6 +4,7 @@ import type {
   CommitResult,
   OutboxRow,
   Row,
+  RowRef,
   ScanOptions,
   StoreChange,
   StoreErrorCode,
@@ -12,6 +13,7 @@ import type {
 
 export interface Operations {
   get: { args: { table: TableName; id: string }; result: Row | undefined };
+  getTogether: { args: { refs: readonly RowRef[] }; result: readonly Row[] };
   scan: { args: { table: TableName; prefix: string; options: ScanOptions }; result: readonly Row[] };
   count: { args: { table: TableName; prefix: string }; result: number };
   commit: { args: { change: StoreChange }; result: CommitResult };

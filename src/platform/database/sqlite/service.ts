@@ -62,6 +62,9 @@ export class Service {
     switch (request.op) {
       case 'get':
         return this.#reads.get(request.table, request.id);
+      case 'getTogether':
+        // This thread is the only writer, so no commit comes between the reads.
+        return request.refs.flatMap(({ table, id }) => this.#reads.get(table, id) ?? []);
       case 'scan':
         return this.#reads.scan(request.table, request.prefix, request.options);
       case 'count':

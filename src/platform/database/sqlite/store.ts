@@ -2,7 +2,7 @@
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
-import type { OutboxRow, ScanOptions, Store, StoreChange, TableName } from '../contract.ts';
+import type { OutboxRow, RowRef, ScanOptions, Store, StoreChange, TableName } from '../contract.ts';
 import { Channel } from './channel.ts';
 import type { WorkerOptions } from './messages.ts';
 
@@ -48,6 +48,14 @@ class SqliteStore implements Store {
     checkTable(table);
     checkId(id);
     return this.#channel.call('get', { table, id });
+  }
+
+  async getTogether(refs: readonly RowRef[]) {
+    for (const { table, id } of refs) {
+      checkTable(table);
+      checkId(id);
+    }
+    return this.#channel.call('getTogether', { refs });
   }
 
   async scan(table: TableName, prefix: string, options: ScanOptions) {

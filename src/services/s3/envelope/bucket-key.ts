@@ -24,6 +24,8 @@ export interface ObjectHead {
   readonly metadata: Readonly<Record<string, string>>;
   /** The encryption context that the client gave for its KMS key. */
   readonly context?: Readonly<Record<string, string>>;
+  /** A label that does not affect how the object is stored. Absent for STANDARD. */
+  readonly storageClass?: string;
   readonly tags?: Readonly<Record<string, string>>;
 }
 

@@ -120,7 +120,7 @@ const refusalsOf = {
 type KeyUse = keyof typeof refusalsOf;
 
 /** The caller who opens an object. `use` selects the wording of errors. */
-export interface Opener extends Pick<S3Call, 'caller'> {
+export interface Opener extends Pick<S3Call, 'caller' | 'signature'> {
   readonly customerKey?: CustomerKey | undefined;
   readonly use?: KeyUse;
 }

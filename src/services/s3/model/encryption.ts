@@ -1,4 +1,6 @@
 /** Selects the encryption of an object from request headers and bucket defaults ("Protecting data with encryption"). */
+
+import type { Call } from '../../../core/call.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument, notImplemented } from '../errors.ts';
@@ -179,3 +181,13 @@ export const bucketEncryptionXml = (encryption: BucketEncryption): XmlElement =>
     BlockedEncryptionTypes: { EncryptionType: encryption.allowsCustomerKeys ? 'NONE' : 'SSE-C' },
   },
 });
+
+/** Throws InvalidArgument for Signature Version 2, which S3 refuses for objects under KMS keys. */
+export function checkKmsSignature({ signature }: Pick<Call, 'signature'>): void {
+  if (signature?.isVersion2)
+    throw invalidArgument(
+      'Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.',
+      'Authorization',
+      'null',
+    );
+}

@@ -12,6 +12,7 @@ import type { Packs } from '../content/packs.ts';
 import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
 import type { CustomerKeys } from './customer-key.ts';
+import type { EarlyReply } from './early-reply.ts';
 import type { ObjectReads } from './object-reads.ts';
 import type { StoredBucket } from './rows.ts';
 import type { StorageReclaimer } from './storage/storage-reclaimer.ts';
@@ -58,6 +59,8 @@ export interface S3Target {
   readonly name: string;
   readonly key: string;
   readonly bucket: StoredBucket | undefined;
+  /** Present if the response may start before the operation ends. */
+  readonly early?: EarlyReply | undefined;
   /** The bucket that is copied from. */
   readonly from?: StoredBucket | undefined;
   /** For a batch operation, the objects for which the caller lacks permission. */

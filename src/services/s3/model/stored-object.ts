@@ -14,7 +14,7 @@ import { PartsReader, partsWithin } from '../envelope/parts-reader.ts';
 import { ObjectReader } from '../envelope/reader.ts';
 import { deletedKey, deleteMarkerNotAllowed, noSuchKey, noSuchVersion } from '../errors.ts';
 import { type Opener, openCustomerKey, refuseCustomerKey } from './customer-key.ts';
-import { contextOf } from './encryption.ts';
+import { checkKmsSignature, contextOf } from './encryption.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from './names.ts';
 import { bindingOf, getObject, type ObjectRow, type StoredBucket, type StoredObject } from './rows.ts';
 import type { S3 } from './s3.ts';
@@ -111,6 +111,7 @@ export async function openKey(
   const binding = bindingOf(bucket.id, key, generation);
   if (wrap.by === 'customer') return openCustomerKey(wrap, binding, call);
   refuseCustomerKey(call);
+  if (wrap.by === 'kms') checkKmsSignature(call);
   const arn = wrap.of === 'bucket' ? bucketArn(bucket.id) : objectArn(bucket.id, key);
   // Use the bucket's Region, where its KMS keys are. A copy may be requested in another Region.
   const facts = { caller: call.caller, region: bucket.value.region };

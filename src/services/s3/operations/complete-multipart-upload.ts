@@ -3,11 +3,13 @@ import { TimeSlice } from '../../../core/time-slice.ts';
 import { malformedXml, parseLongXml, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
 import { algorithms } from '../content/digests.ts';
+import type { ObjectHead } from '../envelope/bucket-key.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
 import { checksumHeaders, checksumXml, givenChecksum } from '../model/checks.ts';
 import { conditionActions, parseSize, type WriteConditions, writeConditions } from '../model/conditions.ts';
-import { customerKeyHeaders } from '../model/customer-key.ts';
+import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
+import { overtaken, predictVersion } from '../model/early-reply.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
 import { etagOfParts, joinParts, type NamedPart } from '../model/multipart/join-parts.ts';
@@ -85,6 +87,10 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
   if (upload === undefined) return completedBefore(input, target, call, s3);
   const objectKey = await openPartHeadKey('complete', bucket, key, upload, call, s3);
   try {
+    target.early?.offer(
+      [...encryptionReply(upload.value), ...customerKeyReply(call)],
+      await predictVersion(bucket, key, s3.rows),
+    );
     const joined = await joinParts(input, upload, objectKey, bucket, key, s3);
     const { etag, checksum } = joined;
     const head = { ...(await uploadHead(bucket, key, upload, s3)), etag };
@@ -97,22 +103,21 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
       s3,
     );
     s3.reclaimer.runInBackground(() => dropParts(upload.id, s3, joined.kept));
-    const reply = answer(input, target, etag, row, s3, checksum);
-    const expiration = await expirationReply(bucket, key, row, head.tags);
-    return { ...reply, headers: [...(reply.headers ?? []), ...expiration] };
+    return await answer(input, target, head, row, s3, checksum);
   } finally {
     objectKey.erase();
   }
 }
 
-function answer(
+async function answer(
   { address, isForwardedTls }: Input,
-  { name, key }: S3Target,
-  etag: string,
+  { name, key, bucket }: S3Target,
+  { etag, tags }: ObjectHead,
   row: ObjectRow,
   { scheme }: S3,
   checksum?: Checksum,
-): S3Answer {
+): Promise<S3Answer> {
+  const expiration = await expirationReply(assertDefined(bucket, 'bucket'), key, row, tags);
   const result = {
     Location: `${isForwardedTls ? 'https' : scheme}://${address}`,
     Bucket: name,
@@ -120,7 +125,7 @@ function answer(
     ETag: `"${etag}"`,
   };
   return {
-    headers: [...encryptionReply(row), ...putVersionReply(row)],
+    headers: [...encryptionReply(row), ...putVersionReply(row), ...expiration],
     xml: ['CompleteMultipartUploadResult', { ...result, ...(checksum && checksumXml(checksum)) }],
   };
 }
@@ -134,7 +139,8 @@ async function completedBefore(input: Input, target: S3Target, call: S3Call, s3:
   const { etag } = described.head;
   if (etag !== etagOfParts(input.parts)) throw noSuchUpload(input.upload);
   const { checksum } = await readStoredChecksums(described, bucket, target, call, s3);
-  return answer(input, target, etag, row.value, s3, checksum);
+  if (target.early && target.early.settle(row.value.version) !== row.value.version) throw overtaken();
+  return answer(input, target, described.head, row.value, s3, checksum);
 }
 
 const checksumElements = algorithms.map((name) => [name, `Checksum${name.toUpperCase()}`] as const);

@@ -1,8 +1,11 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { type Algorithm, isAlgorithm } from '../content/digests.ts';
+import type { Wrap } from '../envelope/object-keys.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
 import { checksumXml } from '../model/checks.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
+import { customerKeyReply } from '../model/customer-key.ts';
+import { predictVersion } from '../model/early-reply.ts';
 import {
   chooseEncryption,
   contextReply,
@@ -27,7 +30,8 @@ import {
   openSource,
   sourceVersionReply,
 } from './shared/copy-source.ts';
-import { type KeptHeaders, keptHeaders } from './shared/headers.ts';
+import { type KeptHeaders, keptHeaders, keptStorageClass, storageClasses } from './shared/headers.ts';
+import { xmlTime } from './shared/list-reply.ts';
 import { putVersionReply } from './shared/object-read.ts';
 
 interface Input {
@@ -65,7 +69,7 @@ export const copyObject = operation<Input>('CopyObject', {
     'x-amz-checksum-algorithm': ['CRC32', 'CRC32C', 'CRC64NVME', 'SHA1', 'SHA256'],
     'x-amz-meta-': 'any',
     'x-amz-acl': ['private', 'bucket-owner-full-control'],
-    'x-amz-storage-class': ['STANDARD'],
+    'x-amz-storage-class': storageClasses,
     'if-match': 'any',
     'if-none-match': 'any',
   },
@@ -120,6 +124,13 @@ export const copyObject = operation<Input>('CopyObject', {
       const checksum = input.checksum ?? content.manifest.checksum?.algorithm;
       const payload = bodyOf(content, { start: 0, end: size });
       const existed = await existsBefore(conditions, target, s3);
+      const tags = input.tags ?? copiedTags;
+      const replyFor = async (newWrap: Wrap) => [
+        ...encryptionReply({ wrap: newWrap }),
+        ...contextReply(asked),
+        ...(await expirationReply(bucket, target.key, { size, modified: call.time }, tags)),
+        ...sourceVersionReply(target.from, source.row.value),
+      ];
       const written = await writeObject(
         {
           payload,
@@ -127,6 +138,11 @@ export const copyObject = operation<Input>('CopyObject', {
           ...(isAlgorithm(checksum) && { checksum }),
           encryption,
           context: asked.context,
+          beforeLargeBody: async (newWrap) =>
+            target.early?.offer(
+              [...(await replyFor(newWrap)), ...customerKeyReply(call)],
+              await predictVersion(bucket, target.key, s3.rows),
+            ),
         },
         target.key,
         bucket,
@@ -135,28 +151,22 @@ export const copyObject = operation<Input>('CopyObject', {
       );
       const { headers, metadata } = input.kept ?? source.head;
       const etag = etagOf(encryption.algorithm, written.manifest);
-      const tags = input.tags ?? copiedTags;
       const head = {
         etag,
         headers,
         metadata,
+        ...keptStorageClass(input.storageClass),
         ...(asked.context && { context: asked.context }),
         ...(tags && { tags }),
       };
       const row = await putRow({ written, head, conditions, existed, lock }, target, call, s3);
       const sum = written.manifest.checksum;
       return {
-        headers: [
-          ...encryptionReply(row),
-          ...contextReply(asked),
-          ...putVersionReply(row),
-          ...(await expirationReply(bucket, target.key, row, tags)),
-          ...sourceVersionReply(target.from, source.row.value),
-        ],
+        headers: [...(await replyFor(row.wrap)), ...putVersionReply(row)],
         xml: [
           'CopyObjectResult',
           {
-            LastModified: new Date(row.modified).toISOString(),
+            LastModified: xmlTime(row.modified),
             ETag: `"${etag}"`,
             ...(sum && checksumXml(sum)),
           },

@@ -3,7 +3,13 @@ import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { bucketExists, bucketIsYours, invalidArgument, invalidBucketName } from '../errors.ts';
-import { DEFAULT_OWNERSHIP, isOwnership, OWNERSHIP, type Ownership } from '../model/buckets/acl.ts';
+import {
+  DEFAULT_OWNERSHIP,
+  isOwnership,
+  OWNERSHIP,
+  type Ownership,
+  ownershipOf,
+} from '../model/buckets/acl.ts';
 import { bucketArn, CONTEXT_KEY, isBucketName, PLACEHOLDER_REGIONS } from '../model/names.ts';
 import {
   type BucketRow,
@@ -65,11 +71,12 @@ export const createBucket = operation<Input>('CreateBucket', {
     CreateBucketConfiguration: { LocationConstraint: location ?? null },
     ...(isLockable && { [LOCK]: true }),
   }),
-  async run({ location, tags, isLockable, ownership }, { name }, call, { rows, keys }) {
+  async run(input, { name }, call, { rows, keys }) {
+    const { location, tags, isLockable, ownership } = input;
     if (!isBucketName(name)) throw invalidBucketName(name);
     const region = regionOf(location, call);
     const existing = await getBucket(rows, name);
-    if (existing !== undefined) return present(name, existing.value, region, call);
+    if (existing !== undefined) return present(name, existing.value, input, region, call);
     const row: BucketRow = {
       account: call.account,
       region,
@@ -92,13 +99,22 @@ export const createBucket = operation<Input>('CreateBucket', {
   },
 });
 
-const created = (name: string): S3Answer => ({ headers: ['Location', `/${name}`] });
+const created = (name: string): S3Answer => ({
+  headers: ['Location', `/${name}`, 'x-amz-bucket-arn', bucketArn(name)],
+});
 
-function present(name: string, { account, region }: BucketRow, wanted: Region, call: S3Call): S3Answer {
+function present(name: string, bucket: BucketRow, input: Input, wanted: Region, call: S3Call): S3Answer {
+  const { account, region } = bucket;
   if (account !== call.account) throw bucketExists(name);
-  if (region === FIRST_REGION && wanted === FIRST_REGION) return created(name);
+  if (region === FIRST_REGION && wanted === FIRST_REGION && hasSettings(bucket, input)) return created(name);
   throw bucketIsYours(name);
 }
+
+/** A repeated request changes nothing, so it may succeed only if the bucket already has what it asks for. */
+const hasSettings = (bucket: BucketRow, { isLockable, ownership, tags = {} }: Input): boolean =>
+  (!isLockable || bucket.lock !== undefined) &&
+  (ownership === undefined || ownership === ownershipOf(bucket)) &&
+  Object.entries(tags).every(([key, value]) => bucket.tags?.[key] === value);
 
 /**
  * Returns the Region of the new bucket. One endpoint serves all Regions, so the default is the Region of the call. Only

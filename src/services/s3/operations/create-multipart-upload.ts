@@ -26,7 +26,7 @@ import { createObjectKey } from '../model/storage/write.ts';
 import { bucketKeyOf } from '../model/stored-object.ts';
 import { TAGGING, tagActions } from '../model/tags.ts';
 import { operation } from '../operation.ts';
-import { type KeptHeaders, keptHeaders } from './shared/headers.ts';
+import { type KeptHeaders, keptHeaders, storageClasses } from './shared/headers.ts';
 
 interface Input {
   readonly asked: RequestedEncryption;
@@ -53,7 +53,7 @@ export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
     [TYPE]: ['COMPOSITE', 'FULL_OBJECT'],
     'x-amz-meta-': 'any',
     'x-amz-acl': ['private', 'bucket-owner-full-control'],
-    'x-amz-storage-class': ['STANDARD'],
+    'x-amz-storage-class': storageClasses,
   },
   decode: ({ head }) => ({
     asked: requestedEncryption(head),

@@ -7,14 +7,14 @@ import {
   type XmlElement,
   type XmlNode,
 } from '../../../platform/api/rest-xml/xml.ts';
-import { accessDenied } from '../errors.ts';
+import { accessDenied, noSuchVersion } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
 import { BYPASS_ACTION, bypassHeaders, wantsBypass } from '../model/lock.ts';
 import { checkKey } from '../model/names.ts';
 import { type Removal, removeObjects } from '../model/versions/remove.ts';
+import { isVersionId } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
-import { parseVersionId } from './shared/object-read.ts';
 
 interface Input {
   readonly head: HttpHead;
@@ -48,6 +48,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
   async run({ head, body, removals, quiet }, { bucket, refused: undeletable, may }, call, s3) {
     checkDocument(head, body, 'required');
     const refused = new Map(undeletable);
+    const malformed = new Map<Removal, ServiceError>();
     const asked: Removal[] = [];
     for (const removal of removals) {
       await call.budget.nextItem();
@@ -55,12 +56,15 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
         if (!refused.has(removal) && !(await may(action, removal)))
           refused.set(removal, accessDenied('Access Denied'));
       if (refused.has(removal)) continue;
-      asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
+      const { key, version } = removal;
+      if (version !== undefined && !isVersionId(version)) malformed.set(removal, noSuchVersion(key, version));
+      else
+        asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
     }
     // The call succeeds even if every object is refused, so its event has no error that would show the attempt.
     const [first] = refused.keys();
     if (first) call.record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
-    const allowed = removals.filter((removal) => !refused.has(removal));
+    const allowed = removals.filter((removal) => !refused.has(removal) && !malformed.has(removal));
     const removed = await removeObjects(assertDefined(bucket, 'bucket'), asked, call, s3);
     const outcomes = new Map(allowed.map((removal, i) => [removal, removed[i]]));
     const deleted: XmlElement[] = [];
@@ -68,7 +72,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
     for (const removal of removals) {
       const { key: Key, version } = removal;
       const named = { Key, ...(version !== undefined && { VersionId: version }) };
-      const outcome = refused.get(removal) ?? outcomes.get(removal);
+      const outcome = refused.get(removal) ?? malformed.get(removal) ?? outcomes.get(removal);
       if (outcome instanceof ServiceError)
         failed.push({ ...named, Code: outcome.code, Message: outcome.wireMessage ?? outcome.code });
       else
@@ -89,7 +93,7 @@ function removalOf(object: XmlNode): Removal {
   const version = object.one('VersionId')?.token ?? '';
   return {
     key,
-    version: version === '' ? undefined : parseVersionId(version, 'VersionId'),
+    version: version === '' ? undefined : version,
     ifMatch: object.one('ETag')?.token,
     modified: parseTime(object.one('LastModifiedTime')?.token, 'LastModifiedTime'),
     size: parseSize(object.one('Size')?.token, 'Size'),

@@ -9,6 +9,7 @@ import { customerKeyHeaders } from '../model/customer-key.ts';
 import { readStoredChecksums, type StoredChecksums } from '../model/stored-checksums.ts';
 import { checkCustomerKey, useObject } from '../model/stored-object.ts';
 import { operation } from '../operation.ts';
+import { storageClassOf } from './shared/headers.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 
 const ATTRIBUTES = 'x-amz-object-attributes';
@@ -39,8 +40,11 @@ export const getObjectAttributes = operation<Input>('GetObjectAttributes', {
     const wanted = head.all(ATTRIBUTES).flatMap((line) => line.split(',').map((name) => name.trim()));
     if (wanted.length === 0 || !wanted.every((name) => known.includes(name)))
       throw invalidArgument('Invalid attribute name specified.', ATTRIBUTES, wanted.join(','));
-    const max = Math.min(parseSize(head.get(MAX_PARTS), MAX_PARTS) ?? MAX_PAGE_SIZE, MAX_PAGE_SIZE);
-    const marker = parseSize(head.get(MARKER), MARKER) ?? 0;
+    const max = Math.min(
+      parseSize(head.get(MAX_PARTS) || undefined, MAX_PARTS) ?? MAX_PAGE_SIZE,
+      MAX_PAGE_SIZE,
+    );
+    const marker = parseSize(head.get(MARKER) || undefined, MARKER) ?? 0;
     return { wanted, max, marker, version: requestedVersion(request) };
   },
   run(input, target, call, s3) {
@@ -65,7 +69,7 @@ export const getObjectAttributes = operation<Input>('GetObjectAttributes', {
             ...(wants('ETag') && { ETag: head.etag }),
             ...(wants('Checksum') && sums.checksum && { Checksum: checksumXml(withoutCount(sums.checksum)) }),
             ...(wants('ObjectParts') && sums.list && { ObjectParts: partsXml(input, sums.list, sums) }),
-            ...(wants('StorageClass') && { StorageClass: 'STANDARD' }),
+            ...(wants('StorageClass') && { StorageClass: storageClassOf(head) }),
             ...(wants('ObjectSize') && { ObjectSize: String(row.value.size) }),
           },
         ],

@@ -1,4 +1,5 @@
 import { assertDefined } from '../../../core/ids.ts';
+import { bucketArn } from '../model/names.ts';
 import { operation } from '../operation.ts';
 
 /** S3 API reference, "HeadBucket". */
@@ -8,7 +9,14 @@ export const headBucket = operation('HeadBucket', {
   action: 's3:ListBucket',
   readOnly: true,
   decode: () => null,
-  run: (_, { bucket }) => ({
-    headers: ['x-amz-bucket-region', assertDefined(bucket, 'bucket').value.region],
+  run: (_, { name, bucket }) => ({
+    headers: [
+      'x-amz-bucket-region',
+      assertDefined(bucket, 'bucket').value.region,
+      'x-amz-bucket-arn',
+      bucketArn(name),
+      'x-amz-access-point-alias',
+      'false',
+    ],
   }),
 });

@@ -1,7 +1,9 @@
 import type { Region } from '../../../core/ids.ts';
 import { invalidArgument } from '../errors.ts';
+import { bucketArn } from '../model/names.ts';
 import { bucketsByAccount } from '../model/rows.ts';
 import { operation } from '../operation.ts';
+import { xmlTime } from './shared/list-reply.ts';
 import { countParameter } from './shared/request.ts';
 
 interface Input {
@@ -29,7 +31,7 @@ export const listBuckets = operation<Input>('ListBuckets', {
     prefix: request.query.get('prefix') ?? '',
     after: tokenOf(request.query.get('continuation-token')),
     max: countParameter(request, 'max-buckets', MAX_PAGE_SIZE),
-    region: request.query.get('bucket-region'),
+    region: request.query.get('bucket-region') || undefined,
   }),
   async run({ prefix, after, max, region }, _, call, { rows }) {
     const start = `${call.account}/`;
@@ -48,8 +50,9 @@ export const listBuckets = operation<Input>('ListBuckets', {
     const next = found.length > max ? shown.at(-1)?.name : undefined;
     const Bucket = shown.map(({ name, value }) => ({
       Name: name,
+      BucketArn: bucketArn(name),
       BucketRegion: value.region,
-      CreationDate: new Date(value.created).toISOString(),
+      CreationDate: xmlTime(value.created),
     }));
     return {
       xml: [
@@ -66,7 +69,7 @@ export const listBuckets = operation<Input>('ListBuckets', {
 });
 
 function tokenOf(token: string | undefined): string | undefined {
-  if (token === undefined) return undefined;
+  if (token === undefined || token === '') return undefined;
   const name = Buffer.from(token, 'base64url').toString('utf8');
   if (!/^[a-z0-9.-]{3,63}$/.test(name))
     throw invalidArgument('The continuation token provided is incorrect', 'continuation-token', token);

@@ -3,9 +3,10 @@ import { TimeSlice } from '../../../core/time-slice.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
 import { checksumKindXml } from '../model/checks.ts';
 import { commonPrefix, LAST, listRows } from '../model/listing.ts';
-import { parseUploadName, uploadRowId, uploadTable } from '../model/multipart/uploads.ts';
+import { parseUploadName, uploadHead, uploadRowId, uploadTable } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
-import { encoderOf, type ListParameters, parseList, textParameter } from './shared/list-reply.ts';
+import { storageClassOf } from './shared/headers.ts';
+import { encoderOf, type ListParameters, parseList, textParameter, xmlTime } from './shared/list-reply.ts';
 
 interface Input extends ListParameters {
   readonly keyMarker: string;
@@ -26,12 +27,13 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
     idMarker: textParameter(request, 'upload-id-marker'),
   }),
   audit: ({ prefix }) => ({ prefix }),
-  async run(input, target, _, { rows }) {
-    const { id: bucket, value } = assertDefined(target.bucket, 'bucket');
+  async run(input, target, _, s3) {
+    const stored = assertDefined(target.bucket, 'bucket');
+    const { id: bucket, value } = stored;
     const { prefix, delimiter, max, encoding, keyMarker, idMarker } = input;
     const encode = encoderOf(encoding);
     const { entries, truncated } = await listRows(
-      rows,
+      s3.rows,
       { table: uploadTable, bucket, keyOf: (name) => parseUploadName(name).key },
       { prefix, delimiter, max, after: afterMarkers(input) },
     );
@@ -52,8 +54,8 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
         UploadId: id,
         Initiator: owner,
         Owner: owner,
-        StorageClass: 'STANDARD',
-        Initiated: new Date(created).toISOString(),
+        StorageClass: storageClassOf(await uploadHead(stored, key, row, s3)),
+        Initiated: xmlTime(created),
         ...(checksum && checksumKindXml(checksum)),
       });
     }

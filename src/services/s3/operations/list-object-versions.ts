@@ -18,12 +18,14 @@ import {
   versionIdOf,
 } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
+import { storageClassOf } from './shared/headers.ts';
 import {
   encoderOf,
   type ListParameters,
   listParameters,
   parseList,
   textParameter,
+  xmlTime,
 } from './shared/list-reply.ts';
 import { parseVersionId } from './shared/object-read.ts';
 
@@ -78,7 +80,7 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
         Key: encode(key),
         VersionId: versionIdOf(row.value),
         IsLatest: String(isLatest),
-        LastModified: new Date(row.value.modified).toISOString(),
+        LastModified: xmlTime(row.value.modified),
         Owner: { ID: bucket.value.account },
       };
       if (!isObject(row)) {
@@ -92,7 +94,7 @@ export const listObjectVersions = operation<Input>('ListObjectVersions', {
           ETag: `"${head.etag}"`,
           ...(head.checksum && checksumKindXml(head.checksum)),
           Size: String(row.value.size),
-          StorageClass: 'STANDARD',
+          StorageClass: storageClassOf(head),
         },
       });
     }

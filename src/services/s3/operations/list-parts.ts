@@ -2,6 +2,7 @@ import { assertDefined } from '../../../core/ids.ts';
 import { openPartHead } from '../envelope/part-list.ts';
 import { checksumKindXml, checksumXml } from '../model/checks.ts';
 import { customerKeyHeaders } from '../model/customer-key.ts';
+import { abortReply } from '../model/lifecycle/expiry.ts';
 import {
   numberOf,
   openPartHeadKey,
@@ -9,9 +10,12 @@ import {
   partRowId,
   partTable,
   requireUpload,
+  uploadHead,
 } from '../model/multipart/uploads.ts';
 import { bindingOf } from '../model/rows.ts';
 import { operation } from '../operation.ts';
+import { storageClassOf } from './shared/headers.ts';
+import { xmlTime } from './shared/list-reply.ts';
 import { countParameter } from './shared/request.ts';
 
 interface Input {
@@ -33,7 +37,7 @@ export const listParts = operation<Input>('ListParts', {
   decode: (request) => ({
     upload: request.query.get('uploadId') ?? '',
     max: countParameter(request, 'max-parts', MAX_PAGE_SIZE),
-    marker: request.query.has('part-number-marker')
+    marker: request.query.get('part-number-marker')
       ? countParameter(request, 'part-number-marker', PARTS_MAX)
       : 0,
   }),
@@ -51,6 +55,7 @@ export const listParts = operation<Input>('ListParts', {
       const owner = { ID: bucket.value.account };
       const { checksum } = upload.value;
       return {
+        headers: abortReply(bucket, key, upload.value.created),
         xml: [
           'ListPartsResult',
           {
@@ -68,7 +73,7 @@ export const listParts = operation<Input>('ListParts', {
                 checksum && about.checksum ? checksumXml(about.checksum) : {};
               return {
                 PartNumber: String(numberOf(part)),
-                LastModified: new Date(modified).toISOString(),
+                LastModified: xmlTime(modified),
                 ETag: `"${about.etag}"`,
                 Size: String(size),
                 ...sum,
@@ -76,7 +81,7 @@ export const listParts = operation<Input>('ListParts', {
             }),
             Initiator: owner,
             Owner: owner,
-            StorageClass: 'STANDARD',
+            StorageClass: storageClassOf(await uploadHead(bucket, key, upload, s3)),
             ...(checksum && checksumKindXml(checksum)),
           },
         ],

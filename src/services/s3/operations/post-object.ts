@@ -36,7 +36,8 @@ export const postObject = operation<Input>('PostObject', {
     const [, etag = ''] = stored.headers ?? [];
     const location = `${isForwardedTls ? 'https' : s3.scheme}://${address}/${encodeURIComponent(key)}`;
     const redirect = redirectTo(form, { bucket: name, key, etag });
-    if (redirect !== undefined) return { ...stored, status: 303, headers: ['Location', redirect] };
+    if (redirect !== undefined)
+      return { ...stored, status: 303, headers: [...(stored.headers ?? []), 'Location', redirect] };
     const answer: S3Answer = { ...stored, headers: [...(stored.headers ?? []), 'Location', location] };
     const status = form.get('success_action_status');
     if (status === '200') return answer;

@@ -1,7 +1,8 @@
 import { assertDefined } from '../../../core/ids.ts';
 import { checkPutAcl } from '../model/buckets/acl.ts';
 import { type RequestedAcl, requestedAcl } from '../model/buckets/acl-request.ts';
-import { requireObject } from '../model/stored-object.ts';
+import { isPublicObject } from '../model/buckets/public-object.ts';
+import { requireObject, tagsOf } from '../model/stored-object.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion, versionReply } from './shared/object-read.ts';
 
@@ -10,7 +11,7 @@ interface Input {
   readonly version: string | undefined;
 }
 
-/** S3 API reference, "PutObjectAcl". It changes nothing, because it accepts only the ACL that every object has. */
+/** S3 API reference, "PutObjectAcl". It changes nothing, because it accepts only an ACL that grants no new access. */
 export const putObjectAcl = operation<Input>('PutObjectAcl', {
   method: 'PUT',
   on: 'object',
@@ -24,9 +25,13 @@ export const putObjectAcl = operation<Input>('PutObjectAcl', {
     asked: requestedAcl(request.head, request.body),
     version: requestedVersion(request),
   }),
-  async run({ asked, version }, { key, bucket: found }, _call, s3) {
+  async run({ asked, version }, { key, bucket: found }, call, s3) {
     const bucket = assertDefined(found, 'bucket');
-    await checkPutAcl(asked, bucket.value, s3.rows);
+    const isRedundant =
+      asked.canned === 'public-read' &&
+      version === undefined &&
+      (await isPublicObject(bucket, key, await tagsOf(bucket, { key }, s3), call, s3));
+    if (!isRedundant) await checkPutAcl(asked, bucket.value, s3.rows);
     const { value } = await requireObject(bucket, { key, version }, s3);
     return { headers: versionReply(bucket, value) };
   },

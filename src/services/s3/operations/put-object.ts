@@ -23,7 +23,7 @@ import { etagOf, writeObject } from '../model/storage/write.ts';
 import { TAGGING, tagActions } from '../model/tags.ts';
 import { existsBefore, putRow } from '../model/versions/put-row.ts';
 import { operation } from '../operation.ts';
-import { type KeptHeaders, keptHeaders } from './shared/headers.ts';
+import { type KeptHeaders, keptHeaders, storageClasses } from './shared/headers.ts';
 import { putVersionReply } from './shared/object-read.ts';
 
 interface Input {
@@ -50,7 +50,7 @@ export const putObject = operation<Input>('PutObject', {
     [TAGGING]: 'any',
     'x-amz-meta-': 'any',
     'x-amz-acl': ['private', 'bucket-owner-full-control'],
-    'x-amz-storage-class': ['STANDARD'],
+    'x-amz-storage-class': storageClasses,
     'x-amz-decoded-content-length': 'any',
     'x-amz-trailer': 'any',
     'if-match': 'any',

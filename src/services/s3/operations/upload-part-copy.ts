@@ -2,7 +2,7 @@ import { assertDefined } from '../../../core/ids.ts';
 import type { Range } from '../envelope/content.ts';
 import { invalidArgument, invalidRequest } from '../errors.ts';
 import { checksumXml } from '../model/checks.ts';
-import { customerKeyHeaders } from '../model/customer-key.ts';
+import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { putPart } from '../model/multipart/put-part.ts';
 import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
@@ -15,6 +15,7 @@ import {
   openSource,
   sourceVersionReply,
 } from './shared/copy-source.ts';
+import { xmlTime } from './shared/list-reply.ts';
 
 interface Input {
   readonly upload: string;
@@ -66,12 +67,17 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
         s3,
       );
       try {
+        const headers = [
+          ...encryptionReply(upload.value),
+          ...sourceVersionReply(target.from, source.row.value),
+        ];
+        target.early?.offer([...headers, ...customerKeyReply(call)]);
         const part = { upload, number, payload, checks: {} };
         const { etag, checksum } = await putPart(part, objectKey, target, call, s3);
-        const LastModified = new Date(call.time).toISOString();
+        const LastModified = xmlTime(call.time);
         const { ChecksumType: _, ...sum } = checksum ? checksumXml(checksum) : {};
         return {
-          headers: [...encryptionReply(upload.value), ...sourceVersionReply(target.from, source.row.value)],
+          headers,
           xml: ['CopyPartResult', { LastModified, ETag: `"${etag}"`, ...sum }],
         };
       } finally {

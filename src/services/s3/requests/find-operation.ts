@@ -57,7 +57,6 @@ export function findOperation(
   if (found === undefined && on === 'account') throw notImplemented([...query.keys()].join());
   if (found === undefined) throw notAllowed(method);
   for (const [name, value] of query) {
-    if (name === 'AWSAccessKeyId') throw oldSignature();
     if (name.toLowerCase() === QUERY_HASH && value !== UNSIGNED) throw notImplemented(name);
     if (!isKnown(found, name)) throw notImplemented(name);
   }
@@ -85,7 +84,7 @@ function isKnown({ method, marker, query }: S3Operation, name: string): boolean 
   return (method === 'GET' || method === 'HEAD') && !readParameters.has(name);
 }
 
-/** The error for a request signed with Signature Version 2. */
+/** The error for Signature Version 2 in a header, or anywhere if it is turned off. */
 export const oldSignature = (): RestXmlError =>
   invalidRequest(
     'The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.',

@@ -19,7 +19,7 @@ interface Checked {
 
 const ANY_SIZE: SizeRange = { min: 0, max: Number.POSITIVE_INFINITY };
 /** Fields that need no condition. A checksum can only make an upload fail. */
-const FREE = /^(?:policy|x-amz-signature|x-ignore-.*|x-amz-checksum-.*)$/;
+const FREE = /^(?:policy|awsaccesskeyid|signature|x-amz-signature|x-ignore-.*|x-amz-checksum-.*)$/;
 
 /**
  * Checks a form against its policy, and returns the allowed file size. `encoded` is the base64 policy, whose signature

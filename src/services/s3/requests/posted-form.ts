@@ -3,19 +3,19 @@ import { HttpHead } from '../../../core/http-head.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
-import type { SignedForm } from '../../../platform/auth/authenticator.ts';
+import type { SignedForm, SignedV2 } from '../../../platform/auth/authenticator.ts';
 import { fileTooLarge, fileTooSmall, invalidArgument, tooManyFields } from '../errors.ts';
 import { checkKey } from '../model/names.ts';
 import { objectTagLimit, parseTagging, TAGGING } from '../model/tags.ts';
 import { isKeptHeader } from '../operations/shared/headers.ts';
 import { headerLine, type RequestTarget, type S3Request } from '../operations/shared/request.ts';
-import { oldSignature } from './find-operation.ts';
 import { FormReader, MAX_FIELDS_SIZE } from './form-reader.ts';
 import { checkPostPolicy, type Fields, type SizeRange } from './post-policy.ts';
 
 const BOUNDARY = /^multipart\/form-data\s*;(?:[^;]*;)*\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i;
 /** The names are capitalised as in the error for a missing field. */
 const signatureFields = ['X-Amz-Algorithm', 'X-Amz-Credential', 'X-Amz-Date', 'X-Amz-Signature', 'policy'];
+const signatureFieldsV2 = ['AWSAccessKeyId', 'Signature', 'policy'];
 const isSignatureField = (name: string): boolean =>
   signatureFields.some((field) => field.toLowerCase() === name);
 const FILE_NAME = /\$\{filename\}/g;
@@ -58,10 +58,9 @@ export class PostedForm implements Payload {
   }
 
   /** Reads the fields and returns the signature, not yet verified, or undefined if the form is unsigned. */
-  async readFields(): Promise<SignedForm | undefined> {
+  async readFields(): Promise<SignedForm | SignedV2 | undefined> {
     const { fields, file } = await this.#reader.readFields();
     const found = new Map(fields.toReversed());
-    if (found.has('awsaccesskeyid')) throw oldSignature();
     if (file === undefined)
       throw invalidArgument('POST requires exactly one file upload per request.', 'file', '0');
     if (file.fileName !== undefined) insertFileName(found, file.fileName);
@@ -69,21 +68,29 @@ export class PostedForm implements Payload {
     if (key === undefined) throw missing('key');
     if (key === '') throw invalidArgument('User key must have a length greater than 0.', 'key', '');
     this.#fields = found;
-    if (!signatureFields.some((each) => found.has(each.toLowerCase()))) return undefined;
-    for (const each of signatureFields) if (!found.has(each.toLowerCase())) throw missing(each);
+    const isV2 = found.has('awsaccesskeyid');
+    const required = isV2 ? signatureFieldsV2 : signatureFields;
+    if (!required.some((each) => found.has(each.toLowerCase()))) return undefined;
+    for (const each of required) if (!found.has(each.toLowerCase())) throw missing(each);
     const textOf = (name: string): string => found.get(name) ?? '';
+    const token = found.get('x-amz-security-token');
+    if (isV2) {
+      const message = Buffer.from(textOf('policy'));
+      return { accessKeyId: textOf('awsaccesskeyid'), signature: textOf('signature'), message, token };
+    }
     return {
       text: textOf('policy'),
       algorithm: textOf('x-amz-algorithm'),
       credential: textOf('x-amz-credential'),
       date: textOf('x-amz-date'),
       signature: textOf('x-amz-signature'),
-      token: found.get('x-amz-security-token'),
+      token,
     };
   }
 
   /** Throws if the fields violate the policy. Its size limits are enforced while the file is read. */
-  checkPolicy(policy: string, bucket: string, now: number): void {
+  checkPolicy(bucket: string, now: number): void {
+    const policy = this.#fields.get('policy') ?? '';
     this.#limits = checkPostPolicy(policy, new Map([...this.#fields, ['bucket', bucket]]), now);
   }
 

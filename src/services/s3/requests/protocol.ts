@@ -3,7 +3,7 @@
  * API reference).
  */
 import { hash } from 'node:crypto';
-import type { Service } from '../../../core/call.ts';
+import type { Service, Signature } from '../../../core/call.ts';
 import type { Clock } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
@@ -17,14 +17,23 @@ import type {
   Authenticated,
   Authenticator,
   FormAuthenticator,
+  SignedV2,
 } from '../../../platform/auth/authenticator.ts';
 import { isPresigned } from '../../../platform/auth/sigv4/presigned.ts';
 import { UnservedRegion } from '../../../platform/auth/sigv4/verifier.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import type { S3Input } from '../behaviour.ts';
-import { invalidBucketOwner, invalidRequest, notImplemented, wrongRegion } from '../errors.ts';
+import {
+  invalidArgument,
+  invalidBucketOwner,
+  invalidRequest,
+  notImplemented,
+  wrongRegion,
+} from '../errors.ts';
 import { customerKeysOf } from '../model/customer-key.ts';
+import { EarlyReply } from '../model/early-reply.ts';
 import { isAccessPoint } from '../model/names.ts';
+import { getBucket } from '../model/rows.ts';
 import type { S3Answer, S3Operation } from '../operation.ts';
 import { operationTable } from '../operation-table.ts';
 import { accountRequest, isAccountRequest } from '../operations/shared/account-operation.ts';
@@ -41,10 +50,12 @@ import { BucketCors } from './bucket-cors.ts';
 import { clientErrorOf } from './client-errors.ts';
 import { checkSupported, findOperation, oldSignature } from './find-operation.ts';
 import { PostedForm } from './posted-form.ts';
+import { isPresignedV2, parsePresignedV2, withoutSignatureV2 } from './signature-v2.ts';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
 const REQUEST_ID = 'x-amz-request-id';
-const opening = { status: 200, contentType: XML_TYPE, requestIdHeader: REQUEST_ID, body: DECLARATION };
+const openingOf = (headers: readonly string[] | undefined) =>
+  headers && { status: 200, headers, contentType: XML_TYPE, requestIdHeader: REQUEST_ID, body: DECLARATION };
 /** S3's size limit for a single PutObject. */
 const OBJECT_MAX = 5 * 1024 ** 3;
 const SCOPE = /\/s3\/aws4_request\b/;
@@ -63,6 +74,8 @@ export interface S3ProtocolOptions {
   readonly clock: Clock;
   /** The unsigned requests per second allowed for an account's buckets. 0 refuses all. */
   readonly anonymousRequests: () => number;
+  /** Whether URLs and forms may have Signature Version 2. */
+  readonly takesSignatureV2: boolean;
 }
 
 /** Routes and decodes S3 requests for the request pipeline, and encodes their responses. */
@@ -74,6 +87,8 @@ export class S3Protocol implements Protocol {
   readonly #domain: string | null;
   readonly #takesCustomerKeys: boolean;
   readonly #signatures: FormAuthenticator;
+  readonly #takesSignatureV2: boolean;
+  readonly #rows: Rows;
   readonly #clock: Clock;
   readonly #anonymous: AnonymousAccess;
   /** The signature seeds of requests with signed chunks, saved during authentication. */
@@ -83,9 +98,11 @@ export class S3Protocol implements Protocol {
   constructor(
     signatures: Authenticator & FormAuthenticator,
     service: Service,
-    { home, domain, rows, clock, takesCustomerKeys, anonymousRequests }: S3ProtocolOptions,
+    { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
   ) {
     this.#signatures = signatures;
+    this.#takesSignatureV2 = takesSignatureV2;
+    this.#rows = rows;
     this.#clock = clock;
     this.#anonymous = new AnonymousAccess({ rows, clock, requestsPerSecond: anonymousRequests });
     this.#takesCustomerKeys = takesCustomerKeys;
@@ -103,15 +120,31 @@ export class S3Protocol implements Protocol {
       const named = accountRequest(head) ?? parseRequestTarget(head, this.#domain);
       if (isAccessPoint(named.bucket)) throw notImplemented('access points');
       const copies = (head.get(COPY_SOURCE) ?? named.query.get(COPY_SOURCE)) !== undefined;
-      const found = findOperation(operationTable, head.method, named, copies);
+      const isV4 = credentialText(head) !== '' || isPresigned(head);
+      const isV2 = isPresignedV2(named);
+      if (isV2 && isV4) throw invalidArgument('Only one auth mechanism allowed', 'Authorization');
+      const found = findOperation(
+        operationTable,
+        head.method,
+        isV2 ? withoutSignatureV2(named) : named,
+        copies,
+      );
       if (found.body === 'form') return this.#posted(found, named);
       const declared = declaredHash(head);
       if (found.body !== 'object' && declared.startsWith('STREAMING-'))
         throw invalidRequest('This operation takes no body in aws-chunked.');
       const route =
         found.body === 'object' ? this.#streamed(found, named) : this.#buffered(found, named, declared);
-      if (credentialText(head) !== '' || isPresigned(head)) return route;
-      return { ...route, authenticator: { authenticate: () => this.#anonymous.accept(found, named) } };
+      if (isV4) return route;
+      const authenticate = () => {
+        if (!isV2) return this.#anonymous.accept(found, named);
+        const signed = parsePresignedV2(found, head, named, this.#clock.now());
+        return this.#authenticateV2(head, signed, named, {
+          type: 'REST-QUERY-STRING',
+          payloadHash: declared,
+        });
+      };
+      return { ...route, authenticator: { authenticate } };
     } catch (error) {
       if (error instanceof ServiceError) return error;
       throw error;
@@ -157,8 +190,14 @@ export class S3Protocol implements Protocol {
           const posted = assertDefined(form, 'form');
           const signed = await posted.readFields();
           if (signed === undefined) return this.#anonymous.accept(row, named);
-          const sender = await this.#signatures.authenticateForm(head, signed, service);
-          posted.checkPolicy(signed.text, named.bucket, this.#clock.now());
+          const sender =
+            'accessKeyId' in signed
+              ? await this.#authenticateV2(head, signed, named, {
+                  type: 'POST',
+                  payloadHash: 'UNSIGNED-PAYLOAD',
+                })
+              : await this.#signatures.authenticateForm(head, signed, service);
+          posted.checkPolicy(named.bucket, this.#clock.now());
           return sender;
         },
       },
@@ -170,29 +209,30 @@ export class S3Protocol implements Protocol {
   }
 
   #buffered(row: S3Operation, named: RequestTarget, declared: string): BufferedRoute {
+    const early = row.isLong && new EarlyReply();
     return {
       streamed: false,
       bound: this.#boundOf(row),
       bodyLimit: row.bodyLimit ?? (row.body === 'document' ? MAX_SHORT_XML : 0),
       payloadHash: () => declared,
-      ...(row.isLong && { opening }),
+      ...(early && { opening: () => openingOf(early.send()) }),
       decode: (head, body) => {
         if (declared !== 'UNSIGNED-PAYLOAD' && declared !== hash('sha256', body, 'hex'))
           throw payloadHashMismatch();
-        return this.#decode(row, createRequest(head, named, { body }));
+        return this.#decode(row, createRequest(head, named, { body }), early);
       },
       encode,
     };
   }
 
-  #decode(row: S3Operation, request: S3Request): Fields | Promise<Fields> {
+  #decode(row: S3Operation, request: S3Request, early?: EarlyReply): Fields | Promise<Fields> {
     const { head, bucket, key } = request;
     checkSupported(row, request);
     const owner = head.get('x-amz-expected-bucket-owner');
     if (owner !== undefined && parseAccountId(owner) === undefined) throw invalidBucketOwner(owner);
     const customerKeys = customerKeysOf(head, !row.readOnly, this.#takesCustomerKeys);
     const fieldsOf = (input: unknown) =>
-      ({ bucket, key, owner, request, customerKeys, input }) satisfies S3Input;
+      ({ bucket, key, owner, request, customerKeys, early, input }) satisfies S3Input;
     const input = row.decode(request);
     return input instanceof Promise ? input.then(fieldsOf) : fieldsOf(input);
   }
@@ -201,6 +241,19 @@ export class S3Protocol implements Protocol {
     const bound = this.#bound.get(name);
     if (bound === undefined) throw new TypeError(`${name} is not in the service`);
     return bound;
+  }
+
+  /** Version 2 names no Region, so the call is made in that of its bucket. */
+  async #authenticateV2(
+    head: HttpHead,
+    signed: SignedV2,
+    { bucket }: RequestTarget,
+    facts: Pick<Signature, 'type' | 'payloadHash'>,
+  ): Promise<Authenticated> {
+    if (!this.#takesSignatureV2) throw oldSignature();
+    const region = (await getBucket(this.#rows, bucket))?.value.region ?? this.#home;
+    const caller = await this.#signatures.authenticateV2(head, signed, region);
+    return { caller, region, signature: { ...facts, isVersion2: true, time: 0 } };
   }
 
   #authenticate(

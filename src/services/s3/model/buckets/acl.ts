@@ -24,10 +24,11 @@ export const isOwnership = (text: string | undefined): text is Ownership =>
   ownerships.some((each) => each === text);
 
 /** AWS treats a bucket whose ownership controls were deleted as `ObjectWriter`, its original behaviour. */
-const ownershipOf = ({ ownership }: BucketRow): Ownership =>
+export const ownershipOf = ({ ownership }: BucketRow): Ownership =>
   ownership === null ? 'ObjectWriter' : (ownership ?? DEFAULT_OWNERSHIP);
 
 const BUCKET_OWNER = 'bucket-owner-full-control';
+const privateLists = ['private', 'bucket-owner-read'];
 const publicLists = ['public-read', 'public-read-write', 'authenticated-read'];
 const publicGroups = [
   'http://acs.amazonaws.com/groups/global/AllUsers',
@@ -36,7 +37,8 @@ const publicGroups = [
 
 /** Whether the ACL grants access only to the bucket's owner. `private` grants it to the `writer` of the object. */
 function isOwnerOnly({ canned, grants }: RequestedAcl, owner: AccountId, writer: AccountId): boolean {
-  if (canned !== undefined) return canned === BUCKET_OWNER || (canned === 'private' && writer === owner);
+  if (canned !== undefined)
+    return canned === BUCKET_OWNER || (privateLists.includes(canned) && writer === owner);
   const [grant] = grants;
   return grants.length === 1 && grant?.permission === 'FULL_CONTROL' && grant.grantee === owner;
 }
@@ -44,16 +46,21 @@ function isOwnerOnly({ canned, grants }: RequestedAcl, owner: AccountId, writer:
 const isPublic = ({ canned, grants }: RequestedAcl): boolean =>
   publicLists.some((each) => each === canned) || grants.some(({ grantee }) => publicGroups.includes(grantee));
 
-/** Throws if the headers of a write grant access to others, or if the object would not belong to the bucket's owner. */
+/**
+ * Throws if the headers of a write grant access to others, or if the object would not belong to the bucket's owner.
+ * `public-read` is accepted if the object is public anyway.
+ */
 export async function checkAcl(
   { createsBucket, headers = {} }: { readonly createsBucket?: true; readonly headers?: SupportedHeaders },
   head: HttpHead,
   bucket: BucketRow | undefined,
   caller: AccountId,
   rows: Rows,
+  isPublicObject: () => Promise<boolean>,
 ): Promise<void> {
   if (headers[ACL] === undefined || headers[ACL] === 'any') return;
-  const asked = aclInHeaders(head);
+  const sent = aclInHeaders(head);
+  const asked = sent?.canned === 'public-read' && (await isPublicObject()) ? undefined : sent;
   if (createsBucket || bucket === undefined) {
     checkNewBucket(asked, head.get(OWNERSHIP), caller);
     return;
@@ -61,7 +68,7 @@ export async function checkAcl(
   const { account } = bucket;
   const ownership = ownershipOf(bucket);
   if (ownership === 'BucketOwnerEnforced') {
-    if (asked !== undefined && !isOwnerOnly(asked, account, caller)) throw aclNotSupported();
+    if (asked !== undefined && !isOwnerOnly(asked, account, caller)) throw aclNotSupported(asked);
     return;
   }
   const givesAway = ownership === 'BucketOwnerPreferred' && asked?.canned === BUCKET_OWNER;
@@ -88,27 +95,34 @@ function checkNewBucket(
       'InvalidBucketAclWithBlockPublicAccessError',
       'Bucket cannot have public ACLs set with BlockPublicAccess enabled',
     );
-  throw othersAccess();
+  throw othersAccess(asked);
 }
 
 /** Throws unless the bucket has ACLs enabled and the new ACL grants access only to its owner. */
 export async function checkPutAcl(asked: RequestedAcl, bucket: BucketRow, rows: Rows): Promise<void> {
-  if (ownershipOf(bucket) === 'BucketOwnerEnforced') throw aclNotSupported();
+  if (ownershipOf(bucket) === 'BucketOwnerEnforced') throw aclNotSupported(asked);
   await checkEnabledAcl(asked, bucket, rows);
 }
 
 async function checkEnabledAcl(asked: RequestedAcl, bucket: BucketRow, rows: Rows): Promise<void> {
   if (isOwnerOnly(asked, bucket.account, bucket.account)) return;
   if (isPublic(asked) && (await isBlocked('BlockPublicAcls', bucket, rows)))
-    throw accessDenied('Access Denied');
-  throw othersAccess();
+    throw accessDenied(`Access Denied${adviceFor(asked)}`);
+  throw othersAccess(asked);
 }
 
-const aclNotSupported = (): RestXmlError =>
-  new RestXmlError(400, 'AccessControlListNotSupported', 'The bucket does not allow ACLs');
+const adviceFor = ({ canned }: RequestedAcl): string =>
+  canned === 'public-read'
+    ? '. public-read is accepted for an object that is already public: turn off Block Public Access for the bucket, ' +
+      'and put a bucket policy that allows s3:GetObject on the object to the principal *.'
+    : '';
+const aclNotSupported = (asked: RequestedAcl): RestXmlError =>
+  new RestXmlError(400, 'AccessControlListNotSupported', `The bucket does not allow ACLs${adviceFor(asked)}`);
 const newBucketError = (code: string, message: string): RestXmlError => new RestXmlError(400, code, message);
-const othersAccess = (): RestXmlError =>
-  notImplemented('access control lists that give others access. Use a bucket policy instead.');
+const othersAccess = (asked: RequestedAcl): RestXmlError =>
+  notImplemented(
+    `access control lists that give others access${adviceFor(asked) || '. Use a bucket policy instead.'}`,
+  );
 
 /** Returns the ACL of every bucket and object: full control for the bucket's owner. */
 export const ownersAcl = ({ account }: BucketRow): XmlElement => ({

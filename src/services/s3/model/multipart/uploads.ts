@@ -193,10 +193,10 @@ async function openUploadFor(
   bucket: StoredBucket,
   key: string,
   upload: StoredUpload,
-  { caller, customerKey }: S3Call,
+  { caller, signature, customerKey }: S3Call,
   s3: S3,
 ): Promise<ObjectKey> {
-  const opener = { caller, use, customerKey };
+  const opener = { caller, signature, use, customerKey };
   const { context } = await uploadHead(bucket, key, upload, s3);
   return openKey({ generation: idOf(upload), wrap: upload.value.wrap, context }, bucket, key, opener, s3);
 }

@@ -21,7 +21,7 @@ import { endStream, startStream } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
 import { type BodyChecks, checkDigests, digestsFor } from '../checks.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
-import { contextOf, MANAGED_KEY, type ObjectEncryption } from '../encryption.ts';
+import { checkKmsSignature, contextOf, MANAGED_KEY, type ObjectEncryption } from '../encryption.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../names.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
@@ -39,6 +39,8 @@ export interface ContentToWrite extends EncryptionChoice {
   readonly checks: BodyChecks;
   /** The checksum to compute if the client sent none. Defaults to DEFAULT_ALGORITHM. */
   readonly checksum?: Algorithm;
+  /** Called before a body that is too large for a pack is read. */
+  readonly beforeLargeBody?: (wrap: Wrap) => Promise<void>;
 }
 
 /** Content that is on the disk, or is being written. */
@@ -67,7 +69,7 @@ export const etagOf = (algorithm: ObjectEncryption['algorithm'], { md5 }: Pick<M
  * queued for a pack. On failure, nothing is left on disk.
  */
 export async function writeObject(
-  { payload, checks, checksum = DEFAULT_ALGORITHM, ...how }: ContentToWrite,
+  { payload, checks, checksum = DEFAULT_ALGORITHM, beforeLargeBody, ...how }: ContentToWrite,
   key: string,
   bucket: StoredBucket,
   call: S3Call,
@@ -79,7 +81,7 @@ export async function writeObject(
   const { objectKey, wrap } = createObjectKey(how, key, generation, bucket, call, s3);
   try {
     // A large body is read only after the key is wrapped, so that a refused upload costs little.
-    if (payload.length > PACKED_MAX) await wrap;
+    if (payload.length > PACKED_MAX) await wrap.then(beforeLargeBody);
     const wanted = checks.checksum?.algorithm ?? checksum;
     const digests = digestsFor(checks, how.encryption.algorithm === 'AES256', wanted);
     const place = { generation, binding: bindingOf(bucket.id, key, generation) };
@@ -155,6 +157,7 @@ export async function wrapUnderKms(
   call: S3Call,
   { keys }: Pick<S3, 'keys'>,
 ): Promise<Wrap> {
+  checkKmsSignature(call);
   const bound = contextOf(bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key), context);
   const binding = bindingOf(bucket.id, key, generation);
   const made = await keys.wrapByKms(objectKey, binding, kmsKey, bound, call);

@@ -1,7 +1,7 @@
 /** Finds versions of an object: the current one in table `object`, all others in `object-version`. */
 
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
-import { getObject, type StoredBucket } from '../rows.ts';
+import { getObject, objectRowId, objectTable, type StoredBucket } from '../rows.ts';
 import {
   isMarker,
   isVersionId,
@@ -10,6 +10,7 @@ import {
   orderOf,
   orderOfId,
   type StoredVersion,
+  type VersionRow,
   versionAt,
   versionIdOf,
   versionsOf,
@@ -23,16 +24,20 @@ export async function findVersion(
   version: string,
   rows: Rows,
 ): Promise<StoredVersion | undefined> {
-  // A version that changes tables between the two reads is found by the second try.
-  for (let tries = 0; tries < 2; tries++) {
-    const current = await getObject(rows, id, key);
-    if (current !== undefined && versionIdOf(current.value) === version) return current;
-    if (value.versioning === undefined || !isVersionId(version)) return undefined;
-    const place = version === NULL_VERSION ? nullVersion(id, key) : versionAt(id, key, orderOfId(version));
-    const older = await rows.get(versionTable, place);
-    if (older !== undefined && versionIdOf(older.value) === version) return older;
-  }
-  return undefined;
+  const isWanted = (row: StoredVersion | undefined) =>
+    row !== undefined && versionIdOf(row.value) === version;
+  const current = await getObject(rows, id, key);
+  if (isWanted(current)) return current;
+  if (value.versioning === undefined || !isVersionId(version)) return undefined;
+  const place = version === NULL_VERSION ? nullVersion(id, key) : versionAt(id, key, orderOfId(version));
+  const older = await rows.get(versionTable, place);
+  if (isWanted(older)) return older;
+  // A version can change tables between any two reads, so only a snapshot proves that it is missing.
+  const both = await rows.getTogether<VersionRow>([
+    [objectTable, objectRowId(id, key)],
+    [versionTable, place],
+  ]);
+  return both.find(isWanted);
 }
 
 /** The newest version in table `object-version`, with the state that a commit needs to detect a newer one. */

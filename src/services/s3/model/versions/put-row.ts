@@ -50,7 +50,7 @@ export const existsBefore = async (
  */
 export async function putRow(
   put: ObjectToPut,
-  target: Pick<S3Target, 'name' | 'key' | 'bucket'>,
+  target: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
   call: S3Call,
   s3: S3,
 ): Promise<ObjectRow> {
@@ -82,7 +82,7 @@ function discard({ generation, packed }: WrittenContent, { files, reclaimer }: S
 
 async function replaceRow(
   { written, head, conditions, existed, lock: asked, multipart }: ObjectToPut,
-  { name, key, bucket: known }: Pick<S3Target, 'name' | 'key' | 'bucket'>,
+  { name, key, bucket: known, early }: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
   call: S3Call,
   s3: S3,
 ): Promise<ObjectRow> {
@@ -105,7 +105,8 @@ async function replaceRow(
   const modified = versions.current?.value.modified ?? 0;
   if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)
     throw conditionalConflict('If-Match', key);
-  const { order, version } = await versions.nextName();
+  const { order, version: next } = await versions.nextName();
+  const version = early ? early.settle(next) : next;
   const value: ObjectRow = {
     generation,
     head: sealed,

@@ -1,5 +1,6 @@
 import { assertDefined } from '../../../../core/ids.ts';
 import type { Content } from '../../envelope/content.ts';
+import { checkKmsSignature } from '../../model/encryption.ts';
 import { expirationReply } from '../../model/lifecycle/expiry.ts';
 import { lockReply } from '../../model/lock.ts';
 import { objectRowId } from '../../model/rows.ts';
@@ -29,6 +30,7 @@ export function answerObjectRead(
   const { key } = target;
   const bucket = assertDefined(target.bucket, 'bucket');
   return useObject(bucket, { key, version: question.version }, s3, async (described) => {
+    if (described.row.value.wrap.by === 'kms') checkKmsSignature(call);
     await checkCustomerKey(bucket, key, described, call, s3);
     const part = await rangeOfPart(question, bucket, key, described, s3);
     const reply = objectReply(question, bucket, described, part);

@@ -69,8 +69,8 @@ export function openSource(
   s3: S3,
 ): Promise<OpenSource> {
   if (bucket === undefined) throw accessDenied('Access Denied');
-  const { caller, sourceCustomerKey } = call;
-  const opener = { caller, customerKey: sourceCustomerKey, use: 'copy' } as const;
+  const { caller, signature, sourceCustomerKey } = call;
+  const opener = { caller, signature, customerKey: sourceCustomerKey, use: 'copy' } as const;
   const conditions = { get: (name: string) => head.get(`${COPY_SOURCE}-${name}`) };
   return useObject(bucket, { key, version }, s3, async (source) => {
     const state = { etag: source.head.etag, modified: source.row.value.modified };

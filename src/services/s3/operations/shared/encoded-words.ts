@@ -8,7 +8,7 @@ import { isUtf8 } from 'node:buffer';
 
 const WORD = /=\?utf-8\?([qb])\?([^?]*)\?=/gi;
 /** White space between two words only separates them. */
-const BETWEEN_WORDS = /(?<=\?=)\s+(?==\?utf-8\?[qb]\?)/gi;
+const BETWEEN_WORDS = /(?<=\?=)[ \t]+(?==\?utf-8\?[qb]\?)/gi;
 const PLAIN = /^[\t\x20-\x7e]*$/;
 /** RFC 2047, section 2: a word has at most 75 characters, including 12 for delimiters, charset and encoding. */
 const TEXT_MAX = 63;

@@ -21,7 +21,25 @@ const META = 'x-amz-meta-';
 const METADATA_BYTES = 2048;
 const DEFAULT_TYPE = 'binary/octet-stream';
 
-export type KeptHeaders = Pick<ObjectHead, 'headers' | 'metadata' | 'tags'>;
+export type KeptHeaders = Pick<ObjectHead, 'headers' | 'metadata' | 'storageClass' | 'tags'>;
+
+/** The storage classes whose objects can be read without a restore. */
+export const storageClasses = [
+  'STANDARD',
+  'REDUCED_REDUNDANCY',
+  'STANDARD_IA',
+  'ONEZONE_IA',
+  'INTELLIGENT_TIERING',
+  'GLACIER_IR',
+];
+
+/** Returns the member of an object's head for a supported value of `x-amz-storage-class`. */
+export function keptStorageClass(header = 'STANDARD'): Pick<ObjectHead, 'storageClass'> {
+  const storageClass = header.toUpperCase();
+  return storageClass === 'STANDARD' ? {} : { storageClass };
+}
+
+export const storageClassOf = ({ storageClass = 'STANDARD' }: KeptHeaders): string => storageClass;
 
 /**
  * Extracts the headers, user metadata and tags to store. Throws ServiceError for oversized metadata or invalid tags.
@@ -35,7 +53,12 @@ export function keptHeaders(head: HttpHead): KeptHeaders {
   }
   headers['content-type'] ??= DEFAULT_TYPE;
   const tags = parseTagHeader(head.get(TAGGING));
-  return { headers, metadata: metadataOf(head), ...(tags && { tags }) };
+  return {
+    headers,
+    metadata: metadataOf(head),
+    ...keptStorageClass(head.get('x-amz-storage-class')),
+    ...(tags && { tags }),
+  };
 }
 
 /** `aws-chunked` describes only the transfer, so it is not stored. */
@@ -55,7 +78,7 @@ function metadataOf(head: HttpHead): Record<string, string> {
   let size = 0;
   for (const [i, name] of head.names.entries()) {
     if (!name.startsWith(META)) continue;
-    const [own, value] = [name.slice(META.length), decodeWords((head.values[i] ?? '').trim())];
+    const [own, value] = [name.slice(META.length), decodeWords(head.values[i] ?? '')];
     metadata[own] = Object.hasOwn(metadata, own) ? `${metadata[own]},${value}` : value;
     size += own.length + value.length;
   }

@@ -7,6 +7,7 @@ import type { Listing } from '../../model/listing.ts';
 import type { StoredBucket } from '../../model/rows.ts';
 import type { S3 } from '../../model/s3.ts';
 import { openHead } from '../../model/stored-object.ts';
+import { storageClassOf } from './headers.ts';
 import { countParameter, type S3Request } from './request.ts';
 
 export interface ListParameters {
@@ -74,13 +75,13 @@ export async function listReply(
     // Avoid spread syntax here: it would take a tenth of the time of a listing.
     Contents.push({
       Key: encode(key),
-      LastModified: new Date(row.value.modified).toISOString(),
+      LastModified: xmlTime(row.value.modified),
       ETag: `"${head.etag}"`,
       ChecksumAlgorithm: checksum?.ChecksumAlgorithm,
       ChecksumType: checksum?.ChecksumType,
       Size: String(row.value.size),
       Owner: owner ? { ID: bucket.value.account } : undefined,
-      StorageClass: 'STANDARD',
+      StorageClass: storageClassOf(head),
     });
   }
   return {
@@ -94,3 +95,6 @@ export async function listReply(
     CommonPrefixes,
   };
 }
+
+/** Formats milliseconds since the epoch in whole seconds, because clients compare the result with Last-Modified. */
+export const xmlTime = (time: number): string => new Date(time - (time % 1000)).toISOString();

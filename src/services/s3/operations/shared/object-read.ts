@@ -134,6 +134,7 @@ export function objectReply(
     'bytes',
     ...contentReply(about, request),
     ...metadataReply(about),
+    ...(about.storageClass === undefined ? [] : ['x-amz-storage-class', about.storageClass]),
     ...encryptionReply(row.value),
     ...(part && row.value.parts ? ['x-amz-mp-parts-count', String(row.value.parts.count)] : []),
   ];

@@ -52,7 +52,8 @@ export const PRESIGNED =
 function parseQuery(query: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   if (query === '') return found;
-  for (const [sent, value] of new URLSearchParams(query)) {
+  // URLSearchParams would drop a leading `?`, which a signature treats as part of the name.
+  for (const [sent, value] of new URLSearchParams(`&${query}`)) {
     // These parameters stand for headers, whose names are case-insensitive. The AWS SDK for Go capitalises them.
     const name = /^x-amz-/i.test(sent) && !PRESIGNED.test(sent) ? sent.toLowerCase() : sent;
     if (!found.has(name)) found.set(name, value);

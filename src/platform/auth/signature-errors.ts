@@ -1,0 +1,28 @@
+/** The errors of authentication that all signature versions share. */
+import { ServiceError } from '../../core/errors.ts';
+
+/** Returns the error for expired temporary credentials. */
+export const expired = (): ServiceError =>
+  new ServiceError('ExpiredTokenException', 'The security token included in the request is expired');
+
+const INVALID_TOKEN = 'The security token included in the request is invalid.';
+
+/** Thrown if a session token cannot be decoded. Only S3 has a separate error code for this. */
+export class MalformedSessionToken extends ServiceError {
+  constructor() {
+    super('UnrecognizedClientException', INVALID_TOKEN);
+  }
+}
+
+export const invalidSignature = (message: string): ServiceError =>
+  new ServiceError('InvalidSignatureException', message);
+export const notSigned = (name: string): ServiceError =>
+  invalidSignature(`'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
+/** Returns the error for unknown, inactive or deleted credentials. It does not reveal which case applies. */
+export const unrecognized = (): ServiceError =>
+  new ServiceError('UnrecognizedClientException', INVALID_TOKEN);
+export const mismatch = (): ServiceError =>
+  invalidSignature(
+    'The request signature we calculated does not match the signature you provided. ' +
+      'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.',
+  );

@@ -1,0 +1,44 @@
+/** Verifies Signature Version 2. Its HMAC key is the secret itself, so an engine checks every signature. */
+import type { Caller } from '../../core/call.ts';
+import { encodeBinding } from '../../engine/protocol/binding.ts';
+import { accessKeyBinding, accessKeyTable, callerOf } from './access-keys.ts';
+import type { SignedV2 } from './authenticator.ts';
+import { userOrRoleTable, userTable } from './directory/entity.ts';
+import { claimsBytes, decodeSession, isSessionLive, sessionCaller } from './session.ts';
+import { expired, MalformedSessionToken, mismatch, unrecognized } from './signature-errors.ts';
+import type { SigV4Parts } from './sigv4/verifier.ts';
+
+/** Returns the signer, or rejects with the same errors as version 4. Nothing is cached. */
+export const verifyV2 = (signed: SignedV2, parts: SigV4Parts): Promise<Caller> =>
+  signed.token === undefined ? verifyAccessKey(signed, parts) : verifySession(signed, signed.token, parts);
+
+async function verifyAccessKey(
+  { accessKeyId, message, signature }: SignedV2,
+  { rows, engine }: SigV4Parts,
+): Promise<Caller> {
+  const key = (await rows.get(accessKeyTable, accessKeyId))?.value;
+  if (key?.status !== 'Active') throw unrecognized();
+  const user = key.user === undefined ? undefined : await rows.get(userTable, key.user);
+  if (key.user !== undefined && user === undefined) throw unrecognized();
+  const binding = encodeBinding(accessKeyBinding(accessKeyId, key));
+  const token = Buffer.from(key.token, 'base64');
+  const { valid } = await engine.call('verifySignatureV2', { binding, token, message, signature });
+  if (!valid) throw mismatch();
+  return callerOf(accessKeyId, key, user?.value);
+}
+
+async function verifySession(
+  { accessKeyId, message, signature }: SignedV2,
+  token: string,
+  { rows, engine, clock, sessionKeys }: SigV4Parts,
+): Promise<Caller> {
+  const claims = decodeSession(token);
+  if (claims === undefined) throw new MalformedSessionToken();
+  if (!isSessionLive(claims, sessionKeys(), clock.now())) throw expired();
+  if (claims.accessKeyId !== accessKeyId) throw unrecognized();
+  const source = claims.source === '' ? undefined : await rows.get(userOrRoleTable, claims.source);
+  if (claims.source !== '' && source?.value.account !== claims.account) throw unrecognized();
+  const request = { keyId: claims.key, claims: claimsBytes(token), message, signature };
+  if (!(await engine.call('verifySessionSignatureV2', request)).valid) throw mismatch();
+  return sessionCaller(claims, source?.value);
+}

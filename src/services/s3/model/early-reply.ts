@@ -1,0 +1,64 @@
+/**
+ * The headers of a long operation, which are sent before it commits (S3 API reference, "CopyObject"). Once they are
+ * sent, the operation must match them or fail.
+ */
+import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { StoredBucket } from './rows.ts';
+import { VersionChange } from './versions/version-change.ts';
+import { newVersionId, orderOfId } from './versions/version-rows.ts';
+
+/** The number of versions that other calls can add to a key before a predicted id is no longer the newest. */
+const ORDER_GAP = 1000;
+
+/** Returns an id for a version that is committed later, or undefined unless versioning is enabled. */
+export async function predictVersion(
+  bucket: StoredBucket,
+  key: string,
+  rows: Rows,
+): Promise<string | undefined> {
+  if (bucket.value.versioning !== 'Enabled') return undefined;
+  const { version } = await (await VersionChange.begin(bucket, key, rows)).nextName();
+  return version && newVersionId(orderOfId(version) + ORDER_GAP);
+}
+
+/** SDKs retry after this error, even in a response with status 200. */
+export const overtaken = (): RestXmlError =>
+  new RestXmlError(
+    503,
+    'SlowDown',
+    'Another request changed the object or its bucket meanwhile. Please try again.',
+  );
+
+export class EarlyReply {
+  #headers: readonly string[] | undefined;
+  #version: string | undefined;
+  #isSent = false;
+
+  /** Allows the response to start. Throws SlowDown if an earlier attempt of the call has sent other headers. */
+  offer(headers: readonly string[], version?: string): void {
+    if (!this.#isSent) [this.#headers, this.#version] = [headers, version];
+    else if (headers.join('\n') !== this.#headers?.join('\n')) throw overtaken();
+  }
+
+  /** Returns the headers to send now, or undefined if the response must wait. */
+  send(): readonly string[] | undefined {
+    if (this.#headers === undefined) return undefined;
+    this.#isSent = true;
+    return this.#version === undefined
+      ? this.#headers
+      : [...this.#headers, 'x-amz-version-id', this.#version];
+  }
+
+  /**
+   * Returns the version id to commit, given the next free one, and withdraws an offer that was not sent. Throws SlowDown
+   * if the id that was sent would not be the newest.
+   */
+  settle(next: string | undefined): string | undefined {
+    if (!this.#isSent) this.#headers = undefined;
+    const sent = this.#version;
+    if (!this.#isSent || sent === next) return next;
+    if (sent === undefined || next === undefined || orderOfId(sent) < orderOfId(next)) throw overtaken();
+    return sent;
+  }
+}

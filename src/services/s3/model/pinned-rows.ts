@@ -1,0 +1,67 @@
+import type { ScanOptions } from '../../../platform/database/contract.ts';
+import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
+import type { Table } from '../../../platform/database/table.ts';
+import { noSuchBucket } from '../errors.ts';
+import { uploadTable } from './multipart/uploads.ts';
+import { bucketTable, getBucket, type StoredBucket } from './rows.ts';
+import { contentTables } from './versions/version-rows.ts';
+
+/** Parts are absent because they are found only through their upload, and are dropped after their bucket. */
+const tablesOfBuckets: ReadonlySet<string> = new Set([...contentTables, uploadTable].map(({ name }) => name));
+
+/**
+ * The rows as one call reads them. Row ids contain only a bucket's name, which another tenant can take during the call.
+ * So each read rechecks the bucket afterwards, and rejects with NoSuchBucket unless it still has the same bucket key.
+ */
+export class PinnedRows implements Rows {
+  readonly #rows: Rows;
+  readonly #buckets: StoredBucket[] = [];
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** Registers a bucket against which the call is authorised. */
+  pin(bucket: StoredBucket): void {
+    this.#buckets.push(bucket);
+  }
+
+  peek<T>(table: Table<T>, id: string): Stored<T> | undefined {
+    const bucket = this.#bucketOf(table, id);
+    if (bucket && this.#rows.peek(bucketTable, bucket.id)?.value.key !== bucket.value.key) return undefined;
+    return this.#rows.peek(table, id);
+  }
+
+  get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined> {
+    return this.#recheck(table, id, this.#rows.get(table, id));
+  }
+
+  getTogether<T>(refs: readonly (readonly [Table<T>, string])[]): Promise<readonly Stored<T>[]> {
+    return refs.reduce((read, [table, id]) => this.#recheck(table, id, read), this.#rows.getTogether(refs));
+  }
+
+  scan<T>(table: Table<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]> {
+    return this.#recheck(table, prefix, this.#rows.scan(table, prefix, options));
+  }
+
+  count(table: Table<object>, prefix: string): Promise<number> {
+    return this.#recheck(table, prefix, this.#rows.count(table, prefix));
+  }
+
+  commit(change: RowsChange): Promise<void> {
+    return this.#rows.commit(change);
+  }
+
+  #bucketOf<T>({ name }: Table<T>, id: string): StoredBucket | undefined {
+    if (!tablesOfBuckets.has(name)) return undefined;
+    return this.#buckets.find((bucket) => id[bucket.id.length] === '/' && id.startsWith(bucket.id));
+  }
+
+  async #recheck<T, Result>(table: Table<T>, id: string, read: Promise<Result>): Promise<Result> {
+    const result = await read;
+    const bucket = this.#bucketOf(table, id);
+    if (bucket && (await getBucket(this.#rows, bucket.id))?.value.key !== bucket.value.key)
+      throw noSuchBucket(bucket.id);
+    return result;
+  }
+}
