@@ -1,11 +1,11 @@
 /** Verifies Signature Version 2. Its HMAC key is the secret itself, so an engine checks every signature. */
 import type { Caller } from '../../core/call.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
-import { accessKeyBinding, accessKeyTable, callerOf } from './access-keys.ts';
+import { accessKeyBinding, accessKeyTable } from './access-keys.ts';
 import type { SignedV2 } from './authenticator.ts';
-import { userOrRoleTable, userTable } from './directory/entity.ts';
-import { claimsBytes, decodeSession, isSessionLive, sessionCaller } from './session.ts';
+import { claimsBytes, decodeSession, isSessionLive } from './session.ts';
 import { expired, MalformedSessionToken, mismatch, unrecognized } from './signature-errors.ts';
+import { findKeySigner, findSessionSigner } from './signer.ts';
 import type { SigV4Parts } from './sigv4/verifier.ts';
 
 /** Returns the signer, or rejects with the same errors as version 4. Nothing is cached. */
@@ -16,15 +16,14 @@ async function verifyAccessKey(
   { accessKeyId, message, signature }: SignedV2,
   { rows, engine }: SigV4Parts,
 ): Promise<Caller> {
-  const key = (await rows.get(accessKeyTable, accessKeyId))?.value;
-  if (key?.status !== 'Active') throw unrecognized();
-  const user = key.user === undefined ? undefined : await rows.get(userTable, key.user);
-  if (key.user !== undefined && user === undefined) throw unrecognized();
-  const binding = encodeBinding(accessKeyBinding(accessKeyId, key));
-  const token = Buffer.from(key.token, 'base64');
+  const key = await rows.get(accessKeyTable, accessKeyId);
+  const signer = key && (await findKeySigner(key, rows));
+  if (key === undefined || signer === undefined) throw unrecognized();
+  const binding = encodeBinding(accessKeyBinding(accessKeyId, key.value));
+  const token = Buffer.from(key.value.token, 'base64');
   const { valid } = await engine.call('verifySignatureV2', { binding, token, message, signature });
   if (!valid) throw mismatch();
-  return callerOf(accessKeyId, key, user?.value);
+  return signer.caller;
 }
 
 async function verifySession(
@@ -35,10 +34,9 @@ async function verifySession(
   const claims = decodeSession(token);
   if (claims === undefined) throw new MalformedSessionToken();
   if (!isSessionLive(claims, sessionKeys(), clock.now())) throw expired();
-  if (claims.accessKeyId !== accessKeyId) throw unrecognized();
-  const source = claims.source === '' ? undefined : await rows.get(userOrRoleTable, claims.source);
-  if (claims.source !== '' && source?.value.account !== claims.account) throw unrecognized();
+  const signer = await findSessionSigner(accessKeyId, claims, rows);
+  if (signer === undefined) throw unrecognized();
   const request = { keyId: claims.key, claims: claimsBytes(token), message, signature };
   if (!(await engine.call('verifySessionSignatureV2', request)).valid) throw mismatch();
-  return sessionCaller(claims, source?.value);
+  return signer.caller;
 }

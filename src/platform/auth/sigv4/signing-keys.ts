@@ -8,7 +8,6 @@
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import type { Caller } from '../../../core/call.ts';
 import { DAY_MS } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { LruCache, MIB, smallValue } from '../../../core/lru-cache.ts';
@@ -16,19 +15,17 @@ import { TokenBucket } from '../../../core/token-bucket.ts';
 import { encodeBinding } from '../../../engine/protocol/binding.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../database/rows-contract.ts';
-import { type AccessKey, accessKeyBinding, accessKeyTable, callerOf } from '../access-keys.ts';
+import { type AccessKey, accessKeyBinding, accessKeyTable } from '../access-keys.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
-import { claimsBytes, type KeyedClaims, sessionCaller } from '../session.ts';
+import { claimsBytes, type KeyedClaims } from '../session.ts';
+import { findKeySigner, findSessionSigner, type Signer } from '../signer.ts';
 import type { Credential } from './authorization.ts';
 import { SKEW_MS } from './time.ts';
 
-export interface SigningKey {
+export interface SigningKey extends Signer {
   /** The MAC of the access key's row; empty for a session. */
   readonly rowMac: string;
-  /** The MAC of the row of the user who owns the key. */
-  readonly userMac?: string;
   readonly key: KeyObject;
-  readonly caller: Caller;
 }
 
 /** A caller is also kept as a principal and as the text for events, and the claims of a session can be large. */
@@ -109,21 +106,15 @@ export class SigningKeys {
 
   /** Resolves with undefined if the key's user was deleted. */
   async #derive(credential: Credential, row: Stored<AccessKey>): Promise<SigningKey | undefined> {
-    const { user: userId } = row.value;
-    const user = userId === undefined ? undefined : await this.#rows.get(userTable, userId);
-    if (userId !== undefined && user === undefined) return undefined;
+    const signer = await findKeySigner(row, this.#rows);
+    if (signer === undefined) return undefined;
     const { accessKeyId, date, regionText: region, service } = credential;
     const binding = encodeBinding(accessKeyBinding(accessKeyId, row.value));
     const token = Buffer.from(row.value.token, 'base64');
     const reply = await this.#engine.call('signingKey', { binding, token, date, region, service });
     const key = createSecretKey(reply.key);
     reply.key.fill(0);
-    const made = {
-      rowMac: row.mac,
-      key,
-      caller: callerOf(accessKeyId, row.value, user?.value),
-      ...(user !== undefined && { userMac: user.mac }),
-    };
+    const made = { rowMac: row.mac, key, ...signer };
     this.#unverified.set(credential.text, made);
     return made;
   }
@@ -149,9 +140,8 @@ export class SigningKeys {
     token: string,
     claims: KeyedClaims,
   ): Promise<SigningKey | undefined> {
-    if (claims.accessKeyId !== credential.accessKeyId) return undefined;
-    const source = claims.source === '' ? undefined : await this.#rows.get(userOrRoleTable, claims.source);
-    if (claims.source !== '' && source?.value.account !== claims.account) return undefined;
+    const signer = await findSessionSigner(credential.accessKeyId, claims, this.#rows);
+    if (signer === undefined) return undefined;
     const { date, regionText: region, service } = credential;
     const reply = await this.#engine.call('sessionSigningKey', {
       keyId: claims.key,
@@ -162,12 +152,7 @@ export class SigningKeys {
     });
     const key = createSecretKey(reply.key);
     reply.key.fill(0);
-    return {
-      rowMac: '',
-      key,
-      caller: sessionCaller(claims, source?.value),
-      ...(source !== undefined && { userMac: source.mac }),
-    };
+    return { rowMac: '', key, ...signer };
   }
 
   /** Scopes with a valid signature are always served, even if attackers use up the rate limit for new scopes. */
