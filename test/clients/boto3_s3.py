@@ -2,15 +2,16 @@
 
 import hashlib
 import io
+import os
 import time
 import unittest
+import unittest.mock
 import urllib.error
 import urllib.request
 
 import boto3
 import urllib3
 from boto3.s3.transfer import TransferConfig
-from botocore.config import Config
 from botocore.exceptions import ClientError, MissingDependencyException
 
 
@@ -52,11 +53,13 @@ class S3(unittest.TestCase):
 
     def test_signature_version_2(self):
         session = boto3.client('sts').get_session_token()['Credentials']
-        temporary = boto3.Session(session['AccessKeyId'], session['SecretAccessKey'], session['SessionToken'])
+        temporary = (session['AccessKeyId'], session['SecretAccessKey'], session['SessionToken'])
         http = urllib3.PoolManager()
         named = {'Bucket': 'boto3', 'Key': 'old/ü +?~(&.txt'}
-        for signer in (boto3, temporary):
-            old = signer.client('s3', config=Config(signature_version='s3'))
+        for credentials in ((), temporary):
+            # The server's config file selects version 4.
+            with unittest.mock.patch.dict(os.environ, AWS_CONFIG_FILE=os.devnull):
+                old = boto3.Session(*credentials).client('s3', 'us-east-1', endpoint_url=self.s3.meta.endpoint_url)
 
             def send(method, operation, body=None, headers=None, **more):
                 url = old.generate_presigned_url(operation, {**named, **more})

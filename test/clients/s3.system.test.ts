@@ -11,6 +11,7 @@ import {
   rmSync,
   statSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -69,6 +70,8 @@ describe('the aws command', () => {
     mkdirSync(join(folder, 'in', 'deep'), { recursive: true });
     const files = { 'in/a.txt': 'a', 'in/deep/b.bin': 'b'.repeat(3_000_000), 'in/leer': '' };
     for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+    // Listed times are whole seconds, so a file written in the second of its upload would seem newer.
+    for (const name of Object.keys(files)) utimesSync(join(folder, name), 1e9, 1e9);
     await works('s3', 'mb', 's3://aws-command');
     await works('s3', 'cp', 'in', 's3://aws-command/in', '--recursive');
     assert.match(await works('s3', 'ls', 's3://aws-command/in/'), /PRE deep\/.* 1 a\.txt.* 0 leer/s);
@@ -78,6 +81,7 @@ describe('the aws command', () => {
       assert.ok(copy.equals(readFileSync(join(folder, name))), name);
     }
     assert.equal(await works('s3', 'sync', 'in', 's3://aws-command/in'), '');
+    assert.equal(await works('s3', 'sync', '--exact-timestamps', 's3://aws-command/in', 'out'), '');
     assert.equal(await works('s3', 'cp', 's3://aws-command/in/a.txt', '-'), 'a');
     await works('s3', 'rm', 's3://aws-command', '--recursive');
     await works('s3', 'rb', 's3://aws-command');
