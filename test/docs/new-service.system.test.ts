@@ -20,10 +20,11 @@ test('the example service compiles, and passes the acceptance suite', () => {
   // The sandbox of the engines refuses a symbolic link, and hard links need both folders on one disk.
   const modules = [join(root, 'node_modules'), copy.path];
   if (spawnSync('cp', ['-al', ...modules]).status !== 0) spawnSync('cp', ['-a', ...modules]);
+  const schema = readdirSync(inCopy('src/platform/database/sqlite/migrations')).length + 1;
   const [, section = ''] = readFileSync(inCopy('CONTRIBUTING.md'), 'utf8').split('## Adding a service');
   for (const [, file = '', block = ''] of section.matchAll(/`([^`]+)`:\n\n {3}```\w+\n(.*?)^ {3}```$/gms)) {
     mkdirSync(dirname(inCopy(file)), { recursive: true });
-    writeFileSync(inCopy(file), block);
+    writeFileSync(inCopy(file), block.replace(/sinceSchema: \d+/, `sinceSchema: ${schema}`));
   }
   const list = readFileSync(inCopy('src/services/index.ts'), 'utf8').replace('];', 'notesService];');
   writeFileSync(inCopy('src/services/index.ts'), `import { notesService } from './notes/index.ts';\n${list}`);

@@ -22,7 +22,7 @@ import type { S3Options } from '../s3/s3-raw.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { startHypervisor } from '../support/attestation.ts';
 import { startServer, type TestServer } from '../support/server.ts';
-import { samplesFor, taggedArns } from './samples.ts';
+import { hasDerivedSamples, samplesFor, taggedArns } from './samples.ts';
 
 /** The operations that are not tried with a user without policies, and why. */
 const NOT_REFUSED: Readonly<Record<string, string>> = {
@@ -125,6 +125,32 @@ for (const { name: service, resources } of services) {
   });
 }
 
+// Written samples also name resources that AWS does not authorise against, such as the key of ListAliases.
+for (const { name: service } of services.filter(hasDerivedSamples))
+  test(`${service}: an operation that names a resource is authorised against it`, async () => {
+    await denyIf('aws:ResourceTag/env');
+    const names: unknown[] = (await taggedArns(call, service)).flatMap((arn) => [
+      arn,
+      arn.split(/[:/]/).at(-1),
+    ]);
+    for (const { action, input = {}, send } of requestsOf(service))
+      if (Object.values(input).some((value) => names.includes(value)))
+        assert.match((await send(user)).text, /explicit deny/, `${action} needs "on: existing(...)"`);
+  });
+
+// S3 has its own conditions and custody facts for objects, which are not a resource type.
+for (const { name: service, tables, resources } of services.filter(({ name }) => name !== 's3'))
+  test(`${service}: stored tags and encrypted values are declared by a resource type`, () => {
+    for (const table of tables) {
+      const stored = JSON.stringify(storedRows(table.name));
+      const { tags = 'none', encryptedUnder = 'none' } = resources.find((type) => type.table === table) ?? {};
+      if (stored.includes('"wrapped":'))
+        assert.notEqual(encryptedUnder, 'none', `the custody report would omit table ${table.name}`);
+      if (stored.includes('"prod"'))
+        assert.notEqual(tags, 'none', `policies would not see the tags in table ${table.name}`);
+    }
+  });
+
 for (const { type } of taggable)
   test(`${type}: the tagging API changes tags, but only with permission on the resource`, async () => {
     const ResourceARNList = await taggedArns(call, type);
@@ -193,7 +219,12 @@ test('every read has the same outcome after the domain key has been rotated and 
   assert.deepEqual(await outcomes(), earlier);
 });
 
-test('no sensitive value is in the journal, the log or a row', () => {
+test('no sensitive value is in the journal, the log or a row', async () => {
+  // So far, most changes were only sent by a user who is refused.
+  for (const { name } of services.filter(hasDerivedSamples))
+    for (const { input, send } of requestsOf(name))
+      if ([SECRET, btoa(SECRET)].some((secret) => JSON.stringify(input).includes(secret))) await send({});
+  const bytes = Buffer.from(SECRET);
   const journal = readdirSync(journalPath(server.data), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
@@ -201,7 +232,13 @@ test('no sensitive value is in the journal, the log or a row', () => {
   for (const service of services) assert.ok(journal.includes(principalOf(service)), service.name);
   const rows = JSON.stringify(services.flatMap(({ tables }) => tables).map(({ name }) => storedRows(name)));
   for (const [place, text] of Object.entries({ journal, rows, log: server.logged() }))
-    for (const secret of [SECRET, btoa(SECRET), user.credentials?.secretAccessKey ?? ''])
+    for (const secret of [
+      SECRET,
+      btoa(SECRET),
+      bytes.toString('hex'),
+      bytes.join(),
+      user.credentials?.secretAccessKey ?? '',
+    ])
       assert.ok(!text.includes(secret), place);
 });
 

@@ -1,8 +1,11 @@
 /** The rules for definitions that need no server. */
 
 import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Call } from '../../src/core/call.ts';
+import type { Shape, StructureShape } from '../../src/core/shape.ts';
 import type { RewrapCursor } from '../../src/operator/domain-keys/rewrap.ts';
 import { rewrapPage } from '../../src/operator/domain-keys/rewrap.ts';
 import { guardTokens } from '../../src/operator/domain-keys/token-guard.ts';
@@ -52,9 +55,58 @@ test('a resource of another account is found only if its type has policies, whic
   assert.throws((await resolve({ ...keyResource, policy: 'none' })).resolved, { code: 'NotFoundException' });
 });
 
+const create = (Tags: readonly object[], present?: object) => {
+  const rows = { get: async () => present && { value: present } } as unknown as Rows;
+  const input = { Name: 'a', Tags };
+  return created(keyResource, 'Name')(
+    input,
+    { account: ACCOUNT, region: REGION } as ServiceCall,
+    { rows },
+    'kms:CreateKey',
+  );
+};
+
+test('creating a resource whose name is taken is authorised with the stored tags and policy', async () => {
+  const present = { policy: 'text', tags: [{ Key: 'env', Value: 'prod' }] };
+  const [target] = (await create([{ Key: 'env', Value: 'test' }], present)).targets;
+  assert.deepEqual(target?.conditions?.('aws:resourcetag/env'), ['prod']);
+  assert.equal(target?.policy, 'text');
+});
+
+test('policies see a missing key or value of a tag as empty', async () => {
+  const [target] = (await create([{ Key: 'env' }, {}])).targets;
+  assert.deepEqual(target?.conditions?.('aws:requesttag/env'), ['']);
+  assert.deepEqual(target?.conditions?.('aws:tagkeys'), ['env', '']);
+});
+
+test('an operation cannot accept tags in a member that policies do not see', () => {
+  const having = (name: string, shape: Shape = { type: 'string' }): StructureShape => ({
+    type: 'structure',
+    members: { [name]: shape },
+    required: [],
+  });
+  for (const input of [
+    having('tags'),
+    having('AddTags'),
+    having('Items', { type: 'list', member: having('Tags') }),
+  ]) {
+    const model = { ...kmsService.model, operations: { Put: { name: 'Put', input, output: null } } };
+    const row: OperationRow<null> = {
+      name: 'Put',
+      readOnly: false,
+      accepts: 'all',
+      audit: [],
+      bind: () => assert.fail(),
+    };
+    assert.throws(
+      () => buildService({ ...kmsService, model, operations: [row] }, null),
+      /would not see the tags/,
+    );
+  }
+});
+
 test('creating a resource with tags needs the permission to tag', async () => {
-  const input = { Name: 'a', Tags: [{ Key: 'a', Value: 'b' }] };
-  const { targets } = await created(keyResource, 'Name')(input, {} as ServiceCall, null, 'kms:CreateKey');
+  const { targets } = await create([{ Key: 'a', Value: 'b' }]);
   assert.deepEqual(
     targets.map(({ action }) => action),
     ['kms:CreateKey', 'kms:TagResource'],
@@ -90,9 +142,46 @@ test('tables have distinct names, and backups exclude those that say so', () => 
   );
 });
 
-for (const { name, model, tables, resources, content } of services)
+test('no service takes the requests of another', () => {
+  const prefixes = services.flatMap(({ model }) => model.metadata.targetPrefix ?? []);
+  for (const names of [prefixes, services.map(({ name }) => name)])
+    assert.deepEqual([...new Set(names)], names);
+});
+
+test('a new table has a migration that names it, so that an older Lockholm refuses the database', () => {
+  const folder = join(import.meta.dirname, '../../src/platform/database/sqlite/migrations');
+  const migrations = readdirSync(folder)
+    .sort()
+    .map((file) => readFileSync(join(folder, file), 'utf8'));
+  for (const { name: service, tables } of services)
+    for (const { name, sinceSchema } of tables) {
+      // These migrations were written by hand.
+      if (sinceSchema <= 6 && ['kms', 'cloudhsm', 's3'].includes(service)) continue;
+      assert.ok(
+        sinceSchema > 6 && migrations[sinceSchema - 1]?.includes(name),
+        `give ${name} sinceSchema ${migrations.length + 1}, and run npm run generate`,
+      );
+    }
+});
+
+for (const { name, actionPrefix, model, tables, resources, operations, content } of services)
   test(`${name}: the definition is consistent, and on the compatibility page`, () => {
-    for (const { type, table } of resources) assert.ok(tables.includes(table), type);
+    for (const { type, table, tags, encryptedUnder } of resources) {
+      assert.ok(tables.includes(table), `the table of ${type} is not listed`);
+      assert.ok(
+        tags === 'none' || tags.action.startsWith(`${actionPrefix}:`),
+        `${type} is tagged with another service's action`,
+      );
+      assert.ok(
+        encryptedUnder === 'none' || table.onReset === 'clear',
+        `a reset would keep a ${type}, but delete its key`,
+      );
+    }
+    if (operations.some((row) => row.name === 'PutResourcePolicy'))
+      assert.ok(
+        resources.some(({ policy }) => policy !== 'none'),
+        'policies are stored, but never applied',
+      );
     assert.equal(
       tables.some(({ files }) => files !== 'none'),
       content !== 'none',

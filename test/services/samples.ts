@@ -50,6 +50,8 @@ const written: Readonly<Record<string, (parts: SampleParts) => Promise<Sample[]>
   },
 };
 
+export const hasDerivedSamples = ({ name }: ServiceDefinition): boolean => !(name in written);
+
 export const samplesFor = (service: ServiceDefinition, parts: SampleParts): Promise<Sample[]> =>
   written[service.name]?.(parts) ?? derivedSamples(service, parts.call);
 

@@ -1,9 +1,9 @@
 /** The condition keys for tags, which all services share (IAM user guide, "Controlling access using tags"). */
 import type { ConditionValues } from '../../core/call.ts';
 
-/** Tags in any of the forms that AWS's APIs use. */
+/** Tags in any of the forms that AWS's APIs use. Some models require neither key nor value. */
 export type AnyTags =
-  | readonly { readonly Key: string; readonly Value: string }[]
+  | readonly { readonly Key?: string | undefined; readonly Value?: string | undefined }[]
   | readonly { readonly TagKey: string; readonly TagValue: string }[]
   | Readonly<Record<string, string>>;
 
@@ -59,5 +59,5 @@ const isList = (tags: AnyTags): tags is Extract<AnyTags, readonly unknown[]> => 
 
 export const tagEntries = (tags: AnyTags): readonly (readonly [key: string, value: string])[] =>
   isList(tags)
-    ? tags.map((tag) => ('Key' in tag ? [tag.Key, tag.Value] : [tag.TagKey, tag.TagValue]))
+    ? tags.map((tag) => ('TagKey' in tag ? [tag.TagKey, tag.TagValue] : [tag.Key ?? '', tag.Value ?? '']))
     : Object.entries(tags);

@@ -71,9 +71,17 @@ function checkMembers(
       throw new Error(`operation ${name} names member ${member}, which its input lacks`);
     if (audit.includes(member) && (sensitive || isSensitive(shape)))
       throw new Error(`operation ${name} would write the sensitive member ${member} to the journal`);
-    if (!readOnly && member.startsWith('Tag') && !TAG_MEMBERS.includes(member))
+    if (!readOnly && !TAG_MEMBERS.includes(member) && hasTags(member, shape))
       throw new Error(`policies would not see the tags in ${member} of ${name}: add it to resolvers.ts`);
   }
+}
+
+/** Whether a member, or a member within it, is named like tags: `tags`, `AddTags`, `TagSpecifications`. */
+function hasTags(member: string, shape: Shape): boolean {
+  if (/^tag|Tag/.test(member)) return true;
+  if (shape.type === 'list') return hasTags(member, shape.member);
+  if (shape.type === 'map') return hasTags(member, shape.value);
+  return shape.type === 'structure' && Object.entries(shape.members).some((entry) => hasTags(...entry));
 }
 
 /** Whether a value can contain bytes, or text that the model marks as sensitive. */

@@ -27,8 +27,9 @@ interface Generated {
   readonly KeyMaterialId?: string;
 }
 
-/** A value that is encrypted under a data key of its own, in a form that a row can hold. */
+/** A value that is encrypted under a data key of its own, for a row: docs/formats/encrypted-value.md. */
 export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'> {
+  readonly format: 1;
   /** The data key as KMS encrypted it, in base64. */
   readonly wrapped: string;
   /** The AES-256-GCM ciphertext and tag, in base64. The key is used once, so the nonce is fixed. */
@@ -76,17 +77,21 @@ export class DataKeys {
     context: EncryptionContext,
     value: Uint8Array,
   ): Promise<EncryptedValue> {
+    if (Object.keys(context).length === 0) throw new TypeError('the context must identify the resource');
     const { plaintext, wrapped, ...under } = await this.generate(call, key, context);
     const { ciphertext, tag } = gcmEncrypt(plaintext, FIXED_NONCE, NO_AAD, value);
     plaintext.fill(0);
     return {
+      format: 1,
       ...under,
       wrapped: Buffer.from(wrapped).toString('base64'),
       ciphertext: Buffer.concat([ciphertext, tag]).toString('base64'),
     };
   }
 
+  /** Rejects with the error of KMS if the caller may not use the key, or if `context` differs. */
   async decrypt(call: CallFacts, value: EncryptedValue, context: EncryptionContext): Promise<Uint8Array> {
+    if (value.format !== 1) throw new Error('an encrypted value has an unknown format');
     const key = await this.unwrap(call, value.keyArn, Buffer.from(value.wrapped, 'base64'), context);
     const opened = gcmOpen(key, FIXED_NONCE, NO_AAD, Buffer.from(value.ciphertext, 'base64'));
     key.fill(0);

@@ -8,7 +8,7 @@ import type { AnyTags, TagFacts } from '../auth/tag-conditions.ts';
 import { tagCondition, tagKeys } from '../auth/tag-conditions.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import type { Resolver } from './operation.ts';
-import type { ResourceType } from './resource.ts';
+import type { ResourceName, ResourceType } from './resource.ts';
 import { parseResourceArn } from './resource.ts';
 
 const ADDED = ['Tags', 'TagList'];
@@ -22,6 +22,23 @@ const firstOf = (input: unknown, members: readonly string[]): unknown =>
 function tagConditions(input: unknown, resource?: AnyTags) {
   const tags = { resource, added: firstOf(input, ADDED), removed: firstOf(input, REMOVED) } as TagFacts;
   return (key: string) => tagCondition(key, tags);
+}
+
+/** `newTags` count as the tags of a resource that does not exist yet. */
+function targetOf<Row>(
+  { arn, tags, policy }: ResourceType<Row>,
+  at: ResourceName,
+  found: Stored<Row> | undefined,
+  input: unknown,
+  newTags?: AnyTags,
+): Omit<Target, 'action'> {
+  const document = found && policy !== 'none' ? policy.of(found.value) : undefined;
+  return {
+    resource: arn(at, at.name),
+    account: at.account,
+    conditions: tagConditions(input, found && tags !== 'none' ? tags.of(found.value) : newTags),
+    ...(document !== undefined && { policy: document }),
+  };
 }
 
 /** For an operation on the account and Region, which is authorised against `*`. */
@@ -40,45 +57,43 @@ export const existing =
     member: Member,
   ): NoInfer<Resolver<Readonly<Record<Member, string>>, Stored<Row>, { readonly rows: Rows }>> =>
   async (input, call, { rows }, action) => {
-    const { tags, policy } = type;
     const given = input[member];
     const at = parseResourceArn(type, given, call) ?? {
       account: call.account,
       region: call.region,
       name: given,
     };
-    const isVisible = at.region === call.region && (at.account === call.account || policy !== 'none');
+    const isVisible = at.region === call.region && (at.account === call.account || type.policy !== 'none');
     const found = isVisible ? await type.find(rows, at) : undefined;
-    const document = found && policy !== 'none' ? policy.of(found.value) : undefined;
-    const target: Target = {
-      action,
-      resource: type.arn(at, at.name),
-      account: at.account,
-      conditions: tagConditions(input, found && tags !== 'none' ? tags.of(found.value) : undefined),
-      ...(document !== undefined && { policy: document }),
+    return {
+      resolved: () => type.require(found, given),
+      targets: [{ ...targetOf(type, at, found, input), action }],
     };
-    return { resolved: () => type.require(found, given), targets: [target] };
   };
 
+interface NewResource<Row> extends Readonly<Record<'id' | 'name' | 'arn', string>> {
+  /** The row that already has the name. The call was then authorised with its tags and policy, so it may replace it. */
+  readonly found: Stored<Row> | undefined;
+}
+
 /**
- * For an operation that creates a resource, named by an input member or by a function that generates an id. `run`
- * receives the id of the new row, the name and the ARN. With tags, the caller also needs permission to tag.
+ * For an operation that creates a resource, named by an input member or by a function that generates an id. With tags,
+ * the caller also needs permission to tag.
  */
 export const created =
   <Row, Member extends string = never>(
     type: ResourceType<Row>,
     naming: Member | (() => string),
-  ): NoInfer<
-    Resolver<Readonly<Record<Member, string>>, Readonly<Record<'id' | 'name' | 'arn', string>>, unknown>
-  > =>
-  (input, call, _deps, action) => {
+  ): NoInfer<Resolver<Readonly<Record<Member, string>>, NewResource<Row>, { readonly rows: Rows }>> =>
+  async (input, { account, region }, { rows }, action) => {
     const name = typeof naming === 'function' ? naming() : input[naming];
-    const arn = type.arn(call, name);
+    const at = { account, region, name };
+    const found = await type.find(rows, at);
     const added = firstOf(input, ADDED) as AnyTags | undefined;
     const actions = type.tags !== 'none' && tagKeys(added) ? [action, type.tags.action] : [action];
-    const target = { resource: arn, account: call.account, conditions: tagConditions(input, added) };
+    const target = targetOf(type, at, found, input, added);
     return {
-      resolved: () => ({ id: accountRegionPrefix(call) + name, name, arn }),
+      resolved: () => ({ id: accountRegionPrefix(at) + name, name, arn: target.resource, found }),
       targets: actions.map((each) => ({ ...target, action: each })),
     };
   };
