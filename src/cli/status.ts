@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
+import { Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';
 import { printFacts, printJson } from './output.ts';
@@ -9,16 +10,20 @@ import { addServerOptions } from './program.ts';
 interface Options {
   readonly data: string;
   readonly json?: boolean;
+  readonly check?: boolean;
 }
 
 export function registerStatus(program: Command): void {
   const command = program
     .command('status')
-    .description('show the status of a server, and what its operator has to do');
-  addServerOptions(command).action(async ({ data, json }: Options) => {
+    .description('show the status of a server, and what its operator has to do')
+    .option('--check', 'show only the problems, and exit with 1 if there are any');
+  addServerOptions(command).action(async ({ data, json, check }: Options) => {
     const status = await callOperator<Status>(data, 'GetStatus', {});
     if (json) printJson(status);
-    else printFacts(factsOf(status));
+    else printFacts([...(check ? [] : factsOf(status)), ['problems', ...problemsText(status)]]);
+    if (check && status.Problems.length > 0)
+      throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
   });
 }
 
@@ -33,10 +38,9 @@ type Fact = readonly [name: string, ...lines: string[]];
 const factsOf = (status: Status): readonly Fact[] => [
   ['lockholm', `${status.Version} on Node ${status.NodeVersion}, process ${status.ProcessId}`],
   ['endpoint', status.Endpoint],
+  ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],
   ['started', `${status.Started} (${duration(status.UptimeSeconds)} ago)`],
   ['data', status.DataFolder],
-  ['disk', ...(status.DiskProblem === undefined ? [] : [`FREE SOME SPACE: ${status.DiskProblem}`])],
-  ['erasure', ...erasureText(status)],
   ['seal', sealText(status)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
@@ -48,10 +52,13 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['declared', ...status.Facts.map(declaredText)],
 ];
 
-const erasureText = ({ ErasureProblem }: Status): readonly string[] =>
-  ErasureProblem === undefined
-    ? []
-    : ['FAILED: deleted secrets may still be in the files of the database', ErasureProblem];
+const problemsText = ({ Problems }: Status): readonly string[] =>
+  Problems.length === 0
+    ? ['none']
+    : Problems.flatMap(({ Kind, Level, Summary, Detail, Advice }) => [
+        `${Kind} (${Level}): ${Detail}`,
+        ...`${Summary} ${Advice}`.split(/(?<=\.) /).map((sentence) => `  ${sentence}`),
+      ]);
 
 function sealText({ Seal, Sealed }: Status): string {
   const beside = Seal.BesideData ? ', beside the data: anyone with both can read everything' : '';

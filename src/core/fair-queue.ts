@@ -12,6 +12,11 @@ export class FairQueue {
     this.#concurrency = concurrency;
   }
 
+  /** The number of tasks that have not begun. */
+  get waiting(): number {
+    return this.#waiting.values().reduce((sum, { length }) => sum + length, 0);
+  }
+
   /** Runs `work` when it is the party's turn, and settles with its result. */
   async run<T>(party: string, work: () => Promise<T>): Promise<T> {
     if (this.#running < this.#concurrency) this.#running += 1;

@@ -29,6 +29,7 @@ import { createPeerLinkHandlers, type ReplicaHooks } from './members/replica.ts'
 import { type Hsm, valueAt } from './operations/operation.ts';
 import { DISK_FULL, HsmError, isFull } from './protocol/errors.ts';
 import { bootstraps } from './protocol/host-messages.ts';
+import { tamperPhrases } from './protocol/tampering.ts';
 import { type HsmState, modes } from './protocol/values.ts';
 import { describe } from './status.ts';
 import { type TlsIdentity, tlsIdentity } from './tls-identity.ts';
@@ -264,9 +265,7 @@ export class HsmStateMachine {
     } else if (facts.zeroized) {
       this.#lifecycle.close('zeroized', 'erased at an earlier time');
     } else if (facts.hsmId !== start.hsmId || facts.clusterId !== start.clusterId) {
-      this.#halt(
-        `these are the files of HSM ${facts.hsmId} of cluster ${facts.clusterId}. ${HOW_TO_RECOVER}`,
-      );
+      this.#halt(`${tamperPhrases.replaced} ${facts.hsmId} of cluster ${facts.clusterId}. ${HOW_TO_RECOVER}`);
     } else {
       const key = openWithHostSecret(facts.wraps, this.#options.hostSecret);
       if (key === undefined) this.#lifecycle.close('locked');
@@ -367,7 +366,7 @@ export class HsmStateMachine {
   }
 
   #rolledBack(): HsmError {
-    this.#halt(`the store is older than the state that the cluster knows. ${HOW_TO_RECOVER}`);
+    this.#halt(`${tamperPhrases.rolledBack}. ${HOW_TO_RECOVER}`);
     return new HsmError('state', 'the HSM was rolled back');
   }
 
@@ -377,8 +376,8 @@ export class HsmStateMachine {
     const hasReplica = this.hasReplica || peers.live.length > 0;
     const { answer, zeroize } = tamperAnswerFor(store, hasReplica);
     audit.note('TAMPERED', { details: { what, answer, heldElsewhere: hasReplica } });
-    if (zeroize) this.zeroize(`because ${what} was altered`);
-    else this.#halt(`${what} was altered. ${HOW_TO_RECOVER}`);
+    if (zeroize) this.zeroize(`because ${what} ${tamperPhrases.altered}`);
+    else this.#halt(`${what} ${tamperPhrases.altered}. ${HOW_TO_RECOVER}`);
     return new HsmError('tampered', `${what} was altered`);
   }
 

@@ -9,6 +9,7 @@ import type { JobRunner } from '../platform/database/job-runner.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
 import type { EngineState } from './engine-watch.ts';
+import type { Problem } from './monitoring/problems.ts';
 
 export interface OperatorParts {
   readonly rows: Rows;
@@ -39,10 +40,12 @@ export interface ServerFacts {
   readonly seal: string;
   /** Returns the currently declared facts. */
   readonly facts: () => readonly Declared[];
+  /** The URL of metrics and probes, if they are served. */
+  readonly adminEndpoint: string | undefined;
+  /** Returns everything that needs the operator now. */
+  readonly problems: () => Promise<readonly Problem[]>;
   /** Describes a disk that is full, or too full for uploads. */
   readonly diskProblem: () => string | undefined;
   /** Describes the calls that are being throttled to save journal space. */
   readonly throttling: () => string | undefined;
-  /** Describes why deleted rows could not be erased from the database's files. */
-  readonly erasureProblem: () => string | undefined;
 }

@@ -34,13 +34,17 @@ export class ListenError extends Error {
 }
 
 /** Resolves like `listening`, but converts a failure into a ListenError. */
-export async function explainListenError<T>(address: ListenAddress, listening: Promise<T>): Promise<T> {
+export async function explainListenError<T>(
+  address: ListenAddress,
+  listening: Promise<T>,
+  flag = '--listen',
+): Promise<T> {
   try {
     return await listening;
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const reason = reasons[code ?? '']?.(address) ?? `cannot be listened on (${message})`;
-    const choice = 'or choose another address with --listen, such as 127.0.0.1:0 for any free port';
+    const choice = `or choose another address with ${flag}, such as 127.0.0.1:0 for any free port`;
     throw new ListenError(`${hostAndPort(address)} ${reason}, ${choice}`, { cause: error });
   }
 }

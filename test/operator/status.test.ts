@@ -44,6 +44,7 @@ test('status reports the processes, locations, uptime and versions', async () =>
     Jobs: { Running: 0, Clock: 'trusted', Held: [] },
     HsmClusters: [],
     KeyStores: [],
+    Problems: [],
     Facts: [
       {
         Fact: 'law',

@@ -82,13 +82,13 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
     },
   });
   const settings = { hsmNetwork: '127.97', hsmPort: 2223 };
-  const warn = (event: string, facts: object) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`);
+  const warn = (event: string, facts?: object) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`);
   const { cloudHsm, reconciler } = bindCloudHsm({
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', common),
     host: client,
     settings,
-    warn,
+    log: { warn, error: warn },
   });
   const log = new JsonLog('error', (line) => process.stderr.write(line));
   const pipeline = new Pipeline({

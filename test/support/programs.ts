@@ -22,11 +22,14 @@ const sources = {
   git: { command: 'apt-get install git', conda: 'git' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
   prlimit: { command: 'apt-get install util-linux' },
+  prometheus: { command: 'apt-get install prometheus' },
+  promtool: { command: 'apt-get install prometheus' },
   /** Python with test/requirements.txt, which includes the `aws` command. tools/test-clients.mjs installs them. */
   'python-clients': {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     file: join(cache, 'venv', '.installed-requirements'),
   },
+  rsyslogd: { command: 'apt-get install rsyslog', file: '/usr/sbin/rsyslogd' },
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'systemd-analyze': { command: 'apt-get install systemd' },
   tar: { command: 'apt-get install tar', conda: 'tar' },

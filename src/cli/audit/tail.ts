@@ -1,12 +1,14 @@
 import { once } from 'node:events';
+import { fdatasyncSync, fstatSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { printableJson } from '../../core/printable.ts';
 import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { lastEntries, readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { addServerOptions } from '../program.ts';
+import { readFromCursor } from './cursor.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { eventLine } from './line.ts';
 
@@ -15,11 +17,13 @@ export interface TailOptions extends FilterOptions {
   readonly json?: boolean;
   readonly follow?: boolean;
   readonly limit?: string;
+  readonly cursor?: string;
 }
 
 export interface Output {
   /** Returns false if the caller should wait for `drain`. */
-  write(text: string): boolean;
+  write(text: string, written?: (error?: Error | null) => void): boolean;
+  readonly fd?: number;
   once(event: 'drain', listener: () => void): unknown;
 }
 
@@ -36,10 +40,17 @@ export function registerTail(audit: Command): void {
     .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
     .option('--account <id>', 'only events of this account: twelve digits')
     .option('--key <id>', 'events on this key: its id or ARN, or an alias, now or at that time')
-    .option('--event <name>', 'events of this name, such as Decrypt');
+    .option('--event <name>', 'events of this name, such as Decrypt')
+    .addOption(
+      new Option(
+        '--cursor <file>',
+        'show all events after the position in this file, and update it',
+      ).conflicts(['limit', 'since', 'until', 'day', 'key']),
+    );
   addServerOptions(command).action(async (options: TailOptions) => {
     const interrupt = new AbortController();
     process.once('SIGINT', () => interrupt.abort());
+    if (options.cursor !== undefined) process.once('SIGTERM', () => interrupt.abort());
     await auditTail(options, process.stdout, interrupt.signal);
   });
 }
@@ -56,6 +67,11 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
   };
   await addJournalAdvice(async () => {
     const filter = await makeFilter(options.data, options, Date.now());
+    if (options.cursor !== undefined) {
+      const { cursor: path, follow = false } = options;
+      const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
+      return readFromCursor({ folder, path, follow, interrupt, handle, flush: () => flush(out) });
+    }
     let from = 0;
     if (limit !== undefined) {
       const { entries, next } = await lastEntries(folder, filter.matches, limit);
@@ -71,6 +87,12 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
     }
     if (printed === 0 && !options.follow) await filter.requireKnown();
   });
+}
+
+/** Resolves when all output is written, and is durable if it goes to a file. */
+async function flush(out: Output): Promise<void> {
+  await new Promise<void>((resolve, reject) => out.write('', (error) => (error ? reject(error) : resolve())));
+  if (out.fd !== undefined && fstatSync(out.fd).isFile()) fdatasyncSync(out.fd);
 }
 
 /** Returns the maximum number of events to show, or undefined for no limit. */

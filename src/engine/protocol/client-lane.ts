@@ -222,6 +222,10 @@ export class ClientLane {
     if (greeted) this.#hooks.ended();
   }
 
+  get pendingCalls(): number {
+    return this.#pending.size;
+  }
+
   #take(id: number): Pending | undefined {
     const call = this.#pending.get(id);
     if (call === undefined) return undefined;

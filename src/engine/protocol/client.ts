@@ -83,6 +83,12 @@ export class EngineClient implements Engine {
     return this.#sessions[messages[name].lane === 'slow' ? 'slow' : 'fast'];
   }
 
+  /** Returns how many calls wait for the engine or run in it. */
+  pendingCalls(lane: Lane): number {
+    const queued = lane === 'slow' ? this.#slow.waiting + this.#generating.waiting : 0;
+    return queued + this.#lanes[lane].pendingCalls;
+  }
+
   attach(lane: Lane, socket: Socket): void {
     this.#lanes[lane].attach(socket);
   }

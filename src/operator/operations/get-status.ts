@@ -38,13 +38,14 @@ const output = structure(
     Started: text,
     UptimeSeconds: count,
     Endpoint: text,
+    AdminEndpoint: text,
+    /** Everything that needs the operator, the most urgent first. */
+    Problems: listOf(structure({ Kind: text, Level: text, Summary: text, Detail: text, Advice: text })),
     /** The default Region in generated client profiles. */
     ClientRegion: text,
     DataFolder: text,
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
-    /** Present if the last attempt to erase deleted rows failed. */
-    ErasureProblem: text,
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
     Sealed: flag,
     Engines: listOf(structure({ Lane: text, Session: text, Restarts: count })),
@@ -78,7 +79,7 @@ const output = structure(
     Facts: listOf(fact),
     ...hsmStatusMembers,
   },
-  ['DiskProblem', 'ErasureProblem', 'Domain'],
+  ['AdminEndpoint', 'DiskProblem', 'Domain'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -91,14 +92,14 @@ export const getStatus = (parts: OperatorParts): Operation =>
     audit: [],
     async run() {
       const { server, clock, journal } = parts;
-      const [accounts, state, hsms] = await Promise.all([
+      const [accounts, state, hsms, problems] = await Promise.all([
         listAccounts(parts.rows),
         describeDomain(parts.engine),
         parts.hsms(),
+        server.problems(),
       ]);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
-      const erasureProblem = server.erasureProblem();
       return {
         Version: server.version,
         NodeVersion: process.version,
@@ -106,10 +107,17 @@ export const getStatus = (parts: OperatorParts): Operation =>
         Started: isoTime(server.started),
         UptimeSeconds: Math.max(0, Math.floor((clock.now() - server.started) / 1000)),
         Endpoint: server.endpoint(),
+        ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
+        Problems: problems.map(({ kind, level, summary, detail, advice }) => ({
+          Kind: kind,
+          Level: level,
+          Summary: summary,
+          Detail: detail,
+          Advice: advice,
+        })),
         ClientRegion: server.region,
         DataFolder: server.data,
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
-        ...(erasureProblem === undefined ? {} : { ErasureProblem: erasureProblem }),
         Seal: { Kind: 'file', Path: server.seal, BesideData: dirname(server.seal) === server.data },
         ...state,
         Engines: parts.engines().map(({ lane, session, restarts }) => ({

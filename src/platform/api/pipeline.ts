@@ -1,6 +1,6 @@
 /**
  * Every call takes the same steps, regardless of protocol: `#answer` authenticates it, and `#perform` lists the rest. A
- * request that fails before authentication is counted but not journalled, so that it cannot be used to fill the disk.
+ * request that fails before authentication gets no event of its own, so that it cannot be used to fill the disk.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -71,6 +71,9 @@ export interface InternalRequest {
   readonly chosenId?: string;
 }
 
+/** Receives each external call with its duration in milliseconds, and its error if it failed. It MUST NOT throw. */
+export type CallObserver = (bound: BoundOperation, ms: number, error: ServiceError | undefined) => void;
+
 /** The maximum number of changes queued for one row, which is a few seconds of work for the store. */
 const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
@@ -96,6 +99,9 @@ export class Pipeline {
   /** Counts the requests that were refused before authentication, by error code. */
   readonly refused = new Counters();
   readonly throttled: ThrottledCalls;
+  onAnswered: CallObserver | undefined;
+  /** Receives each request whose signature or credentials were refused. It MUST NOT throw. */
+  onUnauthenticated: ((head: HttpHead, sourceIp: string, errorCode: string) => void) | undefined;
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
@@ -148,23 +154,30 @@ export class Pipeline {
   /** Authenticates a request before its input is decoded or anything is journalled. */
   async #answer({ request, authenticated, answer }: Arrival): Promise<void> {
     const { head, protocol, route, requestId, payloadHash } = request;
+    const began = performance.now();
     let sender: Authenticated;
     try {
       const { authenticator = protocol.authenticator } = route;
       sender = await authenticator.authenticate(head, route.bound.service.name, payloadHash);
-    } catch (error) {
-      answer(this.refuse(protocol, toServiceError(error, route.bound.faults), requestId));
+    } catch (thrown) {
+      const error = toServiceError(thrown, route.bound.faults);
+      if (error.fault === 'server') this.onAnswered?.(route.bound, performance.now() - began, error);
+      else this.onUnauthenticated?.(head, this.#parts.clientOf(head).sourceIp, error.code);
+      answer(this.refuse(protocol, error, requestId));
       return;
     }
     // An anonymous client's connection stays unauthenticated, so it can still be evicted.
     if (sender.caller.type !== 'Anonymous') authenticated();
     const call = this.#callOf(request, sender);
     let reply: Reply;
+    let failure: ServiceError | undefined;
     try {
       reply = await this.#perform(call, { read: request.read, encode: route.encode });
     } catch (error) {
-      reply = protocol.errorReply(error as ServiceError);
+      failure = error as ServiceError;
+      reply = protocol.errorReply(failure);
     }
+    this.onAnswered?.(route.bound, performance.now() - began, failure);
     answer(reply);
   }
 

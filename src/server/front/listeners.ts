@@ -2,7 +2,6 @@
 
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
-import { journalPath } from '../../operator/data-files.ts';
 import { createBackup } from '../../operator/operations/create-backup.ts';
 import { deleteBackup } from '../../operator/operations/delete-backup.ts';
 import { describeBackup } from '../../operator/operations/describe-backup.ts';
@@ -20,7 +19,6 @@ import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.t
 import type { Protocol } from '../../platform/api/protocol.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
-import { DiskSpaceMonitor } from '../../platform/database/disk-space.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { hsmStatus } from '../../services/cloudhsm/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
@@ -31,6 +29,7 @@ import { openTls, type TlsCertificate } from '../tls/tls.ts';
 import { type CustodyParts, custodyOperations } from './custody.ts';
 import { devProtocol } from './dev.ts';
 import type { LiveSettings } from './live-settings.ts';
+import { type Monitoring, startMonitoring } from './monitoring.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
@@ -47,24 +46,25 @@ export async function startListening(
   services: Services,
 ) {
   const { settings, live, log, clock, closing, started } = opening;
-  const { rows, engine, watch } = unsealed;
+  const { rows, engine } = unsealed;
   const { data, listen } = settings;
   const region = settings.regions[0] ?? HOME_REGION;
   let endpoint = '';
-  let starting: string | undefined = 'the server is starting';
-  const disks = monitorDisks(storage, data);
-  closing.defer(() => disks.stop());
-  const unready = () => {
-    const full = disks.problem;
-    return starting ?? pipeline.unready ?? full ?? watch.unready;
-  };
-  const degraded = () =>
-    services.cloudHsm.reconciler.isDegraded
-      ? 'an HSM cluster is locked or does not run, so KMS keys in it cannot be used: lockholm status'
-      : undefined;
+  let isStarting = true;
   const { pipeline, budget, host, s3 } = services;
   closing.defer(() => pipeline.throttled.flush());
   const tls = await openTls(settings, log);
+  const monitoring = startMonitoring({
+    ...opening,
+    storage,
+    unsealed,
+    services,
+    tls,
+    isStarting: () => isStarting,
+  });
+  const { monitor, disks } = monitoring;
+  const { unready, degraded } = monitor;
+  const adminEndpoint = await listenForAdmin(monitoring);
   const listenerOf = (
     protocols: readonly Protocol[],
     limits: Partial<ListenerLimits>,
@@ -97,9 +97,10 @@ export async function startListening(
       seal: settings.seal,
       region,
       facts: () => live.current.facts,
+      adminEndpoint,
+      problems: async () => (await monitor.inspect()).problems,
       diskProblem: () => disks.problem ?? s3.disk.problem,
       throttling: () => budget.problem,
-      erasureProblem: services.erasureProblem,
     },
     live,
   );
@@ -154,17 +155,15 @@ export async function startListening(
   endpoint = localEndpoint(listen.host, used, tls === undefined ? 'http' : 'https');
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
   await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });
-  starting = undefined;
+  isStarting = false;
   return { endpoint, listeners: [api, local] };
 }
 
-/** Monitors both folders, because they may be on different disks. Failed journal writes reveal only one of them. */
-function monitorDisks({ audit: { journal } }: StoreAndJournal, data: string): DiskSpaceMonitor {
-  const refused = () => journal.failure?.code === 'full';
-  return new DiskSpaceMonitor([
-    { folder: data, name: 'database' },
-    { folder: journalPath(data), name: 'journal', refused },
-  ]);
+/** Returns the URL of `--admin-listen`, if that is set. Only then is the metrics library loaded. */
+async function listenForAdmin(monitoring: Monitoring): Promise<string | undefined> {
+  const { adminListen } = monitoring.settings;
+  if (adminListen === null) return undefined;
+  return (await import('./admin-listener.ts')).startAdminListener(adminListen, monitoring);
 }
 
 function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings) {

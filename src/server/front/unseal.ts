@@ -44,7 +44,8 @@ export async function unseal(
     (open) => open.close(),
   );
   await domain.start(rows, restore !== undefined);
-  return { engine, watch, domain, rows, restore, declarations };
+  const pendingCalls = client.pendingCalls.bind(client);
+  return { engine, pendingCalls, watch, domain, rows, restore, declarations };
 }
 
 /** Logs what the last run left unfinished. An empty journal is reported by the domain. */

@@ -83,6 +83,13 @@ export const settingRows: readonly SettingRow[] = [
     default: '127.0.0.1:4566',
     parse: listenAddress,
   }),
+  row('adminListen', {
+    takes: '<host:port>',
+    description: 'where /metrics, /livez and /readyz are served, without authentication',
+    default: '',
+    defaultText: 'none',
+    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+  }),
   row('dev', {
     takes: '',
     description: 'for tests: any access key and signature is accepted; permanently marks the data folder',

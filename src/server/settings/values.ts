@@ -7,6 +7,8 @@ import type { ListenAddress } from './parsers.ts';
 
 export interface Settings extends ServiceSettings {
   readonly listen: ListenAddress;
+  /** The address of metrics and probes; null if they are off. */
+  readonly adminListen: ListenAddress | null;
   /** Like `dev`, but also allows listening on addresses that other machines can reach. */
   readonly devOpen: boolean;
   /** Absolute path of an init file, or of a folder of them. */

@@ -1,13 +1,13 @@
 /** The TLS certificate of the API, and its renewal while the server runs. */
-import { X509Certificate } from 'node:crypto';
-import { unwatchFile, watchFile } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { DAY_MS } from '../../core/clock.ts';
 import { FIRST_ACCOUNT } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import type { Settings } from '../settings/settings.ts';
 import { openLocalAuthority } from './local-authority.ts';
+import { Validity } from './validity.ts';
 
 /** PEM. */
 export interface TlsCertificate {
@@ -16,7 +16,11 @@ export interface TlsCertificate {
 }
 
 export interface Tls {
-  readonly certificate: TlsCertificate;
+  /** The certificate in use. */
+  certificate: TlsCertificate;
+  validity: Validity;
+  /** Why the configured files are not in use, or undefined if they are. */
+  rejection?: string | undefined;
   /** Calls `use` with each new certificate. Returns a function that stops this. */
   follow(use: (certificate: TlsCertificate) => void): () => void;
 }
@@ -43,52 +47,66 @@ export async function openTls(settings: Settings, log: Log): Promise<Tls | undef
     ...(isAny(listen.host) ? [] : [listen.host]),
     ...(s3Domain === null ? [] : [s3Domain, `*.${s3Domain}`]),
   ];
-  const issue = () => authority.issue(names);
+  const issue = () => withValidity(authority.issue(names));
   return {
-    certificate: issue(),
-    follow(use) {
-      const timer = setInterval(() => use(issue()), RENEWAL_MS).unref();
+    ...issue(),
+    follow(this: Tls, use) {
+      const timer = setInterval(() => use(Object.assign(this, issue()).certificate), RENEWAL_MS).unref();
       return () => clearInterval(timer);
     },
   };
 }
 
+const withValidity = (certificate: TlsCertificate) => ({
+  certificate,
+  validity: new Validity(certificate.cert),
+});
+
 const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 async function fromFiles(certPath: string, keyPath: string, log: Log): Promise<Tls> {
-  const read = async (): Promise<TlsCertificate> => {
+  const read = async () => {
     try {
       const [cert, key] = await Promise.all([certPath, keyPath].map((path) => readFile(path, 'utf8')));
       const certificate = { cert: cert ?? '', key: key ?? '' };
       // Throws if one of them is not PEM, or the key belongs to another certificate.
       createSecureContext(certificate);
-      return certificate;
+      return withValidity(certificate);
     } catch (error) {
       const { message } = error as Error;
       throw new TlsError(`--tls-cert ${certPath} and --tls-key ${keyPath} cannot be used: ${message}`);
     }
   };
-  let current = await read();
+  const first = await read();
+  // An invalid certificate does not stop the server, because that would also lock its attended HSMs.
+  const problem = first.validity.problem(Date.now());
+  if (problem !== undefined) log.error('clients will refuse the TLS certificate', { problem });
   return {
-    certificate: current,
-    follow(use) {
+    ...first,
+    follow(this: Tls, use) {
       const renew = async (): Promise<void> => {
-        try {
-          const next = await read();
-          if (next.cert === current.cert && next.key === current.key) return;
-          use(next);
-          current = next;
-          log.info('the TLS certificate was renewed', { validTo: new X509Certificate(next.cert).validTo });
-        } catch (error) {
-          log.error('the TLS certificate was not renewed: the previous one stays in use', { error });
-        }
+        const next = await read();
+        if (next.certificate.cert === this.certificate.cert) return;
+        const refusal = next.validity.refusalToReplace(this.validity, Date.now());
+        if (refusal !== undefined) throw new TlsError(`--tls-cert ${certPath} cannot be used: ${refusal}`);
+        use(next.certificate);
+        Object.assign(this, next);
+        log.info('the TLS certificate was renewed', {
+          validTo: new Date(next.validity.expires).toISOString(),
+        });
       };
-      const changed = () => void renew();
-      for (const path of [certPath, keyPath])
-        watchFile(path, { interval: POLL_MS, persistent: false }, changed);
-      return () => {
-        for (const path of [certPath, keyPath]) unwatchFile(path, changed);
-      };
+      // Unchanged files are checked too, because a certificate that is not valid yet becomes valid.
+      const poll = coalesceRuns(async () => {
+        const reason = await renew().then(
+          () => undefined,
+          ({ message }: Error) => message,
+        );
+        if (reason !== undefined && reason !== this.rejection)
+          log.error('the TLS certificate was not renewed: the previous one stays in use', { reason });
+        this.rejection = reason;
+      });
+      const timer = setInterval(poll, POLL_MS).unref();
+      return () => clearInterval(timer);
     },
   };
 }

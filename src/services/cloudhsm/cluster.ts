@@ -7,6 +7,7 @@ import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Bootstrap } from '../../hsm/protocol/host-messages.ts';
+import type { Tampering } from '../../hsm/protocol/tampering.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineIndex, defineTable } from '../../platform/database/table.ts';
@@ -36,6 +37,8 @@ export interface HsmRecord {
    * memory had the cluster's keys, which the custody report shows.
    */
   readonly lockedSince?: number | null;
+  /** The tampering that the HSM reported; null once it has verified its files again. */
+  readonly tampering?: Tampering | null;
   /** The backup that is made before the HSM is erased. */
   readonly lastBackup?: string;
   /** Set on the last HSM before its removal, once all of the cluster's exports are recorded. */

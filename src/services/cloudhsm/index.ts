@@ -49,6 +49,7 @@ export { ageInHours, type ClusterRecord, clusterTable } from './cluster.ts';
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
 export { ClusterBackups, type MadeBackups, type SavedCluster } from './operator/cluster-backups.ts';
+export { type HsmInventory, hsmInventory } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
 export { savedClusterShape, shownSavedCluster } from './operator/saved-clusters.ts';
 export type { ClusterTimers } from './timers.ts';

@@ -13,7 +13,7 @@ import { Backups } from './backups.ts';
 import type { CloudHsm } from './cloudhsm.ts';
 import { backUpDaily, destroyBackup, expireBackups, makeBackup } from './cluster/backup-jobs.ts';
 import { finishCreation, finishDeletion, finishInitialization, removeHsm } from './cluster/jobs.ts';
-import { Reconciler, type Warn } from './cluster/reconciler.ts';
+import { type ClusterLog, Reconciler } from './cluster/reconciler.ts';
 import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
@@ -26,7 +26,7 @@ export interface CloudHsmParts {
   readonly rows: Rows;
   readonly host: HostClient;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort'>;
-  readonly warn: Warn;
+  readonly log: ClusterLog;
 }
 
 const CREATE_CLUSTER = 'hsm-create-cluster';
@@ -57,7 +57,7 @@ function timer(kind: string, id: string, { account, region, ...of }: AccountRegi
 }
 
 /** Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no HSM. */
-export function bindCloudHsm({ rows, host, settings, warn, clock, events: own }: CloudHsmParts) {
+export function bindCloudHsm({ rows, host, settings, log, clock, events: own }: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
     rows,
     clusters: new Clusters(rows),
@@ -69,7 +69,7 @@ export function bindCloudHsm({ rows, host, settings, warn, clock, events: own }:
     network: { prefix: settings.hsmNetwork, port: settings.hsmPort },
     reconcile: (cluster) => reconciler.reconcile(cluster),
   };
-  const reconciler = new Reconciler(cloudHsm, warn);
+  const reconciler = new Reconciler(cloudHsm, log);
   return { cloudHsm, clusters: new ClusterDirectory(cloudHsm), reconciler };
 }
 
@@ -99,16 +99,19 @@ const backupOf = (job: JobRequest): BackupTimer => ({
 /** Starts CloudHSM, and offers its clusters to the custom key stores of KMS. */
 export async function startCloudHsm(platform: Platform) {
   const { log, hsmHost: host, live } = platform;
-  const warn: Warn = (event, facts) => log.warn(event, facts);
   const { useClusters, keyStores } = await platform.use(kmsService);
   const {
     cloudHsm,
     clusters: directory,
     reconciler,
-  } = bindCloudHsm({ ...platform, host, settings: live.current, warn });
+  } = bindCloudHsm({ ...platform, host, settings: live.current });
   useClusters(directory);
   platform.closing.defer(() => reconciler.stop());
   platform.onReady(() => void reconciler.reconcileAll());
-  const clusterBackups = new ClusterBackups({ cloudHsm, keyStores, log: warn });
+  const clusterBackups = new ClusterBackups({
+    cloudHsm,
+    keyStores,
+    log: (event, facts) => log.warn(event, facts),
+  });
   return { ...cloudHsm, directory, reconciler, clusterBackups };
 }

@@ -11,11 +11,13 @@ import {
   type HsmRecord,
   membersOf,
   putCluster,
+  putHsm,
   type StoredCluster,
 } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { clusterArn } from '../ids.ts';
 import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
+import { tamperingOf } from './tampering.ts';
 
 export interface Progress {
   readonly change: RowsChange;
@@ -35,10 +37,23 @@ export function progressOf(stored: StoredCluster, parts: CloudHsm): Progress | u
   for (const hsm of membersOf(stored.value)) {
     const status = parts.host.status(hsm.id);
     if (status === undefined || !status.running) continue;
-    const step = stepOf(stored, hsm, status, parts);
+    const step = tamperingStep(stored, hsm, parts) ?? stepOf(stored, hsm, status, parts);
     if (step !== undefined) return step;
   }
   return undefined;
+}
+
+/** Committing the event with the row puts it into the tenant's log exactly once. */
+function tamperingStep(stored: StoredCluster, hsm: HsmRecord, { host }: CloudHsm): Progress | undefined {
+  const tampering = tamperingOf(hsm, host);
+  if (tampering === (hsm.tampering ?? null)) return undefined;
+  const event = eventOf(stored.value, tampering === null ? 'UpdateCluster' : 'HsmTampered', hsm.id);
+  const additionalEventData = {
+    ...event.additionalEventData,
+    tampering,
+    state: host.state(hsm.id) ?? 'unknown',
+  };
+  return { change: putHsm(stored, hsm.id, { tampering }), event: { ...event, additionalEventData } };
 }
 
 function stepOf(

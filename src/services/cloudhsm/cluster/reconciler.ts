@@ -3,6 +3,7 @@
  * status that the HSMs report.
  */
 
+import type { Log } from '../../../core/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { bootstraps } from '../../../hsm/protocol/host-messages.ts';
 import { modes } from '../../../hsm/protocol/values.ts';
@@ -21,15 +22,16 @@ import { machineProblem } from '../rules/machine.ts';
 import { isUsable } from './describe.ts';
 import { recordExports } from './exports.ts';
 import { progressOf } from './progress.ts';
+import { tamperingOf } from './tampering.ts';
 
-export type Warn = (event: string, facts: Readonly<Record<string, unknown>>) => void;
+export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
 
 /** Runs idempotent passes over clusters, one at a time. A failed pass is retried after a second. */
 export class Reconciler {
   readonly #parts: CloudHsm;
-  readonly #warn: Warn;
+  readonly #log: ClusterLog;
   /** Row ids of clusters that need a pass. */
   readonly #wanted = new Set<string>();
   /** The last `run` request to the host for each HSM, since the host was connected. */
@@ -40,13 +42,15 @@ export class Reconciler {
   readonly #exports = new Map<string, number>();
   /** Row ids of clusters without an active HSM. */
   readonly #degraded = new Set<string>();
+  /** The ids of HSMs that reported tampering, by the row id of their cluster. */
+  readonly #tampered = new Map<string, readonly string[]>();
   #running: Promise<void> | undefined;
   #retry: NodeJS.Timeout | undefined;
   #stopped = false;
 
-  constructor(parts: CloudHsm, warn: Warn) {
+  constructor(parts: CloudHsm, log: ClusterLog) {
     this.#parts = parts;
-    this.#warn = warn;
+    this.#log = log;
     parts.host.subscribe({
       attached: () => {
         this.#requested.clear();
@@ -59,8 +63,12 @@ export class Reconciler {
     });
   }
 
-  get isDegraded(): boolean {
-    return this.#degraded.size > 0;
+  get degraded(): readonly string[] {
+    return [...this.#degraded];
+  }
+
+  get tampered(): readonly string[] {
+    return [...this.#tampered.values()].flat();
   }
 
   /** Reconciles every cluster, for example after a start. Never rejects. */
@@ -69,7 +77,7 @@ export class Reconciler {
       for await (const { id, value } of this.#parts.clusters.everywhere())
         if (value.hsms.length > 0) this.reconcile(id);
     } catch (error) {
-      this.#warn('clusters-not-read', { error });
+      this.#log.warn('clusters-not-read', { error });
       this.#later(() => void this.reconcileAll());
     }
   }
@@ -102,7 +110,7 @@ export class Reconciler {
       } catch (error) {
         failed.add(next);
         this.#wanted.add(next);
-        if (!isTemporary(error)) this.#warn('cluster-not-followed', { cluster: next, error });
+        if (!isTemporary(error)) this.#log.warn('cluster-not-followed', { cluster: next, error });
       }
     }
   }
@@ -114,6 +122,7 @@ export class Reconciler {
     const isServed = hsms.some((hsm) => isUsable(hsm, this.#parts.host));
     if (state === 'ACTIVE' && hsms.length > 0 && !isServed) this.#degraded.add(id);
     else this.#degraded.delete(id);
+    this.#noteTampering(stored);
     // Include HSMs that are being deleted, because their last backup may still be made.
     for (const hsm of stored.value.hsms) {
       this.#clusterOf.set(hsm.id, id);
@@ -122,6 +131,21 @@ export class Reconciler {
     }
     await this.#commitProgress(stored);
     await this.#recordNewExports(stored.value);
+  }
+
+  /** This does not depend on a commit, so that a full disk cannot hide tampering. */
+  #noteTampering({ id, value }: StoredCluster): void {
+    const { host } = this.#parts;
+    const found = value.hsms.filter((hsm) => tamperingOf(hsm, host) !== null);
+    for (const hsm of found)
+      if (!this.#tampered.get(id)?.includes(hsm.id))
+        this.#log.error('hsm-tampered', { cluster: id, hsm: hsm.id, tampering: tamperingOf(hsm, host) });
+    if (found.length === 0) this.#tampered.delete(id);
+    else
+      this.#tampered.set(
+        id,
+        found.map((hsm) => hsm.id),
+      );
   }
 
   async #requestRun(cluster: ClusterRecord, hsm: HsmRecord): Promise<void> {

@@ -1,0 +1,81 @@
+/** `audit tail --cursor`: a file that records the last entry that was printed (docs/formats/journal.md, "Cursors"). */
+import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { parseEnvelope } from '../../platform/audit/entry.ts';
+import { type ReadOptions, readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
+import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
+import { Failure } from '../failure.ts';
+
+export interface CursorRun {
+  readonly folder: string;
+  readonly path: string;
+  readonly follow: boolean;
+  readonly interrupt: AbortSignal;
+  handle(entry: JournalEntry): Promise<void>;
+  /** MUST resolve only when the output of all handled entries has left this process. */
+  flush(): Promise<void>;
+}
+
+const SAVE_MS = 1_000;
+const CURSOR = /^1 ([0-9]{1,15}) ([0-9a-f-]{36}) ([0-9]{1,15})\n$/;
+
+/** Handles each entry after the cursor. The cursor moves only after a flush, so a crash repeats entries but skips none. */
+export async function readFromCursor({
+  folder,
+  path,
+  follow,
+  interrupt,
+  handle,
+  flush,
+}: CursorRun): Promise<void> {
+  const start = await findStart(folder, path);
+  let handled: JournalEntry | undefined;
+  let saved = handled;
+  const save = coalesceRuns(async () => {
+    const entry = handled;
+    if (entry === undefined || entry === saved) return;
+    await flush();
+    await replaceFileDurably(
+      path,
+      `1 ${entry.index} ${entry.id} ${Date.parse(parseEnvelope(entry).time)}\n`,
+      0o600,
+    );
+    saved = entry;
+  });
+  const failed = new AbortController();
+  const stop = AbortSignal.any([interrupt, failed.signal]);
+  const timer = setInterval(() => save().catch((error: unknown) => failed.abort(error)), SAVE_MS);
+  try {
+    let expected = start.from;
+    for await (const entry of readJournalFiles(folder, { ...start, ...(follow && { follow: stop }) })) {
+      if (stop.aborted) break;
+      if (expected !== undefined && entry.index > expected)
+        console.error(
+          `lockholm: ${entry.index - expected} events were removed from the journal before they were read.`,
+        );
+      await handle(entry);
+      handled = entry;
+      expected = entry.index + 1;
+    }
+  } finally {
+    clearInterval(timer);
+    if (!failed.signal.aborted) await save();
+  }
+  failed.signal.throwIfAborted();
+}
+
+async function findStart(folder: string, path: string): Promise<ReadOptions> {
+  const text = await readFileIfExists(path);
+  if (text === undefined || text === '') return {};
+  const [, index, id, time] = CURSOR.exec(text) ?? [];
+  if (id === undefined)
+    throw new Failure(`${path} is not a cursor. Name a new file to begin with the oldest event.`);
+  const from = Number(index);
+  for await (const entry of readJournalFiles(folder, { from })) {
+    if (entry.id === id || entry.index > from) return { from: from + 1 };
+    break;
+  }
+  // After a restore or a power cut, indexes are used again. The events that took them are later than the cursor's.
+  console.error(`lockholm: the journal no longer has the event of ${path}, so earlier events are repeated.`);
+  return { since: Number(time) };
+}

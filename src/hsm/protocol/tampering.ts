@@ -1,0 +1,12 @@
+/** An HSM reports tampering by one of these phrases in the `reason` of its status. They are part of the protocol. */
+export const tamperPhrases = {
+  altered: 'was altered',
+  rolledBack: 'the store is older than the state that the cluster knows',
+  replaced: 'these are the files of HSM',
+} as const;
+
+export type Tampering = keyof typeof tamperPhrases;
+
+/** Returns the kind of tampering that a status reports, if any. */
+export const tamperingIn = (reason: string): Tampering | undefined =>
+  (Object.keys(tamperPhrases) as Tampering[]).find((kind) => reason.includes(tamperPhrases[kind]));

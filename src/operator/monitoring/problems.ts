@@ -1,0 +1,193 @@
+/**
+ * Every kind of problem that needs the operator. Health checks, `lockholm status`, the metric `lockholm_problem`, the
+ * alert rules and docs/alerts.md all derive from this table. A row without a detector is a type error (monitor.ts).
+ */
+
+export interface ProblemRow {
+  /** `unready` and `degraded` appear in health checks, and their alerts are critical. */
+  readonly level: 'unready' | 'degraded' | 'critical' | 'warning';
+  /** How long the problem must last before its alert fires. */
+  readonly minutes: number;
+  /** Health checks show this to any client. */
+  readonly summary: string;
+  readonly advice: string;
+}
+
+/** The most urgent come first. */
+export const problemRows = {
+  Starting: {
+    level: 'unready',
+    minutes: 10,
+    summary: 'The server has not finished starting.',
+    advice: 'Read its log. A large init file can take this long. Clients cannot connect until it is applied.',
+  },
+  JournalUnwritable: {
+    level: 'unready',
+    minutes: 1,
+    summary: 'The journal cannot be written, so every call fails.',
+    advice:
+      'Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem. ' +
+      'After an I/O error, repair the disk and restart the server.',
+  },
+  DiskFull: {
+    level: 'unready',
+    minutes: 0,
+    summary: 'The disk under the database or the journal is full.',
+    advice:
+      'Enlarge the disk, or free at least 8 MiB outside the data folder. The server resumes automatically, ' +
+      'and nothing that it acknowledged is lost.',
+  },
+  EngineUnavailable: {
+    level: 'unready',
+    minutes: 1,
+    summary: 'An engine does not answer, so keys cannot be used.',
+    advice:
+      'The server restarts it automatically. If the problem lasts, look for `child-restart` in the log, ' +
+      'and check whether the machine has run out of memory.',
+  },
+  HsmTampered: {
+    level: 'degraded',
+    minutes: 0,
+    summary: 'The files of an HSM were altered or rolled back, and it halted or erased itself.',
+    advice:
+      'Treat it as an intrusion until you find another cause, such as a failing disk. Copy its folder under `hsm/` ' +
+      'as evidence, and inform the tenant. Once the machine is trusted again, the tenant deletes the HSM and creates another.',
+  },
+  ClusterUnavailable: {
+    level: 'degraded',
+    minutes: 2,
+    summary: 'An HSM cluster is locked or does not run, so KMS keys in it cannot be used.',
+    advice:
+      '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
+      'After a restart, attended HSMs need the unlock code of their tenant.',
+  },
+  CertificateUnusable: {
+    level: 'degraded',
+    minutes: 0,
+    summary: 'The TLS certificate in use is expired or otherwise invalid, so clients refuse to connect.',
+    advice:
+      'Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.',
+  },
+  KeyStoreUnusable: {
+    level: 'critical',
+    minutes: 5,
+    summary: 'A custom key store has failed to connect, so its keys cannot be used.',
+    advice:
+      '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/custom-key-store.md ' +
+      'for that code, and connects it again.',
+  },
+  UploadsRefused: {
+    level: 'critical',
+    minutes: 1,
+    summary: 'The disk has no space left for S3 uploads.',
+    advice:
+      'Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the space, ' +
+      'and `lockholm storage limit` limits them.',
+  },
+  JournalTruncated: {
+    level: 'critical',
+    minutes: 0,
+    summary: 'Entries were removed from the end of the journal before this start.',
+    advice:
+      'If you have the files, stop the server and put them back. Otherwise find out who removed them, ' +
+      'and compare the journal with your shipped copy.',
+  },
+  StateUnreadable: {
+    level: 'critical',
+    minutes: 5,
+    summary: 'The state of HSMs, key stores and backups cannot be read, so their problems may be missed.',
+    advice:
+      'If an engine is unavailable, fix that first. Otherwise look in the log for a database error ' +
+      'or a row that is not authentic, and check whether the machine is overloaded.',
+  },
+  BackupStale: {
+    level: 'warning',
+    minutes: 30,
+    summary: 'There is no recent backup.',
+    advice:
+      'Set up backups as docs/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
+      'If this disk fails, keys created since the last backup are lost, with all data under them.',
+  },
+  HsmUnavailable: {
+    level: 'warning',
+    minutes: 10,
+    summary: 'An HSM is locked, halted, erased, unreachable or out of disk space.',
+    advice:
+      'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
+  },
+  DiskLow: {
+    level: 'warning',
+    minutes: 10,
+    summary: 'A disk has less than 10% and less than 50 GiB free.',
+    advice:
+      'Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. ' +
+      'The journal grows without limit unless `journal-retention-days` is set.',
+  },
+  CertificateRejected: {
+    level: 'warning',
+    minutes: 5,
+    summary: 'The files of the TLS certificate cannot be used, so the previous certificate stays in use.',
+    advice:
+      '`lockholm status` shows why. Correct the files before the next restart, because the previous certificate is only in memory.',
+  },
+  CertificateExpiring: {
+    level: 'warning',
+    minutes: 10,
+    summary: 'The TLS certificate has less than 14 days and less than a quarter of its lifetime left.',
+    advice:
+      'Find out why it was not renewed, and replace the files of `tls-cert` and `tls-key`. No restart is needed.',
+  },
+  ClusterCertificateExpiring: {
+    level: 'warning',
+    minutes: 10,
+    summary: 'The certificate of an HSM cluster, or of its CA, expires within 90 days.',
+    advice:
+      'Inform the tenant now. After that date, clients and key stores refuse to connect to the cluster. ' +
+      'Its certificate cannot be replaced, so the tenant must re-encrypt its data under keys of a new cluster first.',
+  },
+  AuthenticationFailures: {
+    level: 'warning',
+    minutes: 0,
+    summary: 'At least 50 requests failed authentication within a minute.',
+    advice:
+      '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +
+      'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after five quiet minutes.',
+  },
+  CallsThrottled: {
+    level: 'warning',
+    minutes: 5,
+    summary: 'Calls of an account are throttled to save journal space.',
+    advice:
+      '`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, ' +
+      'or raise `journal-budget` if the calls are wanted.',
+  },
+  ErasureFailed: {
+    level: 'warning',
+    minutes: 15,
+    summary: 'Deleted secrets may still be in the files of the database.',
+    advice:
+      'Stop other programs that read the database, and check that the disk has space for a copy of it. The server retries automatically.',
+  },
+  JobFailing: {
+    level: 'warning',
+    minutes: 15,
+    summary: 'A background job, such as a rotation or a deletion, is failing.',
+    advice: 'Look for `job-failed` in the log, and fix the cause. The server retries automatically.',
+  },
+  ClockInDoubt: {
+    level: 'warning',
+    minutes: 5,
+    summary: 'Scheduled deletions are paused, because the clock jumped.',
+    advice:
+      'Compare the clock with another one. If it is wrong, correct it. If it is right, run `lockholm clock acknowledge --yes`.',
+  },
+} as const satisfies Record<string, ProblemRow>;
+
+export type ProblemKind = keyof typeof problemRows;
+export const problemKinds = Object.keys(problemRows) as readonly ProblemKind[];
+
+export interface Problem extends ProblemRow {
+  readonly kind: ProblemKind;
+  /** What was observed. It may name tenants and paths, except at level `unready`, where health checks show it. */
+  readonly detail: string;
+}

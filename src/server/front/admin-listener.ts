@@ -1,0 +1,56 @@
+/** The listener of `--admin-listen`. It has no authentication, so it MUST change nothing and name no tenant. */
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { healthReply } from '../../platform/api/http/http-replies.ts';
+import type { Reply } from '../../platform/api/protocol.ts';
+import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
+import type { ListenAddress } from '../settings/settings.ts';
+import { startMetrics } from './metrics.ts';
+import type { Monitoring } from './monitoring.ts';
+
+const MAX_CONNECTIONS = 256;
+const TIMEOUT_MS = 10_000;
+
+const plain = (status: number, text: string): Reply => ({
+  status,
+  contentType: 'text/plain',
+  body: `${text}\n`,
+});
+
+/** Resolves with the listener's URL. Rejects with ListenError. */
+export async function startAdminListener(address: ListenAddress, monitoring: Monitoring): Promise<string> {
+  const handler = createHandler(monitoring);
+  const listen = async (where: ListenAddress): Promise<number> => {
+    const server = createServer({ requestTimeout: TIMEOUT_MS }, handler).setTimeout(TIMEOUT_MS);
+    server.maxConnections = MAX_CONNECTIONS;
+    // Otherwise one packet of pipelined requests could start thousands of scrapes.
+    server.maxRequestsPerSocket = 1;
+    await once(server.listen({ ...where }), 'listening');
+    server.on('error', (error) => monitoring.log.error('the admin listener failed', { error }));
+    monitoring.closing.defer(() => server.close().closeAllConnections());
+    return (server.address() as AddressInfo).port;
+  };
+  const port = await explainListenError(address, listenOn(address, listen), '--admin-listen');
+  return localEndpoint(address.host, port, 'http');
+}
+
+function createHandler(monitoring: Monitoring): RequestListener {
+  const { monitor, log } = monitoring;
+  const collect = startMetrics(monitoring);
+  const answer = async ({ method, url = '' }: IncomingMessage): Promise<Reply> => {
+    const path = method === 'GET' || method === 'HEAD' ? url.split('?')[0] : undefined;
+    if (path === '/livez') return plain(200, 'ok');
+    if (path === '/readyz') return healthReply(monitor.unready(), monitor.degraded());
+    if (path !== '/metrics') return plain(404, 'Served here: GET /metrics, /livez and /readyz.');
+    const registry = await collect();
+    return { status: 200, contentType: registry.contentType, body: await registry.metrics() };
+  };
+  return async (request, response) => {
+    const { status, contentType, body } = await answer(request).catch((error: unknown) => {
+      log.error('the metrics could not be collected', { error });
+      return plain(500, 'An internal error; see the log.');
+    });
+    response.writeHead(status, { 'Content-Type': contentType }).end(body);
+  };
+}

@@ -1,0 +1,125 @@
+/** The Prometheus metrics (docs/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { lockholmVersion } from '../../cli/version.ts';
+import { lanes } from '../../engine/protocol/ipc.ts';
+import { hsmStates } from '../../hsm/protocol/values.ts';
+import type { Inspection } from '../../operator/monitoring/monitor.ts';
+import { problemKinds } from '../../operator/monitoring/problems.ts';
+import type { CallObserver } from '../../platform/api/pipeline.ts';
+import { type Monitoring, measureDisks, type StoredState } from './monitoring.ts';
+
+type Samples = readonly (readonly [label: string, value: number])[];
+type Source = Monitoring & Inspection<StoredState>;
+
+/** A metric that is read at each scrape. If its name ends in `_total`, it is a counter. */
+interface Row {
+  readonly help: string;
+  readonly label: string | undefined;
+  readonly read: (source: Source) => Samples;
+}
+
+const by = (label: string, help: string, read: Row['read']): Row => ({ help, label, read });
+const single = (help: string, read: (source: Source) => number): Row => ({
+  help,
+  label: undefined,
+  read: (source) => [['', read(source)]],
+});
+const countStates = (states: readonly string[], all?: readonly { readonly state: string }[]): Samples =>
+  all === undefined ? [] : states.map((each) => [each, all.filter(({ state }) => state === each).length]);
+
+const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
+const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
+
+const rows: Readonly<Record<string, Row>> = {
+  problem: by('kind', '1 while the server has this problem.', ({ problems }) =>
+    problemKinds.map((each) => [each, Number(problems.some(({ kind }) => kind === each))]),
+  ),
+  authentication_failures_total: single(
+    'Requests with a refused signature or credential.',
+    ({ failures }) => failures.total,
+  ),
+  refused_requests_total: by('code', 'Requests that failed before they became calls.', ({ services }) =>
+    services.pipeline.refused.entries(),
+  ),
+  engine_pending_calls: by('lane', 'Calls that wait for an engine or run in it.', ({ unsealed }) =>
+    lanes.map((lane) => [lane, unsealed.pendingCalls(lane)]),
+  ),
+  engine_restarts_total: by('lane', 'Restarts of an engine.', ({ unsealed }) =>
+    unsealed.watch.states().map(({ lane, restarts }) => [lane, restarts]),
+  ),
+  disk_free_bytes: by('folder', 'Free space on the disk under a folder.', ({ settings }) =>
+    measureDisks(settings.data).map(({ id, bytes }) => [id, bytes]),
+  ),
+  disk_size_bytes: by('folder', 'Size of the disk under a folder.', ({ settings }) =>
+    measureDisks(settings.data).map(({ id, total }) => [id, total]),
+  ),
+  backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
+    state?.backedUp ? Math.max(0, clock.now() - state.backedUp) / 1000 : Number.POSITIVE_INFINITY,
+  ),
+  certificate_expiry_timestamp_seconds: by('use', 'When the first certificate expires.', ({ tls, state }) =>
+    Object.entries({
+      api: (tls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
+      hsm: Math.min(...(state?.clusters ?? []).map(({ expires }) => expires)) / 1000,
+    }).filter(([, expires]) => Number.isFinite(expires)),
+  ),
+  hsms: by('state', 'HSMs of all accounts.', ({ state }) =>
+    countStates([...hsmStates, 'unknown'], state?.hsms),
+  ),
+  key_stores: by('state', 'Custom key stores of all accounts.', ({ state }) =>
+    countStates(STORE_STATES, state?.keyStores),
+  ),
+  start_time_seconds: single('When the front started.', ({ started }) => started / 1000),
+  resident_memory_bytes: single('Memory of the front.', () => process.memoryUsage.rss()),
+};
+
+/** Starts measuring calls. Returns a function that collects all metrics for one scrape. */
+export function startMetrics(server: Monitoring): () => Promise<Registry> {
+  const lasting = new Registry();
+  server.services.pipeline.onAnswered = observeCalls(lasting);
+  new Gauge({
+    name: 'lockholm_build_info',
+    help: 'The release.',
+    labelNames: ['version'],
+    registers: [lasting],
+  }).set({ version: lockholmVersion() }, 1);
+  return async () => {
+    const source = { ...server, ...(await server.monitor.inspect()) };
+    const registry = Registry.merge([lasting]);
+    for (const [name, { help, label, read }] of Object.entries(rows)) {
+      const options = {
+        name: `lockholm_${name}`,
+        help,
+        labelNames: label ? [label] : [],
+        registers: [registry],
+      };
+      const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
+      for (const [text, value] of read(source)) {
+        const labels = label ? { [label]: text } : {};
+        if (metric instanceof Counter) metric.inc(labels, value);
+        else metric.set(labels, value);
+      }
+    }
+    return registry;
+  };
+}
+
+function observeCalls(registry: Registry): CallObserver {
+  const durations = new Histogram({
+    name: 'lockholm_call_duration_seconds',
+    help: 'Time from the start of authentication until the response begins.',
+    labelNames: ['service', 'operation'],
+    buckets: BUCKETS,
+    registers: [registry],
+  });
+  const errors = new Counter({
+    name: 'lockholm_call_errors_total',
+    help: 'Calls that failed.',
+    labelNames: ['service', 'operation', 'code', 'fault'],
+    registers: [registry],
+  });
+  return (bound, ms, error) => {
+    const labels = { service: bound.service.name, operation: bound.operation.name };
+    durations.observe(labels, ms / 1000);
+    if (error !== undefined) errors.inc({ ...labels, code: error.code, fault: error.fault });
+  };
+}

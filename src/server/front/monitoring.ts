@@ -1,0 +1,120 @@
+/** Connects each kind of problem (operator/monitoring/problems.ts) to the part of the server that detects it. */
+import { DAY_MS } from '../../core/clock.ts';
+import { listBackups } from '../../operator/backup/record.ts';
+import { journalPath, objectsPath } from '../../operator/data-files.ts';
+import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
+import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
+import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
+import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';
+import type { Tls } from '../tls/tls.ts';
+import type { Services } from './services.ts';
+import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
+import type { Unsealed } from './unseal.ts';
+
+export interface Monitored extends StartContext {
+  /** Milliseconds since the epoch. */
+  readonly started: number;
+  readonly storage: StoreAndJournal;
+  readonly unsealed: Unsealed;
+  readonly services: Services;
+  readonly tls: Tls | undefined;
+  readonly isStarting: () => boolean;
+}
+
+export interface StoredState extends HsmInventory {
+  /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
+  readonly backedUp: number;
+}
+
+const LOW_BYTES = 50 * 1024 ** 3;
+/** A daily backup may be two hours late. */
+const STALE_BACKUP_MS = 26 * 3_600_000;
+const CLUSTER_NOTICE_MS = 90 * DAY_MS;
+
+/** Starts watching for problems. It runs with or without `--admin-listen`. */
+export function startMonitoring(server: Monitored) {
+  const { settings, storage, services, log, closing } = server;
+  // The folders may be on different disks. Failed journal writes reveal only one of them.
+  const disks = new DiskSpaceMonitor([
+    { folder: settings.data, name: 'database' },
+    {
+      folder: journalPath(settings.data),
+      name: 'journal',
+      refused: () => storage.audit.journal.failure?.code === 'full',
+    },
+  ]);
+  closing.defer(() => disks.stop());
+  const failures = new FailedAuthentication(storage.events, log);
+  services.pipeline.onUnauthenticated = (head, sourceIp, code) => failures.add(head, sourceIp, code);
+  closing.defer(() => failures.flush());
+  const monitor = new Monitor(detectorsOf(server, disks, failures), () => readState(server), log);
+  return { ...server, monitor, disks, failures };
+}
+
+export type Monitoring = ReturnType<typeof startMonitoring>;
+
+function detectorsOf(
+  server: Monitored,
+  disks: DiskSpaceMonitor,
+  failures: FailedAuthentication,
+): Detectors<StoredState> {
+  const { settings, clock, storage, unsealed, services, tls } = server;
+  const { pipeline, cloudHsm, runner } = services;
+  const { missingEntries } = storage.audit;
+  return {
+    Starting: () => (server.isStarting() ? 'the server is starting' : undefined),
+    JournalUnwritable: () => pipeline.unready,
+    DiskFull: () => disks.problem,
+    EngineUnavailable: () => unsealed.watch.unready,
+    HsmTampered: () => listed(cloudHsm.reconciler.tampered),
+    ClusterUnavailable: () => listed(cloudHsm.reconciler.degraded),
+    CertificateUnusable: () => tls?.validity.problem(clock.now()),
+    KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
+    UploadsRefused: () => services.s3.disk.problem,
+    JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
+    BackupStale: (stored) => (settings.dev ? undefined : stored && staleBackup(stored, clock.now())),
+    HsmUnavailable: (stored) => idsWhere(stored?.hsms, ({ isFaulty }) => isFaulty),
+    DiskLow: () =>
+      idsWhere(measureDisks(settings.data), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
+    CertificateRejected: () => tls?.rejection,
+    CertificateExpiring: () => tls?.validity.warning(clock.now()),
+    ClusterCertificateExpiring: (stored) =>
+      idsWhere(stored?.clusters, ({ expires }) => expires - clock.now() < CLUSTER_NOTICE_MS),
+    AuthenticationFailures: () => failures.problem,
+    CallsThrottled: () => services.budget.problem,
+    ErasureFailed: services.erasureProblem,
+    JobFailing: () => listed(runner.status().failing ?? []),
+    ClockInDoubt: () => {
+      const jobs = runner.status();
+      return jobs.clock === 'trusted' ? undefined : (jobs.message ?? jobs.clock);
+    },
+  };
+}
+
+async function readState({ unsealed, services }: Monitored): Promise<StoredState> {
+  const newest = (await listBackups(unsealed.rows)).findLast(({ value }) => value.status === 'Complete');
+  return {
+    ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
+    backedUp: newest?.value.created ?? 0,
+  };
+}
+
+function staleBackup({ backedUp }: StoredState, now: number): string | undefined {
+  if (backedUp === 0) return 'no complete backup is recorded';
+  return now - backedUp > STALE_BACKUP_MS
+    ? `the newest is of ${new Date(backedUp).toISOString()}`
+    : undefined;
+}
+
+/** Measures the disk under each folder that exists. */
+export const measureDisks = (data: string): readonly (FreeSpace & { readonly id: string })[] =>
+  Object.entries({ database: data, journal: journalPath(data), objects: objectsPath(data) })
+    .map(([id, folder]) => ({ id, ...freeSpace(folder) }))
+    .filter(({ total }) => Number.isFinite(total));
+
+const listed = (names: readonly string[]): string | undefined => names.join(', ') || undefined;
+
+const idsWhere = <T extends { readonly id: string }>(
+  all: readonly T[] | undefined,
+  is: (item: T) => boolean,
+) => listed((all ?? []).filter(is).map(({ id }) => id));

@@ -1,0 +1,37 @@
+/** The HSMs and key stores of all accounts, for monitoring. Unlike the status, it calls no HSM and reads no keys. */
+import { parseCertificate } from '../../../hsm/protocol/chain.ts';
+import type { KeyStores } from '../../kms/index.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { hsmProblem } from '../cluster/hsm-problem.ts';
+import { type Initialization, membersOf } from '../cluster.ts';
+
+export interface HsmInventory {
+  /** `state` is `unknown` while the HSM does not run. */
+  readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
+  readonly keyStores: readonly { readonly id: string; readonly state: string }[];
+  /** The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch. */
+  readonly clusters: readonly { readonly id: string; readonly expires: number }[];
+}
+
+export async function hsmInventory(
+  { clusters, host }: CloudHsm,
+  keyStores: KeyStores,
+): Promise<HsmInventory> {
+  const all = await Array.fromAsync(clusters.everywhere(), ({ value }) => value);
+  return {
+    hsms: all.flatMap((cluster) =>
+      membersOf(cluster).map((hsm) => ({
+        id: hsm.id,
+        state: host.state(hsm.id) ?? 'unknown',
+        isFaulty: hsm.state === 'ACTIVE' && hsmProblem(cluster, hsm, host) !== undefined,
+      })),
+    ),
+    keyStores: await Array.fromAsync(keyStores.everywhere(), ({ value: { id, state } }) => ({ id, state })),
+    clusters: all.flatMap(({ id, state, initialization }) =>
+      state === 'ACTIVE' && initialization !== undefined ? [{ id, expires: expiryOf(initialization) }] : [],
+    ),
+  };
+}
+
+const expiryOf = ({ clusterCertificate, trustAnchor }: Initialization): number =>
+  Math.min(...[clusterCertificate, trustAnchor].map((pem) => Date.parse(parseCertificate(pem).validTo)));
