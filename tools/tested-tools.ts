@@ -34,6 +34,11 @@ export const testedTools: readonly TestedTool[] = [
     test: 'test/clients/iam.system.test.ts',
   },
   {
+    name: 'Prowler',
+    version: '5.46.0',
+    ran: 'the checks of IAM; it logs errors for EC2, Organizations and two AWS managed policies, which do not exist here',
+  },
+  {
     name: 'Terraform',
     version: '1.15.5, AWS provider 6.46.0',
     ran: 'apply, plan, update and destroy of [an example](../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
