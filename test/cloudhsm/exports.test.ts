@@ -44,7 +44,7 @@ after(async () => {
   await hsm.stop();
 });
 
-const stored = async () => (await hsm.parts.clusters.require(PLACE, id)).value;
+const stored = async () => (await hsm.parts.clusters.get(PLACE, id))?.value ?? assert.fail('no cluster');
 const left = (lineage: string) => exportsOf(hsm.parts.rows, PLACE.account, lineage);
 const make = async (usage: (typeof keyUsages)[number]) => {
   const asked = { label: usage, usage: keyUsages.indexOf(usage), extractable: true };

@@ -43,7 +43,7 @@ import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { buildService } from '../../src/platform/service/build.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
-import { clusterTimers } from '../../src/services/cloudhsm/start.ts';
+import { clusterTimers } from '../../src/services/cloudhsm/timers.ts';
 import { iamService } from '../../src/services/iam/index.ts';
 import { kmsService } from '../../src/services/kms/index.ts';
 import type { KeyRecord } from '../../src/services/kms/key.ts';

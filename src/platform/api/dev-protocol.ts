@@ -2,12 +2,12 @@
 import type { Caller, Service } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
-import { assertDefined, type Region } from '../../core/ids.ts';
+import type { Region } from '../../core/ids.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { refuseCrossSiteRequest } from '../auth/dev/cross-site.ts';
 import { statusOf } from './errors.ts';
 import type { BufferedRoute, Protocol, Reply } from './protocol.ts';
-import { bindOperations } from './services.ts';
+import { bindOperation } from './services.ts';
 
 const RESET = '/_lockholm/reset';
 const BODY_LIMIT = 1024;
@@ -35,10 +35,9 @@ export class DevProtocol implements Protocol {
         return { caller, region };
       },
     };
-    const bound = bindOperations(service).find(({ operation }) => operation.name === 'Reset');
     this.#reset = {
       streamed: false,
-      bound: assertDefined(bound, 'service'),
+      bound: bindOperation(service, 'Reset'),
       bodyLimit: BODY_LIMIT,
       decode: () => ({}),
       encode: () => reply(200, { status: 'reset' }),

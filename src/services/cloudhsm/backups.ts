@@ -18,11 +18,6 @@ export class Backups {
     return this.#rows.get(hsmBackupTable, backupRowId(accountRegion, id));
   }
 
-  /** Throws CloudHsmResourceNotFoundException if there is none, or if it is destroyed. */
-  async require(accountRegion: AccountRegion, id: string): Promise<StoredBackup> {
-    return requireBackup(await this.get(accountRegion, id), id);
-  }
-
   /** Includes destroyed backups. In byte order of the ids. */
   all(accountRegion: AccountRegion): Promise<readonly StoredBackup[]> {
     return Array.fromAsync(scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion)));

@@ -31,11 +31,6 @@ export class Clusters {
     return this.#rows.get(clusterTable, clusterRowId(accountRegion, id));
   }
 
-  /** Throws CloudHsmResourceNotFoundException if there is none, or if it is deleted. */
-  async require(accountRegion: AccountRegion, id: string): Promise<StoredCluster> {
-    return requireCluster(await this.get(accountRegion, id), id);
-  }
-
   /** Includes deleted clusters. In byte order of the ids. */
   all(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
     return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
@@ -69,12 +64,9 @@ export interface Counted {
   readonly change: RowsChange;
 }
 
-/** Returns the CloudHsmResourceNotFoundException for a missing or deleted cluster. */
-export const noCluster = (id: string) =>
-  resourceNotFound(`The cluster ${id} was not found. Check the ID and the Region.`);
-
 /** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
 export function requireCluster(found: StoredCluster | undefined, id: string): StoredCluster {
-  if (found === undefined || found.value.state === 'DELETED') throw noCluster(id);
+  if (found === undefined || found.value.state === 'DELETED')
+    throw resourceNotFound(`The cluster ${id} was not found. Check the ID and the Region.`);
   return found;
 }

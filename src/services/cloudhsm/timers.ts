@@ -1,6 +1,6 @@
-/** The durable jobs that are committed with changes to clusters. `server/` binds them to the store's job queue. */
+/** The durable jobs that are committed with changes to clusters. */
 import type { AccountRegion } from '../../core/ids.ts';
-import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { schedulerOf } from '../../platform/service/jobs.ts';
 
 export interface ClusterTimer extends AccountRegion {
   readonly clusterId: string;
@@ -12,13 +12,28 @@ export interface BackupTimer extends AccountRegion {
   readonly backupId: string;
 }
 
-export interface ClusterTimers {
-  createCluster(of: ClusterTimer, due: number): RowsChange;
-  initializeCluster(of: ClusterTimer, due: number): RowsChange;
-  deleteCluster(of: ClusterTimer, due: number): RowsChange;
-  deleteHsm(of: HsmTimer, due: number): RowsChange;
-  takeBackup(of: BackupTimer, due: number): RowsChange;
-  destroyBackup(of: BackupTimer, due: number): RowsChange;
-  dailyBackup(of: ClusterTimer, due: number): RowsChange;
-  expireBackups(of: ClusterTimer, due: number): RowsChange;
+export interface ClusterJobs {
+  'hsm-create-cluster': ClusterTimer;
+  'hsm-initialize-cluster': ClusterTimer;
+  'hsm-delete-cluster': ClusterTimer;
+  'hsm-delete': HsmTimer;
+  'hsm-take-backup': BackupTimer;
+  'hsm-destroy-backup': BackupTimer;
+  'hsm-daily-backup': ClusterTimer;
+  'hsm-expire-backups': ClusterTimer;
 }
+
+const schedule = schedulerOf<ClusterJobs>();
+
+export type ClusterTimers = typeof clusterTimers;
+export const clusterTimers = {
+  createCluster: (of: ClusterTimer, due: number) => schedule('hsm-create-cluster', of.clusterId, of, due),
+  initializeCluster: (of: ClusterTimer, due: number) =>
+    schedule('hsm-initialize-cluster', of.clusterId, of, due),
+  deleteCluster: (of: ClusterTimer, due: number) => schedule('hsm-delete-cluster', of.clusterId, of, due),
+  deleteHsm: (of: HsmTimer, due: number) => schedule('hsm-delete', of.hsmId, of, due),
+  takeBackup: (of: BackupTimer, due: number) => schedule('hsm-take-backup', of.backupId, of, due),
+  destroyBackup: (of: BackupTimer, due: number) => schedule('hsm-destroy-backup', of.backupId, of, due),
+  dailyBackup: (of: ClusterTimer, due: number) => schedule('hsm-daily-backup', of.clusterId, of, due),
+  expireBackups: (of: ClusterTimer, due: number) => schedule('hsm-expire-backups', of.clusterId, of, due),
+};

@@ -10,6 +10,7 @@ import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type * as model from '../../core/shapes/kms.ts';
 import type { KeyUsageType } from '../../core/shapes/kms.ts';
 import type { InputOf, NameIn, OutputOf } from '../../core/shapes/operation-model.ts';
+import type { Fields } from '../../platform/api/services.ts';
 import type { OperationRow } from '../../platform/service/operation.ts';
 import { kmsBehaviour } from './behaviour.ts';
 import type { StoredKeyStore } from './key-store.ts';
@@ -87,8 +88,7 @@ export interface AccountRow<Input, Output> extends Common<Input> {
 }
 
 /** An operation on the custom key store that CustomKeyStoreId names. */
-export interface StoreRow<Input, Output> extends Common<Input> {
-  readonly kind: 'store';
+interface StoreRow<Input, Output> extends Common<Input> {
   run(input: Input, call: KmsCall, store: StoredKeyStore, kms: Kms): MaybePromise<Output>;
 }
 
@@ -110,7 +110,6 @@ export interface CustomRow<Input, Output, Found> extends Common<Input> {
 export type KmsRow =
   | KeyRow<Record<string, Json>, unknown>
   | AccountRow<Record<string, Json>, unknown>
-  | StoreRow<Record<string, Json>, unknown>
   | CustomRow<Record<string, Json>, unknown, unknown>;
 
 type Name = NameIn<typeof model>;
@@ -137,9 +136,17 @@ export const onKey = <N extends Name, Usage extends KeyUsageType = KeyUsageType>
 /** Defines an operation on the caller's account and Region. */
 export const onAccount = <N extends Name>(name: N, row: Given<AccountRow<In<N>, Out<N>>>) =>
   define('account', name, row);
-/** Defines an operation on a custom key store. */
+/** Defines an operation on a custom key store. The event gets the store's name and cluster id, as in CloudTrail. */
 export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<N>>>) =>
-  define('store', name, row);
+  onAccount(name, {
+    ...row,
+    async run(input, call, kms) {
+      const store = await kms.keyStores.require(call, String((input as Fields).CustomKeyStoreId));
+      const { name: customKeyStoreName, clusterId } = store.value;
+      call.record.additionalEventData = { customKeyStoreName, clusterId };
+      return row.run(input, call, store, kms);
+    },
+  });
 /** Defines an operation that resolves its own targets. */
 export const custom = <N extends Name, Found>(name: N, row: Given<CustomRow<In<N>, Out<N>, Found>>) =>
   define('custom', name, row);

@@ -1,4 +1,4 @@
-/** The view of HSM clusters that custom key stores need. `server/` provides it. */
+/** The view of HSM clusters that custom key stores need. CloudHSM provides it. */
 import type { AccountRegion } from '../../core/ids.ts';
 import type { HsmAddress } from '../../hsm/client/connection.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';

@@ -13,7 +13,7 @@ import { expiredImportToken, foreignImportToken, invalidImportToken, throttled }
 import { encodeImportToken, parseImportToken } from './import-token.ts';
 import { type KeyRecord, keyRowId, keyTable } from './key.ts';
 import type { StoredKey } from './kms.ts';
-import type { Timers } from './timers.ts';
+import { timers } from './timers.ts';
 
 /** KMS API reference, "GetParametersForImport". */
 const VALID_MS = DAY_MS;
@@ -55,13 +55,11 @@ const importKeyRowId = (key: Pick<KeyRecord, 'account' | 'region' | 'id'>, publi
 export class ImportKeys {
   readonly #rows: Rows;
   readonly #backend: ImportBackend;
-  readonly #timers: Timers;
   readonly #pendingByAccount = new Map<string, number>();
 
-  constructor(rows: Rows, backend: ImportBackend, timers: Timers) {
+  constructor(rows: Rows, backend: ImportBackend) {
     this.#rows = rows;
     this.#backend = backend;
-    this.#timers = timers;
   }
 
   /** Generates an import key and its token. The returned change conflicts if the KMS key was modified meanwhile. */
@@ -76,7 +74,7 @@ export class ImportKeys {
     const change = joinChanges(
       keyTable.expect(stored),
       importKeyTable.insert(id, value),
-      this.#timers.dropImportKeyAt(key, publicKeyHash, validTo),
+      timers.dropImportKeyAt(key, publicKeyHash, validTo),
     );
     return { publicKey, publicKeyHash, importToken: Buffer.concat([content, mac]), validTo, change };
   }

@@ -93,4 +93,4 @@ export {
 } from './lineage.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
-export { DESTROY, ERASE, EXPIRE } from './start.ts';
+export { DESTROY, ERASE, EXPIRE } from './timers.ts';

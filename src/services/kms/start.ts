@@ -1,10 +1,7 @@
 /** Connects KMS with engine, database, journal and timers. */
 
 import { readFile } from 'node:fs/promises';
-import type { Region } from '../../core/ids.ts';
-import type { JsonObject } from '../../core/json.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import {
   principalArn,
@@ -12,9 +9,7 @@ import {
   toPrincipalArns,
   toPrincipalIds,
 } from '../../platform/auth/directory/principal-ids.ts';
-import { type JobHandler, type JobRequest, schedule } from '../../platform/database/job-runner.ts';
-import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
-import { accountRegionOf } from '../../platform/service/job-account-region.ts';
+import { handlersOf } from '../../platform/service/jobs.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { Aliases } from './aliases.ts';
 import { AWS_ROOT } from './attestation/aws-root.ts';
@@ -22,63 +17,32 @@ import { Recipients } from './attestation/recipients.ts';
 import { engineBackend, engineMaterialGenerator } from './backends/engine.ts';
 import { engineImports } from './backends/engine-imports.ts';
 import { selectBackend } from './backends/select.ts';
-import type { ServiceEvents } from './events.ts';
 import { Grants } from './grants.ts';
 import type { HsmClusters } from './hsm-clusters.ts';
 import { ImportKeys } from './import-keys.ts';
-import type { KeyRecord } from './key.ts';
 import { KeyQuota } from './key-quota.ts';
-import { type BoundKeyStores, bindKeyStores, storeTimers } from './key-stores/start.ts';
+import { type BoundKeyStores, bindKeyStores } from './key-stores/start.ts';
 import { Keys } from './keys.ts';
 import type { Kms } from './kms.ts';
-import type { LastUsageReader } from './last-usage.ts';
 import { destroyWhenDue, dropImportKeyWhenDue, expireWhenDue, rotateWhenDue } from './maintenance.ts';
 import { Materials } from './materials.ts';
 import { RequestQuotas } from './request-quotas.ts';
-import type { KeyTimer, Timers } from './timers.ts';
+import { DESTROY, ERASE, EXPIRE, type KeyJobs, timers } from './timers.ts';
 
-export interface KmsParts {
-  readonly rows: Rows;
-  /** Makes deleted data unrecoverable from the store. Concurrent calls share one run. */
-  readonly erase: () => Promise<void>;
-  readonly warn: Kms['warn'];
+export interface KmsParts
+  extends Pick<
+    Kms,
+    'rows' | 'erase' | 'warn' | 'authorizer' | 'events' | 'lastUsage' | 'serves' | 'takesChosenIds' | 'wake'
+  > {
   readonly engine: Engine;
-  readonly authorizer: Authorizer;
-  readonly events: ServiceEvents;
-  readonly lastUsage: LastUsageReader;
   readonly keyStores: BoundKeyStores;
   /** The root certificates (PEM) that attestation documents must chain to. Default: AWS's. */
   readonly attestationRoots?: string | undefined;
   /** The limit of customer managed keys of an account in a Region. */
   readonly keyQuota: () => number;
-  /** Whether the server accepts requests for the Region. */
-  readonly serves: (region: Region) => boolean;
-  readonly takesChosenIds: boolean;
   /** Whether AWS's request quotas are enforced. Default: no. */
   readonly limitsRequests?: () => boolean;
-  /** Starts due jobs soon. */
-  readonly wake: () => void;
 }
-
-const ROTATE = 'rotate-key';
-export const DESTROY = 'destroy-key';
-export const EXPIRE = 'expire-key-material';
-const DROP_IMPORT_KEY = 'drop-import-key';
-export const ERASE = 'erase-deleted';
-
-function timer(kind: string, key: KeyRecord, due: number, more: JsonObject = {}): RowsChange {
-  const payload = { account: key.account, region: key.region, keyId: key.id, ...more };
-  return schedule({ id: key.id, kind, due, payload });
-}
-
-const timers: Timers = {
-  ...storeTimers,
-  rotateAt: (key, due) => timer(ROTATE, key, due),
-  destroyAt: (key, due) => timer(DESTROY, key, due),
-  expireAt: (key, materialId, due) => timer(EXPIRE, key, due, { materialId }),
-  dropImportKeyAt: (key, publicKeyHash, due) => timer(DROP_IMPORT_KEY, key, due, { publicKeyHash }),
-  eraseAt: (due) => schedule({ id: 'store', kind: ERASE, due, payload: {} }),
-};
 
 /** Creates the dependencies that KMS operations and jobs receive. */
 export function bindKms(parts: KmsParts): Kms {
@@ -115,7 +79,7 @@ export function bindKms(parts: KmsParts): Kms {
     serves,
     wake,
     imports,
-    importKeys: new ImportKeys(rows, imports, timers),
+    importKeys: new ImportKeys(rows, imports),
     lastUsage,
     events,
     timers,
@@ -130,30 +94,27 @@ export function bindKms(parts: KmsParts): Kms {
 }
 
 /** Returns the handlers, by job kind, for key rotation, destruction, expiry and erasure. */
-export const kmsJobs = (kms: Kms): Readonly<Record<string, JobHandler>> => ({
-  [ROTATE]: { destructive: false, run: (job) => rotateWhenDue(keyOf(job), kms) },
-  [DESTROY]: { destructive: true, run: (job, { now }) => destroyWhenDue(keyOf(job), now, kms) },
-  [EXPIRE]: {
-    destructive: true,
-    run: (job, { now }) => expireWhenDue({ ...keyOf(job), materialId: textOf(job, 'materialId') }, now, kms),
-  },
-  // Not destructive: an expired import key is useless, and a client can request another one.
-  [DROP_IMPORT_KEY]: {
-    destructive: false,
-    run: (job) => dropImportKeyWhenDue({ ...keyOf(job), publicKeyHash: textOf(job, 'publicKeyHash') }, kms),
-  },
-  [ERASE]: { destructive: false, run: () => kms.erase() },
-});
-
-const keyOf = (job: JobRequest): KeyTimer => ({ ...accountRegionOf(job), keyId: textOf(job, 'keyId') });
-
-const textOf = ({ payload }: JobRequest, name: string): string => String(payload[name]);
+export const kmsJobs = (kms: Kms) =>
+  handlersOf<KeyJobs>({
+    'rotate-key': { destructive: false, run: (job) => rotateWhenDue(job, kms) },
+    [DESTROY]: { destructive: true, run: (job, { now }) => destroyWhenDue(job, now, kms) },
+    [EXPIRE]: {
+      destructive: true,
+      run: (job, { now }) => expireWhenDue(job, now, kms),
+    },
+    // Not destructive: an expired import key is useless, and a client can request another one.
+    'drop-import-key': {
+      destructive: false,
+      run: (job) => dropImportKeyWhenDue(job, kms),
+    },
+    [ERASE]: { destructive: false, run: () => kms.erase() },
+  });
 
 /** Starts KMS. Custom key stores find no cluster until CloudHSM has called `useClusters`. */
 export async function startKms(platform: Platform) {
   const { rows, engine, events, clock, erase, log, live } = platform;
   const { dev, regions, attestationRoots: roots } = live.current;
-  const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
+  const warn = log.warn.bind(log);
   let directory: HsmClusters | undefined;
   const clusters: HsmClusters = { find: async (...name) => directory?.find(...name) };
   const keyStores = bindKeyStores({ rows, engine, events, clusters, clock, warn, erase });

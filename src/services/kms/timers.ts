@@ -3,7 +3,7 @@
  * that needs the timer. `due` is in milliseconds since the epoch.
  */
 import type { AccountRegion } from '../../core/ids.ts';
-import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { schedulerOf } from '../../platform/service/jobs.ts';
 import type { KeyRecord } from './key.ts';
 import type { KeyStoreRecord } from './key-store.ts';
 
@@ -20,7 +20,7 @@ export interface ImportKeyTimer extends KeyTimer {
   readonly publicKeyHash: string;
 }
 
-export interface StoreTimer extends AccountRegion {
+interface StoreTimer extends AccountRegion {
   readonly storeId: string;
 }
 
@@ -32,20 +32,48 @@ export interface OrphanTimer extends StoreTimer {
   readonly keyId: string;
 }
 
-export interface Timers {
-  /** Schedules a check of whether the key's rotation is due. */
-  rotateAt(key: KeyRecord, due: number): RowsChange;
-  /** Schedules the key's destruction, which happens only if its deletion is still pending. */
-  destroyAt(key: KeyRecord, due: number): RowsChange;
-  /** Schedules a check of whether imported material has expired. */
-  expireAt(key: KeyRecord, materialId: string, due: number): RowsChange;
-  /** Schedules the erasure of an import key. */
-  dropImportKeyAt(key: KeyRecord, publicKeyHash: string, due: number): RowsChange;
-  /** Schedules the deletion of the HSM key for `keyId`, which happens only if that KMS key does not exist. */
-  dropOrphanAt(store: KeyStoreRecord, keyId: string, due: number): RowsChange;
-  /** Schedules the next try to connect the store, for its current `attempt`. */
-  connectAt(store: KeyStoreRecord, due: number): RowsChange;
-  disconnectAt(store: KeyStoreRecord, due: number): RowsChange;
-  /** Schedules the erasure of deleted rows from the store. */
-  eraseAt(due: number): RowsChange;
+export const DESTROY = 'destroy-key';
+export const EXPIRE = 'expire-key-material';
+export const ERASE = 'erase-deleted';
+
+export interface KeyJobs {
+  'rotate-key': KeyTimer;
+  [DESTROY]: KeyTimer;
+  [EXPIRE]: MaterialTimer;
+  'drop-import-key': ImportKeyTimer;
+  [ERASE]: object;
 }
+
+export interface StoreJobs {
+  'connect-key-store': AttemptTimer;
+  'disconnect-key-store': AttemptTimer;
+  'drop-orphan-key': OrphanTimer;
+}
+
+const schedule = schedulerOf<KeyJobs & StoreJobs>();
+const ofKey = ({ account, region, id }: KeyRecord) => ({ account, region, keyId: id });
+const ofStore = ({ account, region, id }: KeyStoreRecord) => ({ account, region, storeId: id });
+
+export type Timers = typeof timers;
+export const timers = {
+  /** Schedules a check of whether the key's rotation is due. */
+  rotateAt: (key: KeyRecord, due: number) => schedule('rotate-key', key.id, ofKey(key), due),
+  /** Schedules the key's destruction, which happens only if its deletion is still pending. */
+  destroyAt: (key: KeyRecord, due: number) => schedule(DESTROY, key.id, ofKey(key), due),
+  /** Schedules a check of whether imported material has expired. */
+  expireAt: (key: KeyRecord, materialId: string, due: number) =>
+    schedule(EXPIRE, key.id, { ...ofKey(key), materialId }, due),
+  /** Schedules the erasure of an import key. */
+  dropImportKeyAt: (key: KeyRecord, publicKeyHash: string, due: number) =>
+    schedule('drop-import-key', key.id, { ...ofKey(key), publicKeyHash }, due),
+  /** Schedules the deletion of the HSM key for `keyId`, which happens only if that KMS key does not exist. */
+  dropOrphanAt: (store: KeyStoreRecord, keyId: string, due: number) =>
+    schedule('drop-orphan-key', store.id, { ...ofStore(store), keyId }, due),
+  /** Schedules the next try to connect the store, for its current `attempt`. */
+  connectAt: (store: KeyStoreRecord, due: number) =>
+    schedule('connect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
+  disconnectAt: (store: KeyStoreRecord, due: number) =>
+    schedule('disconnect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
+  /** Schedules the erasure of deleted rows from the store. */
+  eraseAt: (due: number) => schedule(ERASE, 'store', {}, due),
+};

@@ -1,10 +1,9 @@
 import type { Resolution } from '../../../core/call.ts';
-import type { AccountRegion } from '../../../core/ids.ts';
 import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import type { CreateClusterRequest } from '../../../core/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { existing, noResource } from '../../../platform/service/resolvers.ts';
-import type { BackupRecord } from '../backup.ts';
+import type { BackupRecord, StoredBackup } from '../backup.ts';
 import { noBackup } from '../backups.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
@@ -26,7 +25,7 @@ import { chosenMode, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
 export const createCluster = operation('CreateCluster', {
-  on: (input, ...rest): MaybePromise<Resolution<() => unknown>> =>
+  on: (input, ...rest): MaybePromise<Resolution<() => StoredBackup | null>> =>
     input.SourceBackupId === undefined
       ? noResource(input, ...rest)
       : onSource({ ...input, id: backupIdIn(input.SourceBackupId) }, ...rest),
@@ -41,8 +40,8 @@ export const createCluster = operation('CreateCluster', {
     'SubnetIds',
     'TagList',
   ],
-  async run(input, call, _found, parts) {
-    const cluster = await newCluster(input, call, parts);
+  async run(input, call, backup, parts) {
+    const cluster = newCluster(input, call, backup, parts);
     const counted = await parts.clusters.counted(call);
     if (counted.clusters >= MAX_CLUSTERS)
       throw invalidRequest(
@@ -62,17 +61,18 @@ export const createCluster = operation('CreateCluster', {
   },
 });
 
-async function newCluster(
+function newCluster(
   input: CreateClusterRequest,
   call: CloudHsmCall,
+  backup: StoredBackup | null,
   parts: CloudHsm,
-): Promise<ClusterRecord> {
-  const { HsmType, SourceBackupId, TagList = [] } = input;
+): ClusterRecord {
+  const { HsmType, SourceBackupId = '', TagList = [] } = input;
   requireHsmType(HsmType);
   requireNetworkType(input.NetworkType);
   requireValidTags(TagList);
   const start = chosenMode(TagList);
-  const source = SourceBackupId === undefined ? undefined : await sourceBackup(SourceBackupId, call, parts);
+  const source = backup === null ? undefined : requireSource(backup, SourceBackupId);
   if (source !== undefined && start !== undefined && start !== source.start)
     throw invalidRequest(
       `The HSMs of the backup are ${source.start}, and so are those restored from it. Their administrator can ` +
@@ -101,15 +101,10 @@ async function newCluster(
 
 const backupIdIn = (idOrArn: string): string => idOrArn.slice(idOrArn.lastIndexOf('/') + 1);
 
-/** The backup that SourceBackupId names by id or ARN. Backups of other accounts and Regions are not found. */
-async function sourceBackup(
-  idOrArn: string,
-  accountRegion: AccountRegion,
-  { backups }: CloudHsm,
-): Promise<BackupRecord> {
-  const id = backupIdIn(idOrArn);
-  if (idOrArn !== id && idOrArn !== backupArn(accountRegion, id)) throw noBackup(idOrArn);
-  const { value } = await backups.require(accountRegion, id);
+/** The backup was found by its id alone, so an ARN of another account or Region is refused here. */
+function requireSource({ value }: StoredBackup, idOrArn: string): BackupRecord {
+  const { id } = value;
+  if (idOrArn !== id && idOrArn !== backupArn(value, id)) throw noBackup(idOrArn);
   if (value.state !== 'READY')
     throw invalidRequest(`The backup ${id} is in state ${value.state}; only one that is READY can be used.`);
   return value;

@@ -1,0 +1,26 @@
+/** Typed durable jobs. `Jobs` maps each kind to its payload; both are stored, so neither may be renamed. */
+
+import type { JsonObject } from '../../core/json.ts';
+import { type JobHandler, schedule } from '../database/job-runner.ts';
+import type { RowsChange } from '../database/rows-contract.ts';
+
+/** Returns a function that builds the change that schedules a job. `due` is in milliseconds since the epoch. */
+export const schedulerOf =
+  <Jobs>() =>
+  <Kind extends keyof Jobs & string>(kind: Kind, id: string, payload: Jobs[Kind], due: number): RowsChange =>
+    schedule({ id, kind, due, payload: payload as JsonObject });
+
+interface Handler<Payload> extends Pick<JobHandler, 'destructive'> {
+  run(payload: Payload, time: { readonly now: number; readonly due: number }): Promise<void>;
+}
+
+/** Returns a service's `jobs`. A kind without a handler is a type error. */
+export const handlersOf = <Jobs>(
+  handlers: { readonly [Kind in keyof Jobs]: Handler<Jobs[Kind]> },
+): Readonly<Record<string, JobHandler>> =>
+  Object.fromEntries(
+    Object.entries<Handler<unknown>>(handlers).map(([kind, { destructive, run }]): [string, JobHandler] => [
+      kind,
+      { destructive, run: ({ payload, due }, { now }) => run(payload, { now, due }) },
+    ]),
+  );
