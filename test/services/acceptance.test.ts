@@ -146,7 +146,7 @@ for (const { name: service, tables, resources } of services.filter(({ name }) =>
       const { tags = 'none', encryptedUnder = 'none' } = resources.find((type) => type.table === table) ?? {};
       if (stored.includes('"wrapped":'))
         assert.notEqual(encryptedUnder, 'none', `the custody report would omit table ${table.name}`);
-      if (stored.includes('"prod"'))
+      if (/"tag(?:s|List)":[[{]{1,2}"/i.test(stored))
         assert.notEqual(tags, 'none', `policies would not see the tags in table ${table.name}`);
     }
   });
