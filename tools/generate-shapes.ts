@@ -74,8 +74,10 @@ class Generator {
   /** Shapes in the order of their first use, each after those that it refers to. */
   readonly #ordered = new Map<string, ModelShape>();
   readonly #open = new Set<string>();
-  /** The first name given to each structure, by its source text. Equal structures become aliases of it. */
+  /** The first name given to each type and constant, by its source text. Equal ones are written once. */
   readonly #written = new Map<string, string>();
+  /** The constant of each shape that equals an earlier one. */
+  readonly #shared = new Map<string, string>();
 
   constructor(model: ServiceModel) {
     this.#model = model;
@@ -85,6 +87,7 @@ class Generator {
   }
 
   source(): string {
+    const constants = [...this.#ordered.keys()].map((name) => this.#constant(name));
     const operations = this.#operations()
       .map((operation) => this.#operation(operation))
       .join('\n');
@@ -94,7 +97,7 @@ class Generator {
       `import { operationModel as op } from './operation-model.ts';`,
       `export const metadata = ${this.#metadata()} as const;`,
       ...[...this.#ordered].filter(([, shape]) => isNamedType(shape)).map(([name]) => this.#typeOf(name)),
-      ...[...this.#ordered.keys()].map((name) => this.#constant(name)),
+      ...constants,
       `export const operations = {${operations}} as const ;`,
     ].join('\n\n');
   }
@@ -158,21 +161,28 @@ class Generator {
 
   #constant(name: string): string {
     const shape = this.#shape(name);
-    const earlier = shape.type === 'structure' && this.#earlierName(name, shapeLiteral(shape));
-    if (earlier) return `const ${constantName(name)} = ${constantName(earlier)};`;
-    const exported = shape.enum === undefined ? '' : 'export ';
     const type = shape.type === 'structure' ? 'StructureShape' : 'Shape';
-    if (exported === '') return `const ${constantName(name)}: ${type} = ${shapeLiteral(shape)};`;
+    if (shape.enum === undefined) {
+      const literal = shapeLiteral(shape, (ref) => this.#constantOf(ref));
+      const earlier = this.#earlierName(name, literal);
+      if (earlier === undefined) return `const ${constantName(name)}: ${type} = ${literal};`;
+      this.#shared.set(name, constantName(earlier));
+      return '';
+    }
     const values = `${constantName(name)}Values`;
     return [
-      `export const ${values} = [${(shape.enum ?? []).map(quoted).join(', ')}] as const;`,
+      `export const ${values} = [${shape.enum.map(quoted).join(', ')}] as const;`,
       `const ${constantName(name)}: ${type} = { type: 'string', enum: ${values}${shownEnum(shape)} };`,
     ].join('\n');
   }
 
+  #constantOf({ shape }: Ref): string {
+    return this.#shared.get(shape) ?? constantName(shape);
+  }
+
   #operation(operation: ModelOperation): string {
-    const input = operation.input === undefined ? NO_INPUT : constantName(operation.input.shape);
-    const output = operation.output === undefined ? 'null' : constantName(operation.output.shape);
+    const input = operation.input === undefined ? NO_INPUT : this.#constantOf(operation.input);
+    const output = operation.output === undefined ? 'null' : this.#constantOf(operation.output);
     const types = `${operation.input?.shape ?? 'object'}, ${operation.output?.shape ?? 'void'}`;
     return `${operation.name}: op<${types}>(${quoted(operation.name)}, ${input}, ${output}),`;
   }
@@ -191,18 +201,16 @@ const references = (shape: ModelShape): readonly Ref[] =>
     (ref) => ref !== undefined,
   );
 
-function shapeLiteral(shape: ModelShape): string {
+function shapeLiteral(shape: ModelShape, constantOf: (ref: Ref) => string): string {
   const fields = [`type: ${quoted(shape.type)}`];
   if (shape.type === 'structure') {
-    const members = Object.entries(shape.members ?? {}).map(
-      ([name, ref]) => `${name}: ${constantName(ref.shape)}`,
-    );
+    const members = Object.entries(shape.members ?? {}).map(([name, ref]) => `${name}: ${constantOf(ref)}`);
     fields.push(`members: {${members.join(', ')}}`);
     fields.push(`required: [${(shape.required ?? []).map(quoted).join(', ')}]`);
   }
   for (const part of ['member', 'key', 'value'] as const) {
     const ref = shape[part];
-    if (ref !== undefined) fields.push(`${part}: ${constantName(ref.shape)}`);
+    if (ref !== undefined) fields.push(`${part}: ${constantOf(ref)}`);
   }
   for (const constraint of CONSTRAINTS) {
     const value = shape[constraint];

@@ -1,11 +1,10 @@
 /** Tests the facts that collectors find in a system: destroyed keys, backups, HSMs, places and people. */
-
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { reportText } from '../../src/cli/custody/text.ts';
 import { assertDefined, parseAccountId } from '../../src/core/ids.ts';
-import type { HsmCluster } from '../../src/custody/collect/hsm-facts.ts';
+import { type HsmCluster, noHsms } from '../../src/custody/collect/hsm-facts.ts';
 import { reportPage } from '../../src/custody/html/page.ts';
 import type { ReportPage } from '../../src/custody/report/report.ts';
 import { recordExport, recordExportReceipt } from '../../src/services/kms/export-receipts.ts';
@@ -19,7 +18,6 @@ import {
   HOST,
   hsmKey,
   inClusters,
-  noHsms,
   reporterOf,
   withCredential,
 } from './collected.ts';

@@ -1,7 +1,7 @@
 /** Collectors on real rows, with a machine, backups and HSMs that a test chooses. */
 
 import { keyArn, newKeyId, type Region } from '../../src/core/ids.ts';
-import type { HsmCluster, HsmFacts } from '../../src/custody/collect/hsm-facts.ts';
+import { type HsmCluster, type HsmFacts, noHsms } from '../../src/custody/collect/hsm-facts.ts';
 import type { KnownBackup, Machine, Sources } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { Reporter } from '../../src/custody/report/reporter.ts';
@@ -10,15 +10,6 @@ import { keyRowId } from '../../src/services/kms/key.ts';
 import { recordGeneratedInHsm } from '../../src/services/kms/lineage.ts';
 import { ACCOUNT, REGION, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
-
-/** The facts of a server without HSMs. */
-export const noHsms: HsmFacts = {
-  names: async () => ({ hosts: [], users: [], processes: [], places: [], secrets: [] }),
-  askExports: async () => new Map(),
-  clustersWithMaterial: async () => undefined,
-  ownerOf: async () => undefined,
-  hours: async () => ({ total: 0, present: 0 }),
-};
 
 export const HOST = 'kms-1';
 export const machine: Machine = {

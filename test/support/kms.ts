@@ -114,7 +114,7 @@ export async function startKms({
     events,
     erase,
     warn: () => undefined,
-    lastUsage: { trackingStart: clock.time, get: () => undefined },
+    lastUsage: { trackingStart: clock.time, get: async () => undefined },
     keyStores,
     keyQuota: () => keyQuota,
     takesChosenIds,

@@ -523,8 +523,6 @@ const deleteClusterRequest: StructureShape = {
   required: ['ClusterId'],
 };
 
-const deleteClusterResponse = createClusterResponse;
-
 const deleteHsmRequest: StructureShape = {
   type: 'structure',
   members: { ClusterId: clusterId, EniId: eniId, EniIp: ipAddress, HsmId: hsmId },
@@ -599,8 +597,6 @@ const describeClustersResponse: StructureShape = {
   required: [],
 };
 
-const getResourcePolicyRequest = deleteResourcePolicyRequest;
-
 const getResourcePolicyResponse: StructureShape = {
   type: 'structure',
   members: { Policy: resourcePolicy },
@@ -641,23 +637,11 @@ const modifyBackupAttributesRequest: StructureShape = {
   required: ['BackupId', 'NeverExpires'],
 };
 
-const modifyBackupAttributesResponse = deleteBackupResponse;
-
 const modifyClusterRequest: StructureShape = {
   type: 'structure',
   members: { BackupRetentionPolicy: backupRetentionPolicy, ClusterId: clusterId, HsmType: hsmType },
   required: ['ClusterId'],
 };
-
-const modifyClusterResponse = createClusterResponse;
-
-const putResourcePolicyRequest = deleteResourcePolicyResponse;
-
-const putResourcePolicyResponse = deleteResourcePolicyResponse;
-
-const restoreBackupRequest = deleteBackupRequest;
-
-const restoreBackupResponse = deleteBackupResponse;
 
 const tagResourceRequest: StructureShape = {
   type: 'structure',
@@ -674,8 +658,6 @@ const untagResourceRequest: StructureShape = {
   members: { ResourceId: resourceId, TagKeyList: tagKeyList },
   required: ['ResourceId', 'TagKeyList'],
 };
-
-const untagResourceResponse = tagResourceResponse;
 
 export const operations = {
   CopyBackupToRegion: op<CopyBackupToRegionRequest, CopyBackupToRegionResponse>(
@@ -697,7 +679,7 @@ export const operations = {
   DeleteCluster: op<DeleteClusterRequest, DeleteClusterResponse>(
     'DeleteCluster',
     deleteClusterRequest,
-    deleteClusterResponse,
+    createClusterResponse,
   ),
   DeleteHsm: op<DeleteHsmRequest, DeleteHsmResponse>('DeleteHsm', deleteHsmRequest, deleteHsmResponse),
   DeleteResourcePolicy: op<DeleteResourcePolicyRequest, DeleteResourcePolicyResponse>(
@@ -717,7 +699,7 @@ export const operations = {
   ),
   GetResourcePolicy: op<GetResourcePolicyRequest, GetResourcePolicyResponse>(
     'GetResourcePolicy',
-    getResourcePolicyRequest,
+    deleteResourcePolicyRequest,
     getResourcePolicyResponse,
   ),
   InitializeCluster: op<InitializeClusterRequest, InitializeClusterResponse>(
@@ -729,22 +711,22 @@ export const operations = {
   ModifyBackupAttributes: op<ModifyBackupAttributesRequest, ModifyBackupAttributesResponse>(
     'ModifyBackupAttributes',
     modifyBackupAttributesRequest,
-    modifyBackupAttributesResponse,
+    deleteBackupResponse,
   ),
   ModifyCluster: op<ModifyClusterRequest, ModifyClusterResponse>(
     'ModifyCluster',
     modifyClusterRequest,
-    modifyClusterResponse,
+    createClusterResponse,
   ),
   PutResourcePolicy: op<PutResourcePolicyRequest, PutResourcePolicyResponse>(
     'PutResourcePolicy',
-    putResourcePolicyRequest,
-    putResourcePolicyResponse,
+    deleteResourcePolicyResponse,
+    deleteResourcePolicyResponse,
   ),
   RestoreBackup: op<RestoreBackupRequest, RestoreBackupResponse>(
     'RestoreBackup',
-    restoreBackupRequest,
-    restoreBackupResponse,
+    deleteBackupRequest,
+    deleteBackupResponse,
   ),
   TagResource: op<TagResourceRequest, TagResourceResponse>(
     'TagResource',
@@ -754,6 +736,6 @@ export const operations = {
   UntagResource: op<UntagResourceRequest, UntagResourceResponse>(
     'UntagResource',
     untagResourceRequest,
-    untagResourceResponse,
+    tagResourceResponse,
   ),
 } as const;

@@ -1240,19 +1240,15 @@ const addRoleToInstanceProfileRequest: StructureShape = {
   required: ['InstanceProfileName', 'RoleName'],
 };
 
-const groupNameType: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\w+=,.@-]+' };
-
-const existingUserNameType: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\w+=,.@-]+' };
-
 const addUserToGroupRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, UserName: existingUserNameType },
+  members: { GroupName: instanceProfileNameType, UserName: instanceProfileNameType },
   required: ['GroupName', 'UserName'],
 };
 
 const attachGroupPolicyRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, PolicyArn: arnType },
+  members: { GroupName: instanceProfileNameType, PolicyArn: arnType },
   required: ['GroupName', 'PolicyArn'],
 };
 
@@ -1262,17 +1258,15 @@ const attachRolePolicyRequest: StructureShape = {
   required: ['RoleName', 'PolicyArn'],
 };
 
-const userNameType: Shape = { type: 'string', min: 1, max: 64, pattern: '[\\w+=,.@-]+' };
-
 const attachUserPolicyRequest: StructureShape = {
   type: 'structure',
-  members: { PolicyArn: arnType, UserName: userNameType },
+  members: { PolicyArn: arnType, UserName: roleNameType },
   required: ['UserName', 'PolicyArn'],
 };
 
 const createAccessKeyRequest: StructureShape = {
   type: 'structure',
-  members: { UserName: existingUserNameType },
+  members: { UserName: instanceProfileNameType },
   required: [],
 };
 
@@ -1292,7 +1286,7 @@ const accessKey: StructureShape = {
     CreateDate: dateType,
     SecretAccessKey: accessKeySecretType,
     Status: statusType,
-    UserName: userNameType,
+    UserName: roleNameType,
   },
   required: ['UserName', 'AccessKeyId', 'Status', 'SecretAccessKey'],
 };
@@ -1325,15 +1319,19 @@ const pathType: Shape = {
 
 const createGroupRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, Path: pathType },
+  members: { GroupName: instanceProfileNameType, Path: pathType },
   required: ['GroupName'],
 };
 
-const idType: Shape = { type: 'string', min: 16, max: 128, pattern: '[\\w]+' };
-
 const group: StructureShape = {
   type: 'structure',
-  members: { Arn: arnType, CreateDate: dateType, GroupId: idType, GroupName: groupNameType, Path: pathType },
+  members: {
+    Arn: arnType,
+    CreateDate: dateType,
+    GroupId: accessKeyIdType,
+    GroupName: instanceProfileNameType,
+    Path: pathType,
+  },
   required: ['Path', 'GroupName', 'GroupId', 'Arn', 'CreateDate'],
 };
 
@@ -1417,7 +1415,7 @@ const role: StructureShape = {
     MaxSigninSessionDuration: maxSigninSessionDurationType,
     Path: pathType,
     PermissionsBoundary: attachedPermissionsBoundary,
-    RoleId: idType,
+    RoleId: accessKeyIdType,
     RoleLastUsed: roleLastUsed,
     RoleName: roleNameType,
     SourceRoleTemplate: sourceRoleTemplate,
@@ -1433,7 +1431,7 @@ const instanceProfile: StructureShape = {
   members: {
     Arn: arnType,
     CreateDate: dateType,
-    InstanceProfileId: idType,
+    InstanceProfileId: accessKeyIdType,
     InstanceProfileName: instanceProfileNameType,
     Path: pathType,
     Roles: roleListType,
@@ -1452,11 +1450,9 @@ const clientIDListType: Shape = { type: 'list', member: clientIDType };
 
 const contextProviderSourceKeyType: Shape = { type: 'string', min: 1, max: 128 };
 
-const contextProviderTargetKeyType: Shape = { type: 'string', min: 1, max: 128 };
-
 const contextProviderKeyDefinition: StructureShape = {
   type: 'structure',
-  members: { SourceKey: contextProviderSourceKeyType, TargetKey: contextProviderTargetKeyType },
+  members: { SourceKey: contextProviderSourceKeyType, TargetKey: contextProviderSourceKeyType },
   required: ['SourceKey'],
 };
 
@@ -1481,8 +1477,6 @@ const thumbprintType: Shape = { type: 'string', min: 40, max: 40 };
 
 const thumbprintListType: Shape = { type: 'list', member: thumbprintType };
 
-const openIDConnectProviderUrlType: Shape = { type: 'string', min: 1, max: 255 };
-
 const createOpenIDConnectProviderRequest: StructureShape = {
   type: 'structure',
   members: {
@@ -1491,7 +1485,7 @@ const createOpenIDConnectProviderRequest: StructureShape = {
     IdentityCenterInstanceArn: identityCenterInstanceArnType,
     Tags: tagListType,
     ThumbprintList: thumbprintListType,
-    Url: openIDConnectProviderUrlType,
+    Url: clientIDType,
   },
   required: ['Url'],
 };
@@ -1506,21 +1500,17 @@ const policyDescriptionType: Shape = { type: 'string', max: 1000 };
 
 const policyPathType: Shape = { type: 'string', min: 1, max: 512, pattern: '((/[A-Za-z0-9\\.,\\+@=_-]+)*)/' };
 
-const policyNameType: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\w+=,.@-]+' };
-
 const createPolicyRequest: StructureShape = {
   type: 'structure',
   members: {
     Description: policyDescriptionType,
     Path: policyPathType,
     PolicyDocument: policyDocumentType,
-    PolicyName: policyNameType,
+    PolicyName: instanceProfileNameType,
     Tags: tagListType,
   },
   required: ['PolicyName', 'PolicyDocument'],
 };
-
-const attachmentCountType: Shape = { type: 'integer' };
 
 const policyVersionIdType: Shape = { type: 'string', pattern: 'v[1-9][0-9]*(\\.[A-Za-z0-9-]*)?' };
 
@@ -1530,15 +1520,15 @@ const policy: StructureShape = {
   type: 'structure',
   members: {
     Arn: arnType,
-    AttachmentCount: attachmentCountType,
+    AttachmentCount: integerType,
     CreateDate: dateType,
     DefaultVersionId: policyVersionIdType,
     Description: policyDescriptionType,
     IsAttachable: booleanType,
     Path: policyPathType,
-    PermissionsBoundaryUsageCount: attachmentCountType,
-    PolicyId: idType,
-    PolicyName: policyNameType,
+    PermissionsBoundaryUsageCount: integerType,
+    PolicyId: accessKeyIdType,
+    PolicyName: instanceProfileNameType,
     Tags: tagListType,
     UpdateDate: dateType,
   },
@@ -1587,13 +1577,11 @@ const createRoleRequest: StructureShape = {
 
 const createRoleResponse: StructureShape = { type: 'structure', members: { Role: role }, required: ['Role'] };
 
-const customSuffixType: Shape = { type: 'string', min: 1, max: 64, pattern: '[\\w+=,.@-]+' };
-
 const createServiceLinkedRoleRequest: StructureShape = {
   type: 'structure',
   members: {
-    AWSServiceName: groupNameType,
-    CustomSuffix: customSuffixType,
+    AWSServiceName: instanceProfileNameType,
+    CustomSuffix: roleNameType,
     Description: roleDescriptionType,
   },
   required: ['AWSServiceName'],
@@ -1607,7 +1595,7 @@ const createServiceLinkedRoleResponse: StructureShape = {
 
 const createUserRequest: StructureShape = {
   type: 'structure',
-  members: { Path: pathType, PermissionsBoundary: arnType, Tags: tagListType, UserName: userNameType },
+  members: { Path: pathType, PermissionsBoundary: arnType, Tags: tagListType, UserName: roleNameType },
   required: ['UserName'],
 };
 
@@ -1620,8 +1608,8 @@ const user: StructureShape = {
     Path: pathType,
     PermissionsBoundary: attachedPermissionsBoundary,
     Tags: tagListType,
-    UserId: idType,
-    UserName: userNameType,
+    UserId: accessKeyIdType,
+    UserName: roleNameType,
   },
   required: ['Path', 'UserName', 'UserId', 'Arn', 'CreateDate'],
 };
@@ -1630,21 +1618,19 @@ const createUserResponse: StructureShape = { type: 'structure', members: { User:
 
 const deleteAccessKeyRequest: StructureShape = {
   type: 'structure',
-  members: { AccessKeyId: accessKeyIdType, UserName: existingUserNameType },
+  members: { AccessKeyId: accessKeyIdType, UserName: instanceProfileNameType },
   required: ['AccessKeyId'],
 };
 
-const deleteAccountAliasRequest = createAccountAliasRequest;
-
 const deleteGroupRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType },
+  members: { GroupName: instanceProfileNameType },
   required: ['GroupName'],
 };
 
 const deleteGroupPolicyRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, PolicyName: policyNameType },
+  members: { GroupName: instanceProfileNameType, PolicyName: instanceProfileNameType },
   required: ['GroupName', 'PolicyName'],
 };
 
@@ -1656,7 +1642,7 @@ const deleteInstanceProfileRequest: StructureShape = {
 
 const deleteLoginProfileRequest: StructureShape = {
   type: 'structure',
-  members: { UserName: userNameType },
+  members: { UserName: roleNameType },
   required: [],
 };
 
@@ -1684,15 +1670,11 @@ const deleteRoleRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const deleteRolePermissionsBoundaryRequest = deleteRoleRequest;
-
 const deleteRolePolicyRequest: StructureShape = {
   type: 'structure',
-  members: { PolicyName: policyNameType, RoleName: roleNameType },
+  members: { PolicyName: instanceProfileNameType, RoleName: roleNameType },
   required: ['RoleName', 'PolicyName'],
 };
-
-const deleteServiceLinkedRoleRequest = deleteRoleRequest;
 
 const deletionTaskIdType: Shape = { type: 'string', min: 1, max: 1000 };
 
@@ -1704,36 +1686,28 @@ const deleteServiceLinkedRoleResponse: StructureShape = {
 
 const deleteUserRequest: StructureShape = {
   type: 'structure',
-  members: { UserName: existingUserNameType },
+  members: { UserName: instanceProfileNameType },
   required: ['UserName'],
 };
 
 const deleteUserPermissionsBoundaryRequest: StructureShape = {
   type: 'structure',
-  members: { UserName: userNameType },
+  members: { UserName: roleNameType },
   required: ['UserName'],
 };
 
 const deleteUserPolicyRequest: StructureShape = {
   type: 'structure',
-  members: { PolicyName: policyNameType, UserName: existingUserNameType },
+  members: { PolicyName: instanceProfileNameType, UserName: instanceProfileNameType },
   required: ['UserName', 'PolicyName'],
 };
-
-const detachGroupPolicyRequest = attachGroupPolicyRequest;
-
-const detachRolePolicyRequest = attachRolePolicyRequest;
-
-const detachUserPolicyRequest = attachUserPolicyRequest;
 
 export const reportStateTypeValues = ['STARTED', 'INPROGRESS', 'COMPLETE'] as const;
 const reportStateType: Shape = { type: 'string', enum: reportStateTypeValues };
 
-const reportStateDescriptionType: Shape = { type: 'string' };
-
 const generateCredentialReportResponse: StructureShape = {
   type: 'structure',
-  members: { State: reportStateType, Description: reportStateDescriptionType },
+  members: { State: reportStateType, Description: stringType },
   required: [],
 };
 
@@ -1751,7 +1725,7 @@ const accessKeyLastUsed: StructureShape = {
 
 const getAccessKeyLastUsedResponse: StructureShape = {
   type: 'structure',
-  members: { AccessKeyLastUsed: accessKeyLastUsed, UserName: existingUserNameType },
+  members: { AccessKeyLastUsed: accessKeyLastUsed, UserName: instanceProfileNameType },
   required: [],
 };
 
@@ -1772,7 +1746,7 @@ const getAccountAuthorizationDetailsRequest: StructureShape = {
 
 const attachedPolicy: StructureShape = {
   type: 'structure',
-  members: { PolicyArn: arnType, PolicyName: policyNameType },
+  members: { PolicyArn: arnType, PolicyName: instanceProfileNameType },
   required: [],
 };
 
@@ -1780,7 +1754,7 @@ const attachedPoliciesListType: Shape = { type: 'list', member: attachedPolicy }
 
 const policyDetail: StructureShape = {
   type: 'structure',
-  members: { PolicyDocument: policyDocumentType, PolicyName: policyNameType },
+  members: { PolicyDocument: policyDocumentType, PolicyName: instanceProfileNameType },
   required: [],
 };
 
@@ -1792,8 +1766,8 @@ const groupDetail: StructureShape = {
     Arn: arnType,
     AttachedManagedPolicies: attachedPoliciesListType,
     CreateDate: dateType,
-    GroupId: idType,
-    GroupName: groupNameType,
+    GroupId: accessKeyIdType,
+    GroupName: instanceProfileNameType,
     GroupPolicyList: policyDetailListType,
     Path: pathType,
   },
@@ -1802,23 +1776,21 @@ const groupDetail: StructureShape = {
 
 const groupDetailListType: Shape = { type: 'list', member: groupDetail };
 
-const responseMarkerType: Shape = { type: 'string' };
-
 const policyDocumentVersionListType: Shape = { type: 'list', member: policyVersion };
 
 const managedPolicyDetail: StructureShape = {
   type: 'structure',
   members: {
     Arn: arnType,
-    AttachmentCount: attachmentCountType,
+    AttachmentCount: integerType,
     CreateDate: dateType,
     DefaultVersionId: policyVersionIdType,
     Description: policyDescriptionType,
     IsAttachable: booleanType,
     Path: policyPathType,
-    PermissionsBoundaryUsageCount: attachmentCountType,
-    PolicyId: idType,
-    PolicyName: policyNameType,
+    PermissionsBoundaryUsageCount: integerType,
+    PolicyId: accessKeyIdType,
+    PolicyName: instanceProfileNameType,
     PolicyVersionList: policyDocumentVersionListType,
     UpdateDate: dateType,
   },
@@ -1839,7 +1811,7 @@ const roleDetail: StructureShape = {
     InstanceProfileList: instanceProfileListType,
     Path: pathType,
     PermissionsBoundary: attachedPermissionsBoundary,
-    RoleId: idType,
+    RoleId: accessKeyIdType,
     RoleLastUsed: roleLastUsed,
     RoleName: roleNameType,
     RolePolicyList: policyDetailListType,
@@ -1850,7 +1822,7 @@ const roleDetail: StructureShape = {
 
 const roleDetailListType: Shape = { type: 'list', member: roleDetail };
 
-const groupNameListType: Shape = { type: 'list', member: groupNameType };
+const groupNameListType: Shape = { type: 'list', member: instanceProfileNameType };
 
 const userDetail: StructureShape = {
   type: 'structure',
@@ -1862,8 +1834,8 @@ const userDetail: StructureShape = {
     Path: pathType,
     PermissionsBoundary: attachedPermissionsBoundary,
     Tags: tagListType,
-    UserId: idType,
-    UserName: userNameType,
+    UserId: accessKeyIdType,
+    UserName: roleNameType,
     UserPolicyList: policyDetailListType,
   },
   required: [],
@@ -1876,15 +1848,13 @@ const getAccountAuthorizationDetailsResponse: StructureShape = {
   members: {
     GroupDetailList: groupDetailListType,
     IsTruncated: booleanType,
-    Marker: responseMarkerType,
+    Marker: stringType,
     Policies: managedPolicyDetailListType,
     RoleDetailList: roleDetailListType,
     UserDetailList: userDetailListType,
   },
   required: [],
 };
-
-const booleanObjectType: Shape = { type: 'boolean' };
 
 const maxPasswordAgeType: Shape = { type: 'integer', min: 1, max: 1095 };
 
@@ -1897,7 +1867,7 @@ const passwordPolicy: StructureShape = {
   members: {
     AllowUsersToChangePassword: booleanType,
     ExpirePasswords: booleanType,
-    HardExpiry: booleanObjectType,
+    HardExpiry: booleanType,
     MaxPasswordAge: maxPasswordAgeType,
     MinimumPasswordLength: minimumPasswordLengthType,
     PasswordReusePrevention: passwordReusePreventionType,
@@ -1953,9 +1923,7 @@ export const summaryKeyTypeValues = [
 ] as const;
 const summaryKeyType: Shape = { type: 'string', enum: summaryKeyTypeValues };
 
-const summaryValueType: Shape = { type: 'integer' };
-
-const summaryMapType: Shape = { type: 'map', key: summaryKeyType, value: summaryValueType };
+const summaryMapType: Shape = { type: 'map', key: summaryKeyType, value: integerType };
 
 const getAccountSummaryResponse: StructureShape = {
   type: 'structure',
@@ -2000,7 +1968,7 @@ const getCredentialReportResponse: StructureShape = {
 
 const getGroupRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, Marker: markerType, MaxItems: maxItemsType },
+  members: { GroupName: instanceProfileNameType, Marker: markerType, MaxItems: maxItemsType },
   required: ['GroupName'],
 };
 
@@ -2008,23 +1976,19 @@ const userListType: Shape = { type: 'list', member: user };
 
 const getGroupResponse: StructureShape = {
   type: 'structure',
-  members: { Group: group, IsTruncated: booleanType, Marker: responseMarkerType, Users: userListType },
+  members: { Group: group, IsTruncated: booleanType, Marker: stringType, Users: userListType },
   required: ['Group', 'Users'],
 };
 
-const getGroupPolicyRequest = deleteGroupPolicyRequest;
-
 const getGroupPolicyResponse: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, PolicyDocument: policyDocumentType, PolicyName: policyNameType },
+  members: {
+    GroupName: instanceProfileNameType,
+    PolicyDocument: policyDocumentType,
+    PolicyName: instanceProfileNameType,
+  },
   required: ['GroupName', 'PolicyName', 'PolicyDocument'],
 };
-
-const getInstanceProfileRequest = deleteInstanceProfileRequest;
-
-const getInstanceProfileResponse = createInstanceProfileResponse;
-
-const getLoginProfileRequest = deleteLoginProfileRequest;
 
 const loginProfile: StructureShape = {
   type: 'structure',
@@ -2032,7 +1996,7 @@ const loginProfile: StructureShape = {
     CreateDate: dateType,
     MaxSigninSessionDuration: maxSigninSessionDurationType,
     PasswordResetRequired: booleanType,
-    UserName: userNameType,
+    UserName: roleNameType,
   },
   required: ['UserName', 'CreateDate'],
 };
@@ -2042,8 +2006,6 @@ const getLoginProfileResponse: StructureShape = {
   members: { LoginProfile: loginProfile },
   required: ['LoginProfile'],
 };
-
-const getOpenIDConnectProviderRequest = deleteOpenIDConnectProviderRequest;
 
 const identityStoreArnType: Shape = { type: 'string', min: 62, max: 93 };
 
@@ -2057,37 +2019,23 @@ const getOpenIDConnectProviderResponse: StructureShape = {
     IdentityStoreArn: identityStoreArnType,
     Tags: tagListType,
     ThumbprintList: thumbprintListType,
-    Url: openIDConnectProviderUrlType,
+    Url: clientIDType,
   },
   required: [],
 };
 
-const getPolicyRequest = deletePolicyRequest;
-
-const getPolicyResponse = createPolicyResponse;
-
-const getPolicyVersionRequest = deletePolicyVersionRequest;
-
-const getPolicyVersionResponse = createPolicyVersionResponse;
-
-const getRoleRequest = deleteRoleRequest;
-
-const getRoleResponse = createRoleResponse;
-
-const getRolePolicyRequest = deleteRolePolicyRequest;
-
 const getRolePolicyResponse: StructureShape = {
   type: 'structure',
-  members: { PolicyDocument: policyDocumentType, PolicyName: policyNameType, RoleName: roleNameType },
+  members: {
+    PolicyDocument: policyDocumentType,
+    PolicyName: instanceProfileNameType,
+    RoleName: roleNameType,
+  },
   required: ['RoleName', 'PolicyName', 'PolicyDocument'],
 };
 
-const getServiceLinkedRoleDeletionStatusRequest = deleteServiceLinkedRoleResponse;
-
 export const deletionTaskStatusTypeValues = ['SUCCEEDED', 'IN_PROGRESS', 'FAILED', 'NOT_STARTED'] as const;
 const deletionTaskStatusType: Shape = { type: 'string', enum: deletionTaskStatusTypeValues };
-
-const reasonType: Shape = { type: 'string', max: 1000 };
 
 const regionNameType: Shape = { type: 'string', min: 1, max: 100 };
 
@@ -2103,7 +2051,7 @@ const roleUsageListType: Shape = { type: 'list', member: roleUsageType };
 
 const deletionTaskFailureReasonType: StructureShape = {
   type: 'structure',
-  members: { Reason: reasonType, RoleUsageList: roleUsageListType },
+  members: { Reason: policyDescriptionType, RoleUsageList: roleUsageListType },
   required: [],
 };
 
@@ -2113,27 +2061,27 @@ const getServiceLinkedRoleDeletionStatusResponse: StructureShape = {
   required: ['Status'],
 };
 
-const getUserRequest = createAccessKeyRequest;
-
 const getUserResponse: StructureShape = { type: 'structure', members: { User: user }, required: ['User'] };
-
-const getUserPolicyRequest = deleteUserPolicyRequest;
 
 const getUserPolicyResponse: StructureShape = {
   type: 'structure',
-  members: { PolicyDocument: policyDocumentType, PolicyName: policyNameType, UserName: existingUserNameType },
+  members: {
+    PolicyDocument: policyDocumentType,
+    PolicyName: instanceProfileNameType,
+    UserName: instanceProfileNameType,
+  },
   required: ['UserName', 'PolicyName', 'PolicyDocument'],
 };
 
 const listAccessKeysRequest: StructureShape = {
   type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: existingUserNameType },
+  members: { Marker: markerType, MaxItems: maxItemsType, UserName: instanceProfileNameType },
   required: [],
 };
 
 const accessKeyMetadata: StructureShape = {
   type: 'structure',
-  members: { AccessKeyId: accessKeyIdType, CreateDate: dateType, Status: statusType, UserName: userNameType },
+  members: { AccessKeyId: accessKeyIdType, CreateDate: dateType, Status: statusType, UserName: roleNameType },
   required: [],
 };
 
@@ -2141,11 +2089,7 @@ const accessKeyMetadataListType: Shape = { type: 'list', member: accessKeyMetada
 
 const listAccessKeysResponse: StructureShape = {
   type: 'structure',
-  members: {
-    AccessKeyMetadata: accessKeyMetadataListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
+  members: { AccessKeyMetadata: accessKeyMetadataListType, IsTruncated: booleanType, Marker: stringType },
   required: ['AccessKeyMetadata'],
 };
 
@@ -2159,14 +2103,14 @@ const accountAliasListType: Shape = { type: 'list', member: accountAliasType };
 
 const listAccountAliasesResponse: StructureShape = {
   type: 'structure',
-  members: { AccountAliases: accountAliasListType, IsTruncated: booleanType, Marker: responseMarkerType },
+  members: { AccountAliases: accountAliasListType, IsTruncated: booleanType, Marker: stringType },
   required: ['AccountAliases'],
 };
 
 const listAttachedGroupPoliciesRequest: StructureShape = {
   type: 'structure',
   members: {
-    GroupName: groupNameType,
+    GroupName: instanceProfileNameType,
     Marker: markerType,
     MaxItems: maxItemsType,
     PathPrefix: policyPathType,
@@ -2176,11 +2120,7 @@ const listAttachedGroupPoliciesRequest: StructureShape = {
 
 const listAttachedGroupPoliciesResponse: StructureShape = {
   type: 'structure',
-  members: {
-    AttachedPolicies: attachedPoliciesListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
+  members: { AttachedPolicies: attachedPoliciesListType, IsTruncated: booleanType, Marker: stringType },
   required: [],
 };
 
@@ -2190,15 +2130,11 @@ const listAttachedRolePoliciesRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const listAttachedRolePoliciesResponse = listAttachedGroupPoliciesResponse;
-
 const listAttachedUserPoliciesRequest: StructureShape = {
   type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, PathPrefix: policyPathType, UserName: userNameType },
+  members: { Marker: markerType, MaxItems: maxItemsType, PathPrefix: policyPathType, UserName: roleNameType },
   required: ['UserName'],
 };
-
-const listAttachedUserPoliciesResponse = listAttachedGroupPoliciesResponse;
 
 export const policyUsageTypeValues = ['PermissionsPolicy', 'PermissionsBoundary'] as const;
 const policyUsageType: Shape = { type: 'string', enum: policyUsageTypeValues };
@@ -2218,7 +2154,7 @@ const listEntitiesForPolicyRequest: StructureShape = {
 
 const policyGroup: StructureShape = {
   type: 'structure',
-  members: { GroupId: idType, GroupName: groupNameType },
+  members: { GroupId: accessKeyIdType, GroupName: instanceProfileNameType },
   required: [],
 };
 
@@ -2226,7 +2162,7 @@ const policyGroupListType: Shape = { type: 'list', member: policyGroup };
 
 const policyRole: StructureShape = {
   type: 'structure',
-  members: { RoleId: idType, RoleName: roleNameType },
+  members: { RoleId: accessKeyIdType, RoleName: roleNameType },
   required: [],
 };
 
@@ -2234,7 +2170,7 @@ const policyRoleListType: Shape = { type: 'list', member: policyRole };
 
 const policyUser: StructureShape = {
   type: 'structure',
-  members: { UserId: idType, UserName: userNameType },
+  members: { UserId: accessKeyIdType, UserName: roleNameType },
   required: [],
 };
 
@@ -2244,7 +2180,7 @@ const listEntitiesForPolicyResponse: StructureShape = {
   type: 'structure',
   members: {
     IsTruncated: booleanType,
-    Marker: responseMarkerType,
+    Marker: stringType,
     PolicyGroups: policyGroupListType,
     PolicyRoles: policyRoleListType,
     PolicyUsers: policyUserListType,
@@ -2252,13 +2188,9 @@ const listEntitiesForPolicyResponse: StructureShape = {
   required: [],
 };
 
-const listGroupPoliciesRequest = getGroupRequest;
-
-const policyNameListType: Shape = { type: 'list', member: policyNameType };
-
 const listGroupPoliciesResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, PolicyNames: policyNameListType },
+  members: { IsTruncated: booleanType, Marker: stringType, PolicyNames: groupNameListType },
   required: ['PolicyNames'],
 };
 
@@ -2274,17 +2206,15 @@ const groupListType: Shape = { type: 'list', member: group };
 
 const listGroupsResponse: StructureShape = {
   type: 'structure',
-  members: { Groups: groupListType, IsTruncated: booleanType, Marker: responseMarkerType },
+  members: { Groups: groupListType, IsTruncated: booleanType, Marker: stringType },
   required: ['Groups'],
 };
 
 const listGroupsForUserRequest: StructureShape = {
   type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: existingUserNameType },
+  members: { Marker: markerType, MaxItems: maxItemsType, UserName: instanceProfileNameType },
   required: ['UserName'],
 };
-
-const listGroupsForUserResponse = listGroupsResponse;
 
 const listInstanceProfileTagsRequest: StructureShape = {
   type: 'structure',
@@ -2294,19 +2224,13 @@ const listInstanceProfileTagsRequest: StructureShape = {
 
 const listInstanceProfileTagsResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Tags: tagListType },
+  members: { IsTruncated: booleanType, Marker: stringType, Tags: tagListType },
   required: ['Tags'],
 };
 
-const listInstanceProfilesRequest = listGroupsRequest;
-
 const listInstanceProfilesResponse: StructureShape = {
   type: 'structure',
-  members: {
-    InstanceProfiles: instanceProfileListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
+  members: { InstanceProfiles: instanceProfileListType, IsTruncated: booleanType, Marker: stringType },
   required: ['InstanceProfiles'],
 };
 
@@ -2316,15 +2240,11 @@ const listInstanceProfilesForRoleRequest: StructureShape = {
   required: ['RoleName'],
 };
 
-const listInstanceProfilesForRoleResponse = listInstanceProfilesResponse;
-
-const listMFADevicesRequest = listAccessKeysRequest;
-
 const serialNumberType: Shape = { type: 'string', min: 9, max: 256, pattern: '[\\w+=/:,.@-]+' };
 
 const mfaDevice: StructureShape = {
   type: 'structure',
-  members: { EnableDate: dateType, SerialNumber: serialNumberType, UserName: userNameType },
+  members: { EnableDate: dateType, SerialNumber: serialNumberType, UserName: roleNameType },
   required: ['UserName', 'SerialNumber', 'EnableDate'],
 };
 
@@ -2332,7 +2252,7 @@ const mfaDeviceListType: Shape = { type: 'list', member: mfaDevice };
 
 const listMFADevicesResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, MFADevices: mfaDeviceListType, Marker: responseMarkerType },
+  members: { IsTruncated: booleanType, MFADevices: mfaDeviceListType, Marker: stringType },
   required: ['MFADevices'],
 };
 
@@ -2341,8 +2261,6 @@ const listOpenIDConnectProviderTagsRequest: StructureShape = {
   members: { Marker: markerType, MaxItems: maxItemsType, OpenIDConnectProviderArn: arnType },
   required: ['OpenIDConnectProviderArn'],
 };
-
-const listOpenIDConnectProviderTagsResponse = listInstanceProfileTagsResponse;
 
 const listOpenIDConnectProvidersRequest: StructureShape = { type: 'structure', members: {}, required: [] };
 
@@ -2380,7 +2298,7 @@ const policyListType: Shape = { type: 'list', member: policy };
 
 const listPoliciesResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Policies: policyListType },
+  members: { IsTruncated: booleanType, Marker: stringType, Policies: policyListType },
   required: [],
 };
 
@@ -2390,33 +2308,17 @@ const listPolicyTagsRequest: StructureShape = {
   required: ['PolicyArn'],
 };
 
-const listPolicyTagsResponse = listInstanceProfileTagsResponse;
-
-const listPolicyVersionsRequest = listPolicyTagsRequest;
-
 const listPolicyVersionsResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Versions: policyDocumentVersionListType },
+  members: { IsTruncated: booleanType, Marker: stringType, Versions: policyDocumentVersionListType },
   required: [],
 };
 
-const listRolePoliciesRequest = listInstanceProfilesForRoleRequest;
-
-const listRolePoliciesResponse = listGroupPoliciesResponse;
-
-const listRoleTagsRequest = listInstanceProfilesForRoleRequest;
-
-const listRoleTagsResponse = listInstanceProfileTagsResponse;
-
-const listRolesRequest = listGroupsRequest;
-
 const listRolesResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Roles: roleListType },
+  members: { IsTruncated: booleanType, Marker: stringType, Roles: roleListType },
   required: ['Roles'],
 };
-
-const listSAMLProvidersRequest = listOpenIDConnectProvidersRequest;
 
 const samlProviderListEntry: StructureShape = {
   type: 'structure',
@@ -2439,7 +2341,7 @@ const listSAMLProvidersResponse: StructureShape = {
 
 const listSSHPublicKeysRequest: StructureShape = {
   type: 'structure',
-  members: { Marker: markerType, MaxItems: maxItemsType, UserName: userNameType },
+  members: { Marker: markerType, MaxItems: maxItemsType, UserName: roleNameType },
   required: [],
 };
 
@@ -2451,7 +2353,7 @@ const sshPublicKeyMetadata: StructureShape = {
     SSHPublicKeyId: publicKeyIdType,
     Status: statusType,
     UploadDate: dateType,
-    UserName: userNameType,
+    UserName: roleNameType,
   },
   required: ['UserName', 'SSHPublicKeyId', 'Status', 'UploadDate'],
 };
@@ -2460,13 +2362,9 @@ const sshPublicKeyListType: Shape = { type: 'list', member: sshPublicKeyMetadata
 
 const listSSHPublicKeysResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, SSHPublicKeys: sshPublicKeyListType },
+  members: { IsTruncated: booleanType, Marker: stringType, SSHPublicKeys: sshPublicKeyListType },
   required: [],
 };
-
-const listServerCertificatesRequest = listGroupsRequest;
-
-const serverCertificateNameType: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\w+=,.@-]+' };
 
 const serverCertificateMetadata: StructureShape = {
   type: 'structure',
@@ -2474,8 +2372,8 @@ const serverCertificateMetadata: StructureShape = {
     Arn: arnType,
     Expiration: dateType,
     Path: pathType,
-    ServerCertificateId: idType,
-    ServerCertificateName: serverCertificateNameType,
+    ServerCertificateId: accessKeyIdType,
+    ServerCertificateName: instanceProfileNameType,
     UploadDate: dateType,
   },
   required: ['Path', 'ServerCertificateName', 'ServerCertificateId', 'Arn'],
@@ -2487,31 +2385,25 @@ const listServerCertificatesResponse: StructureShape = {
   type: 'structure',
   members: {
     IsTruncated: booleanType,
-    Marker: responseMarkerType,
+    Marker: stringType,
     ServerCertificateMetadataList: serverCertificateMetadataListType,
   },
   required: ['ServerCertificateMetadataList'],
 };
 
-const allUsers: Shape = { type: 'boolean' };
-
-const serviceName: Shape = { type: 'string' };
-
 const listServiceSpecificCredentialsRequest: StructureShape = {
   type: 'structure',
   members: {
-    AllUsers: allUsers,
+    AllUsers: booleanType,
     Marker: markerType,
     MaxItems: maxItemsType,
-    ServiceName: serviceName,
-    UserName: userNameType,
+    ServiceName: stringType,
+    UserName: roleNameType,
   },
   required: [],
 };
 
 const serviceCredentialAlias: Shape = { type: 'string', min: 0, max: 200, pattern: '[\\w+=,.@-]+' };
-
-const serviceSpecificCredentialId: Shape = { type: 'string', min: 20, max: 128, pattern: '[\\w]+' };
 
 const serviceUserName: Shape = { type: 'string', min: 0, max: 200, pattern: '[\\w+=,.@-]*' };
 
@@ -2521,11 +2413,11 @@ const serviceSpecificCredentialMetadata: StructureShape = {
     CreateDate: dateType,
     ExpirationDate: dateType,
     ServiceCredentialAlias: serviceCredentialAlias,
-    ServiceName: serviceName,
-    ServiceSpecificCredentialId: serviceSpecificCredentialId,
+    ServiceName: stringType,
+    ServiceSpecificCredentialId: publicKeyIdType,
     ServiceUserName: serviceUserName,
     Status: statusType,
-    UserName: userNameType,
+    UserName: roleNameType,
   },
   required: ['UserName', 'Status', 'CreateDate', 'ServiceSpecificCredentialId', 'ServiceName'],
 };
@@ -2536,13 +2428,11 @@ const listServiceSpecificCredentialsResponse: StructureShape = {
   type: 'structure',
   members: {
     IsTruncated: booleanType,
-    Marker: responseMarkerType,
+    Marker: stringType,
     ServiceSpecificCredentials: serviceSpecificCredentialsListType,
   },
   required: [],
 };
-
-const listSigningCertificatesRequest = listAccessKeysRequest;
 
 const certificateBodyType: Shape = {
   type: 'string',
@@ -2560,7 +2450,7 @@ const signingCertificate: StructureShape = {
     CertificateId: certificateIdType,
     Status: statusType,
     UploadDate: dateType,
-    UserName: userNameType,
+    UserName: roleNameType,
   },
   required: ['UserName', 'CertificateId', 'CertificateBody', 'Status'],
 };
@@ -2569,23 +2459,13 @@ const certificateListType: Shape = { type: 'list', member: signingCertificate };
 
 const listSigningCertificatesResponse: StructureShape = {
   type: 'structure',
-  members: { Certificates: certificateListType, IsTruncated: booleanType, Marker: responseMarkerType },
+  members: { Certificates: certificateListType, IsTruncated: booleanType, Marker: stringType },
   required: ['Certificates'],
 };
 
-const listUserPoliciesRequest = listGroupsForUserRequest;
-
-const listUserPoliciesResponse = listGroupPoliciesResponse;
-
-const listUserTagsRequest = listGroupsForUserRequest;
-
-const listUserTagsResponse = listInstanceProfileTagsResponse;
-
-const listUsersRequest = listGroupsRequest;
-
 const listUsersResponse: StructureShape = {
   type: 'structure',
-  members: { IsTruncated: booleanType, Marker: responseMarkerType, Users: userListType },
+  members: { IsTruncated: booleanType, Marker: stringType, Users: userListType },
   required: ['Users'],
 };
 
@@ -2617,15 +2497,9 @@ const virtualMFADeviceListType: Shape = { type: 'list', member: virtualMFADevice
 
 const listVirtualMFADevicesResponse: StructureShape = {
   type: 'structure',
-  members: {
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-    VirtualMFADevices: virtualMFADeviceListType,
-  },
+  members: { IsTruncated: booleanType, Marker: stringType, VirtualMFADevices: virtualMFADeviceListType },
   required: ['VirtualMFADevices'],
 };
-
-const putGroupPolicyRequest = getGroupPolicyResponse;
 
 const putRolePermissionsBoundaryRequest: StructureShape = {
   type: 'structure',
@@ -2633,23 +2507,11 @@ const putRolePermissionsBoundaryRequest: StructureShape = {
   required: ['RoleName', 'PermissionsBoundary'],
 };
 
-const putRolePolicyRequest = getRolePolicyResponse;
-
 const putUserPermissionsBoundaryRequest: StructureShape = {
   type: 'structure',
-  members: { PermissionsBoundary: arnType, UserName: userNameType },
+  members: { PermissionsBoundary: arnType, UserName: roleNameType },
   required: ['UserName', 'PermissionsBoundary'],
 };
-
-const putUserPolicyRequest = getUserPolicyResponse;
-
-const removeClientIDFromOpenIDConnectProviderRequest = addClientIDToOpenIDConnectProviderRequest;
-
-const removeRoleFromInstanceProfileRequest = addRoleToInstanceProfileRequest;
-
-const removeUserFromGroupRequest = addUserToGroupRequest;
-
-const setDefaultPolicyVersionRequest = deletePolicyVersionRequest;
 
 const actionNameType: Shape = { type: 'string', min: 3, max: 128 };
 
@@ -2673,9 +2535,7 @@ export const contextKeyTypeEnumValues = [
 ] as const;
 const contextKeyTypeEnum: Shape = { type: 'string', enum: contextKeyTypeEnumValues };
 
-const contextKeyValueType: Shape = { type: 'string' };
-
-const contextKeyValueListType: Shape = { type: 'list', member: contextKeyValueType };
+const contextKeyValueListType: Shape = { type: 'list', member: stringType };
 
 const contextEntry: StructureShape = {
   type: 'structure',
@@ -2731,17 +2591,11 @@ const evalDecisionDetailsType: Shape = {
   value: policyEvaluationDecisionType,
 };
 
-const columnNumber: Shape = { type: 'integer' };
-
-const lineNumber: Shape = { type: 'integer' };
-
 const position: StructureShape = {
   type: 'structure',
-  members: { Column: columnNumber, Line: lineNumber },
+  members: { Column: integerType, Line: integerType },
   required: [],
 };
-
-const policyIdentifierType: Shape = { type: 'string' };
 
 export const policySourceTypeValues = [
   'user',
@@ -2758,7 +2612,7 @@ const statement: StructureShape = {
   type: 'structure',
   members: {
     EndPosition: position,
-    SourcePolicyId: policyIdentifierType,
+    SourcePolicyId: stringType,
     SourcePolicyType: policySourceType,
     StartPosition: position,
   },
@@ -2814,22 +2668,20 @@ const evaluationResultsListType: Shape = { type: 'list', member: evaluationResul
 
 const simulatePolicyResponse: StructureShape = {
   type: 'structure',
-  members: {
-    EvaluationResults: evaluationResultsListType,
-    IsTruncated: booleanType,
-    Marker: responseMarkerType,
-  },
+  members: { EvaluationResults: evaluationResultsListType, IsTruncated: booleanType, Marker: stringType },
   required: [],
 };
-
-const attachmentName: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\w+=,.@-]+' };
 
 export const attachmentTypeValues = ['user', 'group', 'role'] as const;
 const attachmentType: Shape = { type: 'string', enum: attachmentTypeValues };
 
 const inlinePolicyIdentifierType: StructureShape = {
   type: 'structure',
-  members: { AttachmentName: attachmentName, AttachmentType: attachmentType, PolicyName: policyNameType },
+  members: {
+    AttachmentName: instanceProfileNameType,
+    AttachmentType: attachmentType,
+    PolicyName: instanceProfileNameType,
+  },
   required: ['PolicyName', 'AttachmentType', 'AttachmentName'],
 };
 
@@ -2901,7 +2753,7 @@ const tagRoleRequest: StructureShape = {
 
 const tagUserRequest: StructureShape = {
   type: 'structure',
-  members: { Tags: tagListType, UserName: existingUserNameType },
+  members: { Tags: tagListType, UserName: instanceProfileNameType },
   required: ['UserName', 'Tags'],
 };
 
@@ -2933,13 +2785,13 @@ const untagRoleRequest: StructureShape = {
 
 const untagUserRequest: StructureShape = {
   type: 'structure',
-  members: { TagKeys: tagKeyListType, UserName: existingUserNameType },
+  members: { TagKeys: tagKeyListType, UserName: instanceProfileNameType },
   required: ['UserName', 'TagKeys'],
 };
 
 const updateAccessKeyRequest: StructureShape = {
   type: 'structure',
-  members: { AccessKeyId: accessKeyIdType, Status: statusType, UserName: existingUserNameType },
+  members: { AccessKeyId: accessKeyIdType, Status: statusType, UserName: instanceProfileNameType },
   required: ['AccessKeyId', 'Status'],
 };
 
@@ -2951,7 +2803,7 @@ const updateAssumeRolePolicyRequest: StructureShape = {
 
 const updateGroupRequest: StructureShape = {
   type: 'structure',
-  members: { GroupName: groupNameType, NewGroupName: groupNameType, NewPath: pathType },
+  members: { GroupName: instanceProfileNameType, NewGroupName: instanceProfileNameType, NewPath: pathType },
   required: ['GroupName'],
 };
 
@@ -2967,13 +2819,11 @@ const updateRoleRequest: StructureShape = {
     Description: roleDescriptionType,
     MaxSessionDuration: roleMaxSessionDurationType,
     MaxSigninSessionDuration: maxSigninSessionDurationType,
-    ResetMaxSigninSessionDuration: booleanObjectType,
+    ResetMaxSigninSessionDuration: booleanType,
     RoleName: roleNameType,
   },
   required: ['RoleName'],
 };
-
-const updateRoleResponse = listOpenIDConnectProvidersRequest;
 
 const updateRoleDescriptionRequest: StructureShape = {
   type: 'structure',
@@ -2981,11 +2831,9 @@ const updateRoleDescriptionRequest: StructureShape = {
   required: ['RoleName', 'Description'],
 };
 
-const updateRoleDescriptionResponse = createServiceLinkedRoleResponse;
-
 const updateUserRequest: StructureShape = {
   type: 'structure',
-  members: { NewPath: pathType, NewUserName: userNameType, UserName: existingUserNameType },
+  members: { NewPath: pathType, NewUserName: roleNameType, UserName: instanceProfileNameType },
   required: ['UserName'],
 };
 
@@ -3049,7 +2897,7 @@ export const operations = {
   DeleteAccessKey: op<DeleteAccessKeyRequest, void>('DeleteAccessKey', deleteAccessKeyRequest, null),
   DeleteAccountAlias: op<DeleteAccountAliasRequest, void>(
     'DeleteAccountAlias',
-    deleteAccountAliasRequest,
+    createAccountAliasRequest,
     null,
   ),
   DeleteGroup: op<DeleteGroupRequest, void>('DeleteGroup', deleteGroupRequest, null),
@@ -3078,13 +2926,13 @@ export const operations = {
   DeleteRole: op<DeleteRoleRequest, void>('DeleteRole', deleteRoleRequest, null),
   DeleteRolePermissionsBoundary: op<DeleteRolePermissionsBoundaryRequest, void>(
     'DeleteRolePermissionsBoundary',
-    deleteRolePermissionsBoundaryRequest,
+    deleteRoleRequest,
     null,
   ),
   DeleteRolePolicy: op<DeleteRolePolicyRequest, void>('DeleteRolePolicy', deleteRolePolicyRequest, null),
   DeleteServiceLinkedRole: op<DeleteServiceLinkedRoleRequest, DeleteServiceLinkedRoleResponse>(
     'DeleteServiceLinkedRole',
-    deleteServiceLinkedRoleRequest,
+    deleteRoleRequest,
     deleteServiceLinkedRoleResponse,
   ),
   DeleteUser: op<DeleteUserRequest, void>('DeleteUser', deleteUserRequest, null),
@@ -3094,9 +2942,9 @@ export const operations = {
     null,
   ),
   DeleteUserPolicy: op<DeleteUserPolicyRequest, void>('DeleteUserPolicy', deleteUserPolicyRequest, null),
-  DetachGroupPolicy: op<DetachGroupPolicyRequest, void>('DetachGroupPolicy', detachGroupPolicyRequest, null),
-  DetachRolePolicy: op<DetachRolePolicyRequest, void>('DetachRolePolicy', detachRolePolicyRequest, null),
-  DetachUserPolicy: op<DetachUserPolicyRequest, void>('DetachUserPolicy', detachUserPolicyRequest, null),
+  DetachGroupPolicy: op<DetachGroupPolicyRequest, void>('DetachGroupPolicy', attachGroupPolicyRequest, null),
+  DetachRolePolicy: op<DetachRolePolicyRequest, void>('DetachRolePolicy', attachRolePolicyRequest, null),
+  DetachUserPolicy: op<DetachUserPolicyRequest, void>('DetachUserPolicy', attachUserPolicyRequest, null),
   GenerateCredentialReport: op<object, GenerateCredentialReportResponse>(
     'GenerateCredentialReport',
     { type: 'structure', members: {}, required: [] },
@@ -3146,34 +2994,34 @@ export const operations = {
   GetGroup: op<GetGroupRequest, GetGroupResponse>('GetGroup', getGroupRequest, getGroupResponse),
   GetGroupPolicy: op<GetGroupPolicyRequest, GetGroupPolicyResponse>(
     'GetGroupPolicy',
-    getGroupPolicyRequest,
+    deleteGroupPolicyRequest,
     getGroupPolicyResponse,
   ),
   GetInstanceProfile: op<GetInstanceProfileRequest, GetInstanceProfileResponse>(
     'GetInstanceProfile',
-    getInstanceProfileRequest,
-    getInstanceProfileResponse,
+    deleteInstanceProfileRequest,
+    createInstanceProfileResponse,
   ),
   GetLoginProfile: op<GetLoginProfileRequest, GetLoginProfileResponse>(
     'GetLoginProfile',
-    getLoginProfileRequest,
+    deleteLoginProfileRequest,
     getLoginProfileResponse,
   ),
   GetOpenIDConnectProvider: op<GetOpenIDConnectProviderRequest, GetOpenIDConnectProviderResponse>(
     'GetOpenIDConnectProvider',
-    getOpenIDConnectProviderRequest,
+    deleteOpenIDConnectProviderRequest,
     getOpenIDConnectProviderResponse,
   ),
-  GetPolicy: op<GetPolicyRequest, GetPolicyResponse>('GetPolicy', getPolicyRequest, getPolicyResponse),
+  GetPolicy: op<GetPolicyRequest, GetPolicyResponse>('GetPolicy', deletePolicyRequest, createPolicyResponse),
   GetPolicyVersion: op<GetPolicyVersionRequest, GetPolicyVersionResponse>(
     'GetPolicyVersion',
-    getPolicyVersionRequest,
-    getPolicyVersionResponse,
+    deletePolicyVersionRequest,
+    createPolicyVersionResponse,
   ),
-  GetRole: op<GetRoleRequest, GetRoleResponse>('GetRole', getRoleRequest, getRoleResponse),
+  GetRole: op<GetRoleRequest, GetRoleResponse>('GetRole', deleteRoleRequest, createRoleResponse),
   GetRolePolicy: op<GetRolePolicyRequest, GetRolePolicyResponse>(
     'GetRolePolicy',
-    getRolePolicyRequest,
+    deleteRolePolicyRequest,
     getRolePolicyResponse,
   ),
   GetServiceLinkedRoleDeletionStatus: op<
@@ -3181,13 +3029,13 @@ export const operations = {
     GetServiceLinkedRoleDeletionStatusResponse
   >(
     'GetServiceLinkedRoleDeletionStatus',
-    getServiceLinkedRoleDeletionStatusRequest,
+    deleteServiceLinkedRoleResponse,
     getServiceLinkedRoleDeletionStatusResponse,
   ),
-  GetUser: op<GetUserRequest, GetUserResponse>('GetUser', getUserRequest, getUserResponse),
+  GetUser: op<GetUserRequest, GetUserResponse>('GetUser', createAccessKeyRequest, getUserResponse),
   GetUserPolicy: op<GetUserPolicyRequest, GetUserPolicyResponse>(
     'GetUserPolicy',
-    getUserPolicyRequest,
+    deleteUserPolicyRequest,
     getUserPolicyResponse,
   ),
   ListAccessKeys: op<ListAccessKeysRequest, ListAccessKeysResponse>(
@@ -3208,12 +3056,12 @@ export const operations = {
   ListAttachedRolePolicies: op<ListAttachedRolePoliciesRequest, ListAttachedRolePoliciesResponse>(
     'ListAttachedRolePolicies',
     listAttachedRolePoliciesRequest,
-    listAttachedRolePoliciesResponse,
+    listAttachedGroupPoliciesResponse,
   ),
   ListAttachedUserPolicies: op<ListAttachedUserPoliciesRequest, ListAttachedUserPoliciesResponse>(
     'ListAttachedUserPolicies',
     listAttachedUserPoliciesRequest,
-    listAttachedUserPoliciesResponse,
+    listAttachedGroupPoliciesResponse,
   ),
   ListEntitiesForPolicy: op<ListEntitiesForPolicyRequest, ListEntitiesForPolicyResponse>(
     'ListEntitiesForPolicy',
@@ -3222,14 +3070,14 @@ export const operations = {
   ),
   ListGroupPolicies: op<ListGroupPoliciesRequest, ListGroupPoliciesResponse>(
     'ListGroupPolicies',
-    listGroupPoliciesRequest,
+    getGroupRequest,
     listGroupPoliciesResponse,
   ),
   ListGroups: op<ListGroupsRequest, ListGroupsResponse>('ListGroups', listGroupsRequest, listGroupsResponse),
   ListGroupsForUser: op<ListGroupsForUserRequest, ListGroupsForUserResponse>(
     'ListGroupsForUser',
     listGroupsForUserRequest,
-    listGroupsForUserResponse,
+    listGroupsResponse,
   ),
   ListInstanceProfileTags: op<ListInstanceProfileTagsRequest, ListInstanceProfileTagsResponse>(
     'ListInstanceProfileTags',
@@ -3238,27 +3086,23 @@ export const operations = {
   ),
   ListInstanceProfiles: op<ListInstanceProfilesRequest, ListInstanceProfilesResponse>(
     'ListInstanceProfiles',
-    listInstanceProfilesRequest,
+    listGroupsRequest,
     listInstanceProfilesResponse,
   ),
   ListInstanceProfilesForRole: op<ListInstanceProfilesForRoleRequest, ListInstanceProfilesForRoleResponse>(
     'ListInstanceProfilesForRole',
     listInstanceProfilesForRoleRequest,
-    listInstanceProfilesForRoleResponse,
+    listInstanceProfilesResponse,
   ),
   ListMFADevices: op<ListMFADevicesRequest, ListMFADevicesResponse>(
     'ListMFADevices',
-    listMFADevicesRequest,
+    listAccessKeysRequest,
     listMFADevicesResponse,
   ),
   ListOpenIDConnectProviderTags: op<
     ListOpenIDConnectProviderTagsRequest,
     ListOpenIDConnectProviderTagsResponse
-  >(
-    'ListOpenIDConnectProviderTags',
-    listOpenIDConnectProviderTagsRequest,
-    listOpenIDConnectProviderTagsResponse,
-  ),
+  >('ListOpenIDConnectProviderTags', listOpenIDConnectProviderTagsRequest, listInstanceProfileTagsResponse),
   ListOpenIDConnectProviders: op<ListOpenIDConnectProvidersRequest, ListOpenIDConnectProvidersResponse>(
     'ListOpenIDConnectProviders',
     listOpenIDConnectProvidersRequest,
@@ -3272,27 +3116,27 @@ export const operations = {
   ListPolicyTags: op<ListPolicyTagsRequest, ListPolicyTagsResponse>(
     'ListPolicyTags',
     listPolicyTagsRequest,
-    listPolicyTagsResponse,
+    listInstanceProfileTagsResponse,
   ),
   ListPolicyVersions: op<ListPolicyVersionsRequest, ListPolicyVersionsResponse>(
     'ListPolicyVersions',
-    listPolicyVersionsRequest,
+    listPolicyTagsRequest,
     listPolicyVersionsResponse,
   ),
   ListRolePolicies: op<ListRolePoliciesRequest, ListRolePoliciesResponse>(
     'ListRolePolicies',
-    listRolePoliciesRequest,
-    listRolePoliciesResponse,
+    listInstanceProfilesForRoleRequest,
+    listGroupPoliciesResponse,
   ),
   ListRoleTags: op<ListRoleTagsRequest, ListRoleTagsResponse>(
     'ListRoleTags',
-    listRoleTagsRequest,
-    listRoleTagsResponse,
+    listInstanceProfilesForRoleRequest,
+    listInstanceProfileTagsResponse,
   ),
-  ListRoles: op<ListRolesRequest, ListRolesResponse>('ListRoles', listRolesRequest, listRolesResponse),
+  ListRoles: op<ListRolesRequest, ListRolesResponse>('ListRoles', listGroupsRequest, listRolesResponse),
   ListSAMLProviders: op<ListSAMLProvidersRequest, ListSAMLProvidersResponse>(
     'ListSAMLProviders',
-    listSAMLProvidersRequest,
+    listOpenIDConnectProvidersRequest,
     listSAMLProvidersResponse,
   ),
   ListSSHPublicKeys: op<ListSSHPublicKeysRequest, ListSSHPublicKeysResponse>(
@@ -3302,7 +3146,7 @@ export const operations = {
   ),
   ListServerCertificates: op<ListServerCertificatesRequest, ListServerCertificatesResponse>(
     'ListServerCertificates',
-    listServerCertificatesRequest,
+    listGroupsRequest,
     listServerCertificatesResponse,
   ),
   ListServiceSpecificCredentials: op<
@@ -3315,56 +3159,56 @@ export const operations = {
   ),
   ListSigningCertificates: op<ListSigningCertificatesRequest, ListSigningCertificatesResponse>(
     'ListSigningCertificates',
-    listSigningCertificatesRequest,
+    listAccessKeysRequest,
     listSigningCertificatesResponse,
   ),
   ListUserPolicies: op<ListUserPoliciesRequest, ListUserPoliciesResponse>(
     'ListUserPolicies',
-    listUserPoliciesRequest,
-    listUserPoliciesResponse,
+    listGroupsForUserRequest,
+    listGroupPoliciesResponse,
   ),
   ListUserTags: op<ListUserTagsRequest, ListUserTagsResponse>(
     'ListUserTags',
-    listUserTagsRequest,
-    listUserTagsResponse,
+    listGroupsForUserRequest,
+    listInstanceProfileTagsResponse,
   ),
-  ListUsers: op<ListUsersRequest, ListUsersResponse>('ListUsers', listUsersRequest, listUsersResponse),
+  ListUsers: op<ListUsersRequest, ListUsersResponse>('ListUsers', listGroupsRequest, listUsersResponse),
   ListVirtualMFADevices: op<ListVirtualMFADevicesRequest, ListVirtualMFADevicesResponse>(
     'ListVirtualMFADevices',
     listVirtualMFADevicesRequest,
     listVirtualMFADevicesResponse,
   ),
-  PutGroupPolicy: op<PutGroupPolicyRequest, void>('PutGroupPolicy', putGroupPolicyRequest, null),
+  PutGroupPolicy: op<PutGroupPolicyRequest, void>('PutGroupPolicy', getGroupPolicyResponse, null),
   PutRolePermissionsBoundary: op<PutRolePermissionsBoundaryRequest, void>(
     'PutRolePermissionsBoundary',
     putRolePermissionsBoundaryRequest,
     null,
   ),
-  PutRolePolicy: op<PutRolePolicyRequest, void>('PutRolePolicy', putRolePolicyRequest, null),
+  PutRolePolicy: op<PutRolePolicyRequest, void>('PutRolePolicy', getRolePolicyResponse, null),
   PutUserPermissionsBoundary: op<PutUserPermissionsBoundaryRequest, void>(
     'PutUserPermissionsBoundary',
     putUserPermissionsBoundaryRequest,
     null,
   ),
-  PutUserPolicy: op<PutUserPolicyRequest, void>('PutUserPolicy', putUserPolicyRequest, null),
+  PutUserPolicy: op<PutUserPolicyRequest, void>('PutUserPolicy', getUserPolicyResponse, null),
   RemoveClientIDFromOpenIDConnectProvider: op<RemoveClientIDFromOpenIDConnectProviderRequest, void>(
     'RemoveClientIDFromOpenIDConnectProvider',
-    removeClientIDFromOpenIDConnectProviderRequest,
+    addClientIDToOpenIDConnectProviderRequest,
     null,
   ),
   RemoveRoleFromInstanceProfile: op<RemoveRoleFromInstanceProfileRequest, void>(
     'RemoveRoleFromInstanceProfile',
-    removeRoleFromInstanceProfileRequest,
+    addRoleToInstanceProfileRequest,
     null,
   ),
   RemoveUserFromGroup: op<RemoveUserFromGroupRequest, void>(
     'RemoveUserFromGroup',
-    removeUserFromGroupRequest,
+    addUserToGroupRequest,
     null,
   ),
   SetDefaultPolicyVersion: op<SetDefaultPolicyVersionRequest, void>(
     'SetDefaultPolicyVersion',
-    setDefaultPolicyVersionRequest,
+    deletePolicyVersionRequest,
     null,
   ),
   SimulateCustomPolicy: op<SimulateCustomPolicyRequest, SimulatePolicyResponse>(
@@ -3415,11 +3259,15 @@ export const operations = {
     updateOpenIDConnectProviderThumbprintRequest,
     null,
   ),
-  UpdateRole: op<UpdateRoleRequest, UpdateRoleResponse>('UpdateRole', updateRoleRequest, updateRoleResponse),
+  UpdateRole: op<UpdateRoleRequest, UpdateRoleResponse>(
+    'UpdateRole',
+    updateRoleRequest,
+    listOpenIDConnectProvidersRequest,
+  ),
   UpdateRoleDescription: op<UpdateRoleDescriptionRequest, UpdateRoleDescriptionResponse>(
     'UpdateRoleDescription',
     updateRoleDescriptionRequest,
-    updateRoleDescriptionResponse,
+    createServiceLinkedRoleResponse,
   ),
   UpdateUser: op<UpdateUserRequest, void>('UpdateUser', updateUserRequest, null),
 } as const;

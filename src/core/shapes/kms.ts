@@ -1108,13 +1108,7 @@ const grantOperationList: Shape = { type: 'list', member: grantOperation };
 
 const encryptionContextKey: Shape = { type: 'string' };
 
-const encryptionContextValue: Shape = { type: 'string' };
-
-const encryptionContextType: Shape = {
-  type: 'map',
-  key: encryptionContextKey,
-  value: encryptionContextValue,
-};
+const encryptionContextType: Shape = { type: 'map', key: encryptionContextKey, value: encryptionContextKey };
 
 const grantConstraintSourceArnType: Shape = {
   type: 'string',
@@ -1137,8 +1131,6 @@ const grantTokenType: Shape = { type: 'string', min: 1, max: 8192, sensitive: tr
 
 const grantTokenList: Shape = { type: 'list', member: grantTokenType, min: 0, max: 10 };
 
-const grantNameType: Shape = { type: 'string', min: 1, max: 256, pattern: '^[a-zA-Z0-9:/_-]+$' };
-
 const nullableBooleanType: Shape = { type: 'boolean' };
 
 const servicePrincipalType: Shape = {
@@ -1157,7 +1149,7 @@ const createGrantRequest: StructureShape = {
     Operations: grantOperationList,
     Constraints: grantConstraints,
     GrantTokens: grantTokenList,
-    Name: grantNameType,
+    Name: aliasNameType,
     DryRun: nullableBooleanType,
     GranteeServicePrincipal: servicePrincipalType,
     RetiringServicePrincipal: servicePrincipalType,
@@ -1235,15 +1227,11 @@ export const keySpecValues = [
 ] as const;
 const keySpec: Shape = { type: 'string', enum: keySpecValues };
 
-const booleanType: Shape = { type: 'boolean' };
-
-const tagKeyType: Shape = { type: 'string', min: 1, max: 128 };
-
 const tagValueType: Shape = { type: 'string', min: 0, max: 256 };
 
 const tag: StructureShape = {
   type: 'structure',
-  members: { TagKey: tagKeyType, TagValue: tagValueType },
+  members: { TagKey: grantIdType, TagValue: tagValueType },
   required: ['TagKey', 'TagValue'],
 };
 
@@ -1261,15 +1249,13 @@ const createKeyRequest: StructureShape = {
     KeySpec: keySpec,
     Origin: originType,
     CustomKeyStoreId: customKeyStoreIdType,
-    BypassPolicyLockoutSafetyCheck: booleanType,
+    BypassPolicyLockoutSafetyCheck: nullableBooleanType,
     Tags: tagList,
     MultiRegion: nullableBooleanType,
     XksKeyId: xksKeyIdType,
   },
   required: [],
 };
-
-const awsAccountIdType: Shape = { type: 'string' };
 
 const arnType: Shape = { type: 'string', min: 20, max: 2048 };
 
@@ -1378,11 +1364,11 @@ const backingKeyIdType: Shape = { type: 'string', min: 64, max: 64, pattern: '^[
 const keyMetadata: StructureShape = {
   type: 'structure',
   members: {
-    AWSAccountId: awsAccountIdType,
+    AWSAccountId: encryptionContextKey,
     KeyId: keyIdType,
     Arn: arnType,
     CreationDate: dateType,
-    Enabled: booleanType,
+    Enabled: nullableBooleanType,
     Description: descriptionType,
     KeyUsage: keyUsageType,
     KeyState: keyState,
@@ -1490,10 +1476,6 @@ const deleteAliasRequest: StructureShape = {
   members: { AliasName: aliasNameType },
   required: ['AliasName'],
 };
-
-const deleteCustomKeyStoreRequest = connectCustomKeyStoreRequest;
-
-const deleteCustomKeyStoreResponse = connectCustomKeyStoreResponse;
 
 const deleteImportedKeyMaterialRequest: StructureShape = {
   type: 'structure',
@@ -1615,7 +1597,7 @@ const customKeyStoresList: Shape = { type: 'list', member: customKeyStoresListEn
 
 const describeCustomKeyStoresResponse: StructureShape = {
   type: 'structure',
-  members: { CustomKeyStores: customKeyStoresList, NextMarker: markerType, Truncated: booleanType },
+  members: { CustomKeyStores: customKeyStoresList, NextMarker: markerType, Truncated: nullableBooleanType },
   required: [],
 };
 
@@ -1624,18 +1606,6 @@ const describeKeyRequest: StructureShape = {
   members: { KeyId: keyIdType, GrantTokens: grantTokenList },
   required: ['KeyId'],
 };
-
-const describeKeyResponse = createKeyResponse;
-
-const disableKeyRequest = cancelKeyDeletionRequest;
-
-const disableKeyRotationRequest = cancelKeyDeletionRequest;
-
-const disconnectCustomKeyStoreRequest = connectCustomKeyStoreRequest;
-
-const disconnectCustomKeyStoreResponse = connectCustomKeyStoreResponse;
-
-const enableKeyRequest = cancelKeyDeletionRequest;
 
 const rotationPeriodInDaysType: Shape = { type: 'integer', min: 90, max: 2560 };
 
@@ -1866,8 +1836,6 @@ const generateRandomResponse: StructureShape = {
   required: [],
 };
 
-const getKeyLastUsageRequest = cancelKeyDeletionRequest;
-
 export const keyLastUsageTrackingOperationValues = [
   'Decrypt',
   'DeriveSharedSecret',
@@ -1886,17 +1854,13 @@ export const keyLastUsageTrackingOperationValues = [
 ] as const;
 const keyLastUsageTrackingOperation: Shape = { type: 'string', enum: keyLastUsageTrackingOperationValues };
 
-const cloudTrailEventIdType: Shape = { type: 'string' };
-
-const kmsRequestIdType: Shape = { type: 'string' };
-
 const keyLastUsageData: StructureShape = {
   type: 'structure',
   members: {
     Operation: keyLastUsageTrackingOperation,
     Timestamp: dateType,
-    CloudTrailEventId: cloudTrailEventIdType,
-    KmsRequestId: kmsRequestIdType,
+    CloudTrailEventId: encryptionContextKey,
+    KmsRequestId: encryptionContextKey,
   },
   required: [],
 };
@@ -1926,12 +1890,10 @@ const getKeyPolicyResponse: StructureShape = {
   required: [],
 };
 
-const getKeyRotationStatusRequest = cancelKeyDeletionRequest;
-
 const getKeyRotationStatusResponse: StructureShape = {
   type: 'structure',
   members: {
-    KeyRotationEnabled: booleanType,
+    KeyRotationEnabled: nullableBooleanType,
     KeyId: keyIdType,
     RotationPeriodInDays: rotationPeriodInDaysType,
     NextRotationDate: dateType,
@@ -1969,8 +1931,6 @@ const getParametersForImportResponse: StructureShape = {
   },
   required: [],
 };
-
-const getPublicKeyRequest = describeKeyRequest;
 
 const getPublicKeyResponse: StructureShape = {
   type: 'structure',
@@ -2043,7 +2003,12 @@ const itemCount: Shape = { type: 'integer' };
 
 const listAliasesResponse: StructureShape = {
   type: 'structure',
-  members: { Aliases: aliasList, NextMarker: markerType, Truncated: booleanType, AliasCount: itemCount },
+  members: {
+    Aliases: aliasList,
+    NextMarker: markerType,
+    Truncated: nullableBooleanType,
+    AliasCount: itemCount,
+  },
   required: [],
 };
 
@@ -2065,7 +2030,7 @@ const grantListEntry: StructureShape = {
   members: {
     KeyId: keyIdType,
     GrantId: grantIdType,
-    Name: grantNameType,
+    Name: aliasNameType,
     CreationDate: dateType,
     GranteePrincipal: principalIdType,
     RetiringPrincipal: principalIdType,
@@ -2082,7 +2047,12 @@ const grantList: Shape = { type: 'list', member: grantListEntry };
 
 const listGrantsResponse: StructureShape = {
   type: 'structure',
-  members: { Grants: grantList, NextMarker: markerType, Truncated: booleanType, GrantCount: itemCount },
+  members: {
+    Grants: grantList,
+    NextMarker: markerType,
+    Truncated: nullableBooleanType,
+    GrantCount: itemCount,
+  },
   required: [],
 };
 
@@ -2096,7 +2066,7 @@ const policyNameList: Shape = { type: 'list', member: policyNameType };
 
 const listKeyPoliciesResponse: StructureShape = {
   type: 'structure',
-  members: { PolicyNames: policyNameList, NextMarker: markerType, Truncated: booleanType },
+  members: { PolicyNames: policyNameList, NextMarker: markerType, Truncated: nullableBooleanType },
   required: [],
 };
 
@@ -2143,7 +2113,7 @@ const rotationsList: Shape = { type: 'list', member: rotationsListEntry };
 
 const listKeyRotationsResponse: StructureShape = {
   type: 'structure',
-  members: { Rotations: rotationsList, NextMarker: markerType, Truncated: booleanType },
+  members: { Rotations: rotationsList, NextMarker: markerType, Truncated: nullableBooleanType },
   required: [],
 };
 
@@ -2168,15 +2138,13 @@ const keyList: Shape = { type: 'list', member: keyListEntry };
 
 const listKeysResponse: StructureShape = {
   type: 'structure',
-  members: { Keys: keyList, NextMarker: markerType, Truncated: booleanType },
+  members: { Keys: keyList, NextMarker: markerType, Truncated: nullableBooleanType },
   required: [],
 };
 
-const listResourceTagsRequest = listKeyPoliciesRequest;
-
 const listResourceTagsResponse: StructureShape = {
   type: 'structure',
-  members: { Tags: tagList, NextMarker: markerType, Truncated: booleanType },
+  members: { Tags: tagList, NextMarker: markerType, Truncated: nullableBooleanType },
   required: [],
 };
 
@@ -2197,7 +2165,7 @@ const putKeyPolicyRequest: StructureShape = {
     KeyId: keyIdType,
     PolicyName: policyNameType,
     Policy: policyType,
-    BypassPolicyLockoutSafetyCheck: booleanType,
+    BypassPolicyLockoutSafetyCheck: nullableBooleanType,
   },
   required: ['KeyId', 'Policy'],
 };
@@ -2239,7 +2207,7 @@ const replicateKeyRequest: StructureShape = {
     KeyId: keyIdType,
     ReplicaRegion: regionType,
     Policy: policyType,
-    BypassPolicyLockoutSafetyCheck: booleanType,
+    BypassPolicyLockoutSafetyCheck: nullableBooleanType,
     Description: descriptionType,
     Tags: tagList,
   },
@@ -2268,10 +2236,6 @@ const revokeGrantRequest: StructureShape = {
   members: { KeyId: keyIdType, GrantId: grantIdType, DryRun: nullableBooleanType },
   required: ['KeyId', 'GrantId'],
 };
-
-const rotateKeyOnDemandRequest = cancelKeyDeletionRequest;
-
-const rotateKeyOnDemandResponse = cancelKeyDeletionResponse;
 
 const scheduleKeyDeletionRequest: StructureShape = {
   type: 'structure',
@@ -2318,15 +2282,13 @@ const tagResourceRequest: StructureShape = {
   required: ['KeyId', 'Tags'],
 };
 
-const tagKeyList: Shape = { type: 'list', member: tagKeyType };
+const tagKeyList: Shape = { type: 'list', member: grantIdType };
 
 const untagResourceRequest: StructureShape = {
   type: 'structure',
   members: { KeyId: keyIdType, TagKeys: tagKeyList },
   required: ['KeyId', 'TagKeys'],
 };
-
-const updateAliasRequest = createAliasRequest;
 
 const updateCustomKeyStoreRequest: StructureShape = {
   type: 'structure',
@@ -2344,8 +2306,6 @@ const updateCustomKeyStoreRequest: StructureShape = {
   },
   required: ['CustomKeyStoreId'],
 };
-
-const updateCustomKeyStoreResponse = connectCustomKeyStoreResponse;
 
 const updateKeyDescriptionRequest: StructureShape = {
   type: 'structure',
@@ -2377,7 +2337,7 @@ const verifyResponse: StructureShape = {
   type: 'structure',
   members: {
     KeyId: keyIdType,
-    SignatureValid: booleanType,
+    SignatureValid: nullableBooleanType,
     SigningAlgorithm: signingAlgorithmSpec,
     KeyOrigin: originType,
   },
@@ -2399,7 +2359,7 @@ const verifyMacRequest: StructureShape = {
 
 const verifyMacResponse: StructureShape = {
   type: 'structure',
-  members: { KeyId: keyIdType, MacValid: booleanType, MacAlgorithm: macAlgorithmSpec },
+  members: { KeyId: keyIdType, MacValid: nullableBooleanType, MacAlgorithm: macAlgorithmSpec },
   required: [],
 };
 
@@ -2435,8 +2395,8 @@ export const operations = {
   DeleteAlias: op<DeleteAliasRequest, void>('DeleteAlias', deleteAliasRequest, null),
   DeleteCustomKeyStore: op<DeleteCustomKeyStoreRequest, DeleteCustomKeyStoreResponse>(
     'DeleteCustomKeyStore',
-    deleteCustomKeyStoreRequest,
-    deleteCustomKeyStoreResponse,
+    connectCustomKeyStoreRequest,
+    connectCustomKeyStoreResponse,
   ),
   DeleteImportedKeyMaterial: op<DeleteImportedKeyMaterialRequest, DeleteImportedKeyMaterialResponse>(
     'DeleteImportedKeyMaterial',
@@ -2456,20 +2416,20 @@ export const operations = {
   DescribeKey: op<DescribeKeyRequest, DescribeKeyResponse>(
     'DescribeKey',
     describeKeyRequest,
-    describeKeyResponse,
+    createKeyResponse,
   ),
-  DisableKey: op<DisableKeyRequest, void>('DisableKey', disableKeyRequest, null),
+  DisableKey: op<DisableKeyRequest, void>('DisableKey', cancelKeyDeletionRequest, null),
   DisableKeyRotation: op<DisableKeyRotationRequest, void>(
     'DisableKeyRotation',
-    disableKeyRotationRequest,
+    cancelKeyDeletionRequest,
     null,
   ),
   DisconnectCustomKeyStore: op<DisconnectCustomKeyStoreRequest, DisconnectCustomKeyStoreResponse>(
     'DisconnectCustomKeyStore',
-    disconnectCustomKeyStoreRequest,
-    disconnectCustomKeyStoreResponse,
+    connectCustomKeyStoreRequest,
+    connectCustomKeyStoreResponse,
   ),
-  EnableKey: op<EnableKeyRequest, void>('EnableKey', enableKeyRequest, null),
+  EnableKey: op<EnableKeyRequest, void>('EnableKey', cancelKeyDeletionRequest, null),
   EnableKeyRotation: op<EnableKeyRotationRequest, void>('EnableKeyRotation', enableKeyRotationRequest, null),
   Encapsulate: op<EncapsulateRequest, EncapsulateResponse>(
     'Encapsulate',
@@ -2515,7 +2475,7 @@ export const operations = {
   ),
   GetKeyLastUsage: op<GetKeyLastUsageRequest, GetKeyLastUsageResponse>(
     'GetKeyLastUsage',
-    getKeyLastUsageRequest,
+    cancelKeyDeletionRequest,
     getKeyLastUsageResponse,
   ),
   GetKeyPolicy: op<GetKeyPolicyRequest, GetKeyPolicyResponse>(
@@ -2525,7 +2485,7 @@ export const operations = {
   ),
   GetKeyRotationStatus: op<GetKeyRotationStatusRequest, GetKeyRotationStatusResponse>(
     'GetKeyRotationStatus',
-    getKeyRotationStatusRequest,
+    cancelKeyDeletionRequest,
     getKeyRotationStatusResponse,
   ),
   GetParametersForImport: op<GetParametersForImportRequest, GetParametersForImportResponse>(
@@ -2535,7 +2495,7 @@ export const operations = {
   ),
   GetPublicKey: op<GetPublicKeyRequest, GetPublicKeyResponse>(
     'GetPublicKey',
-    getPublicKeyRequest,
+    describeKeyRequest,
     getPublicKeyResponse,
   ),
   ImportKeyMaterial: op<ImportKeyMaterialRequest, ImportKeyMaterialResponse>(
@@ -2562,7 +2522,7 @@ export const operations = {
   ListKeys: op<ListKeysRequest, ListKeysResponse>('ListKeys', listKeysRequest, listKeysResponse),
   ListResourceTags: op<ListResourceTagsRequest, ListResourceTagsResponse>(
     'ListResourceTags',
-    listResourceTagsRequest,
+    listKeyPoliciesRequest,
     listResourceTagsResponse,
   ),
   ListRetirableGrants: op<ListRetirableGrantsRequest, ListGrantsResponse>(
@@ -2581,8 +2541,8 @@ export const operations = {
   RevokeGrant: op<RevokeGrantRequest, void>('RevokeGrant', revokeGrantRequest, null),
   RotateKeyOnDemand: op<RotateKeyOnDemandRequest, RotateKeyOnDemandResponse>(
     'RotateKeyOnDemand',
-    rotateKeyOnDemandRequest,
-    rotateKeyOnDemandResponse,
+    cancelKeyDeletionRequest,
+    cancelKeyDeletionResponse,
   ),
   ScheduleKeyDeletion: op<ScheduleKeyDeletionRequest, ScheduleKeyDeletionResponse>(
     'ScheduleKeyDeletion',
@@ -2592,11 +2552,11 @@ export const operations = {
   Sign: op<SignRequest, SignResponse>('Sign', signRequest, signResponse),
   TagResource: op<TagResourceRequest, void>('TagResource', tagResourceRequest, null),
   UntagResource: op<UntagResourceRequest, void>('UntagResource', untagResourceRequest, null),
-  UpdateAlias: op<UpdateAliasRequest, void>('UpdateAlias', updateAliasRequest, null),
+  UpdateAlias: op<UpdateAliasRequest, void>('UpdateAlias', createAliasRequest, null),
   UpdateCustomKeyStore: op<UpdateCustomKeyStoreRequest, UpdateCustomKeyStoreResponse>(
     'UpdateCustomKeyStore',
     updateCustomKeyStoreRequest,
-    updateCustomKeyStoreResponse,
+    connectCustomKeyStoreResponse,
   ),
   UpdateKeyDescription: op<UpdateKeyDescriptionRequest, void>(
     'UpdateKeyDescription',

@@ -94,8 +94,6 @@ export type UntagResourcesOutput = TagResourcesOutput;
 
 const excludeCompliantResources: Shape = { type: 'boolean' };
 
-const includeComplianceDetails: Shape = { type: 'boolean' };
-
 const paginationToken: Shape = { type: 'string', min: 0, max: 2048, pattern: '[\\s\\S]*' };
 
 const resourceARN: Shape = { type: 'string', min: 1, max: 1011, pattern: '[\\s\\S]*' };
@@ -110,9 +108,7 @@ const resourcesPerPage: Shape = { type: 'integer' };
 
 const tagKey: Shape = { type: 'string', min: 1, max: 128, pattern: '[\\s\\S]*' };
 
-const tagValue: Shape = { type: 'string', min: 0, max: 256, pattern: '[\\s\\S]*' };
-
-const tagValueList: Shape = { type: 'list', member: tagValue, min: 0, max: 20 };
+const tagValueList: Shape = { type: 'list', member: amazonResourceType, min: 0, max: 20 };
 
 const tagFilter: StructureShape = {
   type: 'structure',
@@ -122,31 +118,27 @@ const tagFilter: StructureShape = {
 
 const tagFilterList: Shape = { type: 'list', member: tagFilter, min: 0, max: 50 };
 
-const tagsPerPage: Shape = { type: 'integer' };
-
 const getResourcesInput: StructureShape = {
   type: 'structure',
   members: {
     ExcludeCompliantResources: excludeCompliantResources,
-    IncludeComplianceDetails: includeComplianceDetails,
+    IncludeComplianceDetails: excludeCompliantResources,
     PaginationToken: paginationToken,
     ResourceARNList: resourceARNListForGet,
     ResourceTypeFilters: resourceTypeFilterList,
     ResourcesPerPage: resourcesPerPage,
     TagFilters: tagFilterList,
-    TagsPerPage: tagsPerPage,
+    TagsPerPage: resourcesPerPage,
   },
   required: [],
 };
-
-const complianceStatus: Shape = { type: 'boolean' };
 
 const tagKeyList: Shape = { type: 'list', member: tagKey };
 
 const complianceDetails: StructureShape = {
   type: 'structure',
   members: {
-    ComplianceStatus: complianceStatus,
+    ComplianceStatus: excludeCompliantResources,
     KeysWithNoncompliantValues: tagKeyList,
     MissingTagKeys: tagKeyList,
     NoncompliantKeys: tagKeyList,
@@ -156,7 +148,7 @@ const complianceDetails: StructureShape = {
 
 const tag: StructureShape = {
   type: 'structure',
-  members: { Key: tagKey, Value: tagValue },
+  members: { Key: tagKey, Value: amazonResourceType },
   required: ['Key', 'Value'],
 };
 
@@ -194,17 +186,15 @@ const getTagValuesInput: StructureShape = {
   required: ['Key'],
 };
 
-const tagValuesOutputList: Shape = { type: 'list', member: tagValue };
-
 const getTagValuesOutput: StructureShape = {
   type: 'structure',
-  members: { PaginationToken: paginationToken, TagValues: tagValuesOutputList },
+  members: { PaginationToken: paginationToken, TagValues: resourceTypeFilterList },
   required: [],
 };
 
 const resourceARNListForTagUntag: Shape = { type: 'list', member: resourceARN, min: 1, max: 20 };
 
-const tagMap: Shape = { type: 'map', key: tagKey, value: tagValue, min: 1, max: 50 };
+const tagMap: Shape = { type: 'map', key: tagKey, value: amazonResourceType, min: 1, max: 50 };
 
 const tagResourcesInput: StructureShape = {
   type: 'structure',
@@ -214,13 +204,9 @@ const tagResourcesInput: StructureShape = {
 
 const errorCode: Shape = { type: 'string' };
 
-const errorMessage: Shape = { type: 'string' };
-
-const statusCode: Shape = { type: 'integer' };
-
 const failureInfo: StructureShape = {
   type: 'structure',
-  members: { ErrorCode: errorCode, ErrorMessage: errorMessage, StatusCode: statusCode },
+  members: { ErrorCode: errorCode, ErrorMessage: errorCode, StatusCode: resourcesPerPage },
   required: [],
 };
 
@@ -239,8 +225,6 @@ const untagResourcesInput: StructureShape = {
   members: { ResourceARNList: resourceARNListForTagUntag, TagKeys: tagKeyListForUntag },
   required: ['ResourceARNList', 'TagKeys'],
 };
-
-const untagResourcesOutput = tagResourcesOutput;
 
 export const operations = {
   GetResources: op<GetResourcesInput, GetResourcesOutput>(
@@ -262,6 +246,6 @@ export const operations = {
   UntagResources: op<UntagResourcesInput, UntagResourcesOutput>(
     'UntagResources',
     untagResourcesInput,
-    untagResourcesOutput,
+    tagResourcesOutput,
   ),
 } as const;

@@ -396,18 +396,14 @@ const credentials: StructureShape = {
 
 const nonNegativeIntegerType: Shape = { type: 'integer', min: 0 };
 
-const sessionTokenSizeType: Shape = { type: 'integer', min: 0 };
-
-const sessionTokenUtilizationType: Shape = { type: 'integer', min: 0 };
-
 const assumeRoleResponse: StructureShape = {
   type: 'structure',
   members: {
     AssumedRoleUser: assumedRoleUser,
     Credentials: credentials,
     PackedPolicySize: nonNegativeIntegerType,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
     SourceIdentity: sourceIdentityType,
   },
   required: [],
@@ -436,40 +432,22 @@ const assumeRoleWithSAMLRequest: StructureShape = {
   required: ['RoleArn', 'PrincipalArn', 'SAMLAssertion'],
 };
 
-const audience: Shape = { type: 'string' };
-
-const issuer: Shape = { type: 'string' };
-
-const nameQualifier: Shape = { type: 'string' };
-
-const subject: Shape = { type: 'string' };
-
-const subjectType: Shape = { type: 'string' };
-
-const originIdentityIssuerType: Shape = { type: 'string', sensitive: true };
-
-const originIdentitySubjectType: Shape = { type: 'string', sensitive: true };
-
-const originIdentitySubjectTypeType: Shape = { type: 'string', sensitive: true };
-
 const originIdentity: StructureShape = {
   type: 'structure',
   members: {
     FederatedProviderArn: arnType,
-    Issuer: originIdentityIssuerType,
-    Subject: originIdentitySubjectType,
-    SubjectType: originIdentitySubjectTypeType,
+    Issuer: accessKeySecretType,
+    Subject: accessKeySecretType,
+    SubjectType: accessKeySecretType,
   },
   required: [],
 };
-
-const transactionContextKeyType: Shape = { type: 'string' };
 
 const transactionContextValueType: Shape = { type: 'string', max: 128, sensitive: true };
 
 const transactionContextIdentityProviderMapType: Shape = {
   type: 'map',
-  key: transactionContextKeyType,
+  key: tokenType,
   value: transactionContextValueType,
 };
 
@@ -490,16 +468,16 @@ const assumeRoleWithSAMLResponse: StructureShape = {
   type: 'structure',
   members: {
     AssumedRoleUser: assumedRoleUser,
-    Audience: audience,
+    Audience: tokenType,
     Credentials: credentials,
-    Issuer: issuer,
-    NameQualifier: nameQualifier,
+    Issuer: tokenType,
+    NameQualifier: tokenType,
     PackedPolicySize: nonNegativeIntegerType,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
     SourceIdentity: sourceIdentityType,
-    Subject: subject,
-    SubjectType: subjectType,
+    Subject: tokenType,
+    SubjectType: tokenType,
     TrustedIdentityPropagationContext: trustedIdentityPropagationContext,
   },
   required: [],
@@ -530,12 +508,12 @@ const assumeRoleWithWebIdentityResponse: StructureShape = {
   type: 'structure',
   members: {
     AssumedRoleUser: assumedRoleUser,
-    Audience: audience,
+    Audience: tokenType,
     Credentials: credentials,
     PackedPolicySize: nonNegativeIntegerType,
-    Provider: issuer,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    Provider: tokenType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
     SourceIdentity: sourceIdentityType,
     SubjectFromWebIdentityToken: webIdentitySubjectType,
     TrustedIdentityPropagationContext: trustedIdentityPropagationContext,
@@ -562,8 +540,8 @@ const assumeRootResponse: StructureShape = {
   type: 'structure',
   members: {
     Credentials: credentials,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
     SourceIdentity: sourceIdentityType,
   },
   required: [],
@@ -577,11 +555,9 @@ const decodeAuthorizationMessageRequest: StructureShape = {
   required: ['EncodedMessage'],
 };
 
-const decodedMessageType: Shape = { type: 'string' };
-
 const decodeAuthorizationMessageResponse: StructureShape = {
   type: 'structure',
-  members: { DecodedMessage: decodedMessageType },
+  members: { DecodedMessage: tokenType },
   required: [],
 };
 
@@ -591,21 +567,17 @@ const getAccessKeyInfoRequest: StructureShape = {
   required: ['AccessKeyId'],
 };
 
-const accountType: Shape = { type: 'string' };
-
 const getAccessKeyInfoResponse: StructureShape = {
   type: 'structure',
-  members: { Account: accountType },
+  members: { Account: tokenType },
   required: [],
 };
 
 const getCallerIdentityRequest: StructureShape = { type: 'structure', members: {}, required: [] };
 
-const userIdType: Shape = { type: 'string' };
-
 const getCallerIdentityResponse: StructureShape = {
   type: 'structure',
-  members: { Account: accountType, Arn: arnType, UserId: userIdType },
+  members: { Account: tokenType, Arn: arnType, UserId: tokenType },
   required: [],
 };
 
@@ -627,27 +599,21 @@ const getCertificateRequest: StructureShape = {
   required: ['CertificateSigningRequest'],
 };
 
-const certificateBodyType: Shape = { type: 'string' };
-
-const workloadIdentitySubjectType: Shape = { type: 'string' };
-
 const getCertificateResponse: StructureShape = {
   type: 'structure',
   members: {
-    Certificate: certificateBodyType,
-    CertificateChain: certificateBodyType,
+    Certificate: tokenType,
+    CertificateChain: tokenType,
     NotAfter: dateType,
     NotBefore: dateType,
-    Subject: workloadIdentitySubjectType,
+    Subject: tokenType,
   },
   required: [],
 };
 
-const tradeInTokenType: Shape = { type: 'string', sensitive: true };
-
 const getDelegatedAccessTokenRequest: StructureShape = {
   type: 'structure',
-  members: { TradeInToken: tradeInTokenType },
+  members: { TradeInToken: accessKeySecretType },
   required: ['TradeInToken'],
 };
 
@@ -688,8 +654,8 @@ const getFederationTokenResponse: StructureShape = {
     Credentials: credentials,
     FederatedUser: federatedUser,
     PackedPolicySize: nonNegativeIntegerType,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
   },
   required: [],
 };
@@ -714,13 +680,9 @@ const getScopedCredentialsRequest: StructureShape = {
   required: [],
 };
 
-const scopedPoliciesCountType: Shape = { type: 'integer', min: 0 };
-
-const scopedSessionIdType: Shape = { type: 'string', min: 2, max: 193, pattern: '[\\w+=,.@:-]*' };
-
 const scopedSession: StructureShape = {
   type: 'structure',
-  members: { Arn: arnType, ScopedSessionId: scopedSessionIdType },
+  members: { Arn: arnType, ScopedSessionId: assumedRoleIdType },
   required: ['ScopedSessionId', 'Arn'],
 };
 
@@ -728,10 +690,10 @@ const getScopedCredentialsResponse: StructureShape = {
   type: 'structure',
   members: {
     Credentials: credentials,
-    ScopedPoliciesCount: scopedPoliciesCountType,
+    ScopedPoliciesCount: nonNegativeIntegerType,
     SessionInfo: scopedSession,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
     SourceIdentity: sourceIdentityType,
   },
   required: [],
@@ -752,8 +714,8 @@ const getSessionTokenResponse: StructureShape = {
   type: 'structure',
   members: {
     Credentials: credentials,
-    SessionTokenSize: sessionTokenSizeType,
-    SessionTokenUtilization: sessionTokenUtilizationType,
+    SessionTokenSize: nonNegativeIntegerType,
+    SessionTokenUtilization: nonNegativeIntegerType,
   },
   required: [],
 };
@@ -764,13 +726,9 @@ const getTrustBundlesRequest: StructureShape = {
   required: ['ProviderArn'],
 };
 
-const trustBundleDocumentType: Shape = { type: 'string' };
-
-const trustDomainType: Shape = { type: 'string' };
-
 const trustBundleEntry: StructureShape = {
   type: 'structure',
-  members: { Bundle: trustBundleDocumentType, TrustDomain: trustDomainType },
+  members: { Bundle: tokenType, TrustDomain: tokenType },
   required: ['TrustDomain', 'Bundle'],
 };
 
@@ -825,19 +783,15 @@ const getWebIdentityTokenRequest: StructureShape = {
   required: ['Audience', 'SigningAlgorithm'],
 };
 
-const webIdentityTokenType: Shape = { type: 'string', sensitive: true };
-
 const getWebIdentityTokenResponse: StructureShape = {
   type: 'structure',
-  members: { Expiration: dateType, WebIdentityToken: webIdentityTokenType },
+  members: { Expiration: dateType, WebIdentityToken: accessKeySecretType },
   required: [],
 };
 
 const attestationDocumentType: Shape = { type: 'string', min: 1, max: 2048 };
 
 const workloadIdentityContextDurationSecondsType: Shape = { type: 'integer', min: 60, max: 300 };
-
-const workloadIdentitySessionDurationSecondsType: Shape = { type: 'integer', min: 900, max: 43200 };
 
 const workloadIdentityTemplateArnType: Shape = {
   type: 'string',
@@ -851,7 +805,7 @@ const issueWorkloadIdentityContextRequest: StructureShape = {
   members: {
     AttestationDocument: attestationDocumentType,
     DurationSeconds: workloadIdentityContextDurationSecondsType,
-    SessionDurationSeconds: workloadIdentitySessionDurationSecondsType,
+    SessionDurationSeconds: roleDurationSecondsType,
     TargetRoleArn: arnType,
     WorkloadIdentityTemplateArn: workloadIdentityTemplateArnType,
   },
@@ -867,7 +821,7 @@ const issueWorkloadIdentityContextResponse: StructureShape = {
     Expiration: dateType,
     ProvidedContext: providedContext,
     SessionExpiration: dateType,
-    Subject: subject,
+    Subject: tokenType,
   },
   required: ['ProvidedContext', 'Subject'],
 };

@@ -104,3 +104,12 @@ export interface HsmHours {
   /** HSMs that are not deleted: AWS bills each, whatever its state. */
   readonly present: number;
 }
+
+/** The facts of a server without HSMs. */
+export const noHsms: HsmFacts = {
+  names: async () => ({ hosts: [], users: [], processes: [], places: [], secrets: [] }),
+  askExports: async () => new Map(),
+  clustersWithMaterial: async () => undefined,
+  ownerOf: async () => undefined,
+  hours: async () => ({ total: 0, present: 0 }),
+};

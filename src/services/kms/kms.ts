@@ -3,6 +3,7 @@
 import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../engine/protocol/log.ts';
+import type { LastUsage } from '../../platform/audit/views/journal-views.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
@@ -17,7 +18,6 @@ import type { KeyQuota } from './key-quota.ts';
 import type { KeyStoreRecord } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { Keys } from './keys.ts';
-import type { LastUsageReader } from './last-usage.ts';
 import type { Materials } from './materials.ts';
 import type { RequestQuotas } from './request-quotas.ts';
 import type { Timers } from './timers.ts';
@@ -57,7 +57,7 @@ export interface Kms {
   readonly clusters: HsmClusters;
   readonly imports: ImportBackend;
   readonly importKeys: ImportKeys;
-  readonly lastUsage: LastUsageReader;
+  readonly lastUsage: LastUsage;
   readonly recipients: Recipients;
   readonly requestQuotas: RequestQuotas;
   readonly events: ServiceEvents;

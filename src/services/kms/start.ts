@@ -46,7 +46,7 @@ export interface KmsParts
 
 /** Creates the dependencies that KMS operations and jobs receive. */
 export function bindKms(parts: KmsParts): Kms {
-  const { rows, erase, engine, events, lastUsage, keyStores: bound, serves, wake } = parts;
+  const { rows, engine, keyStores: bound } = parts;
   const aliases = new Aliases(rows);
   const { keyStores } = bound;
   const imports = engineImports(engine);
@@ -57,15 +57,13 @@ export function bindKms(parts: KmsParts): Kms {
     return made.envelope;
   };
   return {
-    rows,
-    authorizer: parts.authorizer,
+    ...parts,
     principals: {
       toIds: (policy) => toPrincipalIds(directory, policy),
       toArns: (policy) => toPrincipalArns(directory, policy),
       idOf: (arn) => principalId(directory, arn),
       arnOf: (id) => principalArn(directory, id),
     },
-    takesChosenIds: parts.takesChosenIds,
     aliases,
     grants: new Grants(rows),
     keyQuota: new KeyQuota(rows, aliases, parts.keyQuota),
@@ -76,20 +74,14 @@ export function bindKms(parts: KmsParts): Kms {
     keyStores,
     storeBackend: bound.backend,
     clusters: bound.stores.clusters,
-    serves,
-    wake,
     imports,
     importKeys: new ImportKeys(rows, imports),
-    lastUsage,
-    events,
     timers,
     requestQuotas: new RequestQuotas(parts.limitsRequests ?? (() => false)),
     recipients: new Recipients(parts.attestationRoots ?? AWS_ROOT),
     random: async (length, recipient) =>
       (await engine.call('random', { length, ...(recipient && { recipient }) })).value,
     envelope,
-    erase,
-    warn: parts.warn,
   };
 }
 
@@ -98,15 +90,9 @@ export const kmsJobs = (kms: Kms) =>
   handlersOf<KeyJobs>({
     'rotate-key': { destructive: false, run: (job) => rotateWhenDue(job, kms) },
     [DESTROY]: { destructive: true, run: (job, { now }) => destroyWhenDue(job, now, kms) },
-    [EXPIRE]: {
-      destructive: true,
-      run: (job, { now }) => expireWhenDue(job, now, kms),
-    },
+    [EXPIRE]: { destructive: true, run: (job, { now }) => expireWhenDue(job, now, kms) },
     // Not destructive: an expired import key is useless, and a client can request another one.
-    'drop-import-key': {
-      destructive: false,
-      run: (job) => dropImportKeyWhenDue(job, kms),
-    },
+    'drop-import-key': { destructive: false, run: (job) => dropImportKeyWhenDue(job, kms) },
     [ERASE]: { destructive: false, run: () => kms.erase() },
   });
 
