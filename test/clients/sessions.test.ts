@@ -1,6 +1,7 @@
 /** What ends the sessions of a running server. Each session is used first, so that the server has cached it. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { AwsClient } from 'aws4fetch';
 import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -26,6 +27,23 @@ async function outcome(session: AnyCredentials): Promise<string | undefined> {
   const { Arn, Code } = await query(server, session, 'sts', 'GetCallerIdentity');
   return Arn === undefined ? Code : 'accepted';
 }
+
+test('a presigned URL cannot drop parts of its session token by writing them as wide characters', async () => {
+  const session = credentialsIn(
+    await query(server, root, 'sts', 'GetFederationToken', { Name: 'adminxxxxx' }),
+  );
+  const identify = async (sessionToken = '') => {
+    const client = new AwsClient({ ...session, sessionToken, service: 'sts', region: 'us-east-1' });
+    const response = await client.fetch(`${server.endpoint}/?Action=GetCallerIdentity`, {
+      aws: { signQuery: true },
+    });
+    return response.text();
+  };
+  assert.match(await identify(session.sessionToken), /federated-user\/adminxxxxx</);
+  const group = btoa('xxx');
+  const wide = String.fromCharCode(...Array.from(Buffer.from(group), (byte) => byte + 0x100));
+  assert.match(await identify(session.sessionToken?.replace(group, wide)), /InvalidClientTokenId/);
+});
 
 test('a cached session ends when its role is deleted, even if the name is used again', async () => {
   const { Arn: AWS } = await iam('CreateUser', { UserName: 'app' });

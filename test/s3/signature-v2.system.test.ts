@@ -152,13 +152,11 @@ test('users need permission, and inactive keys and sessions of deleted users are
   assert.deepEqual(await useBoth(session), twice('InvalidAccessKeyId'));
 });
 
-test('a session needs its own secret, id and token, and ends when it is revoked', async () => {
+test('a session needs its own secret and id, and ends when it is revoked', async () => {
   const session = await sessionOf(root);
   assert.deepEqual(await useBoth(session), [200, 204]);
   assert.deepEqual(await useBoth({ ...session, secretAccessKey: 'wrong' }), twice(MISMATCH));
   assert.deepEqual(await useBoth({ ...session, accessKeyId: root.accessKeyId }), twice('InvalidAccessKeyId'));
-  const widened = session.sessionToken?.replace('.e', '.\u0165');
-  assert.equal(await post({ 'x-amz-security-token': widened }, session), 'InvalidToken');
   await lockholm(['domain', 'revoke-sessions', '--yes', '--data', server.data]);
   assert.deepEqual(await useBoth(session), twice('ExpiredToken'));
 });

@@ -87,13 +87,21 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
   if (upload === undefined) return completedBefore(input, target, call, s3);
   const objectKey = await openPartHeadKey('complete', bucket, key, upload, call, s3);
   try {
+    const kept = await uploadHead(bucket, key, upload, s3);
+    // Unless the client states the size, it is unknown until the parts are read.
+    const expiration = await expirationReply(
+      bucket,
+      key,
+      { size: input.size, modified: call.time },
+      kept.tags,
+    );
     target.early?.offer(
-      [...encryptionReply(upload.value), ...customerKeyReply(call)],
+      [...encryptionReply(upload.value), ...customerKeyReply(call), ...expiration],
       await predictVersion(bucket, key, s3.rows),
     );
     const joined = await joinParts(input, upload, objectKey, bucket, key, s3);
     const { etag, checksum } = joined;
-    const head = { ...(await uploadHead(bucket, key, upload, s3)), etag };
+    const head = { ...kept, etag };
     const { conditions } = input;
     const { existed, lock } = upload.value;
     const row = await putRow(

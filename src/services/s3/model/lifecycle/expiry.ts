@@ -72,15 +72,20 @@ export function abortReply(
   return ['x-amz-abort-date', new Date(first.at).toUTCString(), 'x-amz-abort-rule-id', first.id];
 }
 
-/** Returns the `x-amz-expiration` header of a current version, if a rule expires it. */
+/** Returns the `x-amz-expiration` header of a current version, if a rule expires it and no rule needs an unknown size. */
 export async function expirationReply(
   { value: { lifecycle } }: StoredBucket,
   key: string,
-  { size, modified }: Pick<ObjectRow, 'size' | 'modified'>,
+  { size, modified }: Pick<ObjectRow, 'modified'> & { readonly size: number | undefined },
   tags: Tags = {},
 ): Promise<readonly string[]> {
   if (lifecycle === undefined) return [];
-  const expiry = await expiryOf(lifecycle.rules, { key, size, tags: () => tags }, modified);
+  if (
+    size === undefined &&
+    lifecycle.rules.some(({ filter }) => (filter?.over ?? filter?.under) !== undefined)
+  )
+    return [];
+  const expiry = await expiryOf(lifecycle.rules, { key, size: size ?? 0, tags: () => tags }, modified);
   if (expiry === undefined) return [];
   const date = new Date(expiry.at).toUTCString();
   return ['x-amz-expiration', `expiry-date="${date}", rule-id="${encodeURIComponent(expiry.rule)}"`];
