@@ -55,6 +55,17 @@ test('aws4fetch does not sign Content-Type, and Vault signs for / but posts to /
     }
 });
 
+test('an STS URL without an expiry is valid for 15 minutes', async () => {
+  for (const [minutes, isValid] of [
+    [0, true],
+    [16, false],
+  ] as const) {
+    const datetime = new Date(Date.now() - minutes * 60_000).toISOString().replace(/[-:]|\.\d+/g, '');
+    const aws = { service: 'sts', signQuery: true, datetime };
+    assert.equal((await client.fetch(`${server.endpoint}/?Action=GetCallerIdentity`, { aws })).ok, isValid);
+  }
+});
+
 test('the only unsigned x-amz- header that a presigned PUT may have is UNSIGNED-PAYLOAD', async () => {
   const url = await presign('PUT', '/bucket/url');
   for (const [name, value, status] of [
