@@ -68,15 +68,9 @@ const awsOperations: Readonly<Record<string, number>> = {
   tagging: 9,
 };
 
-function countOnAws(service: string): number {
-  const count = awsOperations[service];
-  if (count === undefined) throw new Error(`Add ${service} to awsOperations in ${import.meta.filename}.`);
-  return count;
-}
-
 function summaryLines({ name, model, operations: rows }: ServiceDefinition): readonly string[] {
   const line = (title: string, built: number, service = name) =>
-    `| ${title} | ${built} | ${countOnAws(service)} |`;
+    `| ${title} | ${built} | ${awsOperations[service] ?? 'not counted'} |`;
   const title = model.metadata.serviceFullName;
   if (name !== 's3') return [line(title, rows.length)];
   // Form uploads are not an operation of AWS's model.
@@ -239,7 +233,7 @@ function plainSection({ name: service, model, operations: rows, errors }: Servic
   });
   return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
 
-${rows.length} of ${countOnAws(service)} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
+${rows.length} of ${awsOperations[service] ?? 'not counted'} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
 is refused as unknown.
 
 | operation | built |
