@@ -68,7 +68,11 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
   ['access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
   ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],
-  ['backup', async (program) => (await import('./cli/backup.ts')).registerBackup(program)],
+  [
+    'backup',
+    async (program) =>
+      (await import('./cli/backup.ts')).registerBackup(program, (given) => settingsFor(given).seal),
+  ],
   ['domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
   ['storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],
   ['clock', async (program) => (await import('./cli/clock.ts')).registerClock(program)],

@@ -2,10 +2,12 @@ import type { Command } from 'commander';
 import { registerCreate } from './account/create.ts';
 import { registerCreateAccessKey } from './account/create-access-key.ts';
 import { registerList } from './account/list.ts';
+import { registerResume } from './account/resume.ts';
 
 export function registerAccount(program: Command): void {
-  const account = program.command('account').description('create and list accounts');
+  const account = program.command('account').description('create, list and resume accounts');
   registerCreate(account);
   registerList(account);
+  registerResume(account);
   registerCreateAccessKey(account);
 }

@@ -1,17 +1,24 @@
 import type { Command } from 'commander';
 import { registerCreate } from './backup/create.ts';
 import { registerDelete } from './backup/delete.ts';
+import { registerInit } from './backup/init.ts';
 import { registerList } from './backup/list.ts';
+import { registerPromote } from './backup/promote.ts';
+import { registerPrune } from './backup/prune.ts';
+import type { FindSeal } from './backup/restore.ts';
 import { registerRestore } from './backup/restore.ts';
 import { registerVerify } from './backup/verify.ts';
 
-export function registerBackup(program: Command): void {
+export function registerBackup(program: Command, findSeal: FindSeal): void {
   const backup = program
     .command('backup')
     .description('make backups of a running server, check them, restore them, delete them');
+  registerInit(backup);
   registerCreate(backup);
   registerList(backup);
   registerVerify(backup);
-  registerRestore(backup);
+  registerRestore(backup, findSeal);
+  registerPromote(backup);
+  registerPrune(backup);
   registerDelete(backup);
 }

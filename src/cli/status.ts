@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
 import { Failure } from './failure.ts';
+import { EXIT_FAILURE } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';
 import { printFacts, printJson } from './output.ts';
@@ -22,7 +23,8 @@ export function registerStatus(program: Command): void {
     const status = await callOperator<Status>(data, 'GetStatus', {});
     if (json) printJson(status);
     else printFacts([...(check ? [] : factsOf(status)), ['problems', ...problemsText(status)]]);
-    if (check && status.Problems.length > 0)
+    if (status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
+if (check && status.Problems.length > 0)
       throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
   });
 }
@@ -45,7 +47,8 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
   ['journal', ...journalText(status)],
-  ['accounts', String(status.Accounts)],
+  ['backup', ...backupText(status)],
+  ['accounts', String(status.Accounts), ...status.Backup.SuspendedAccounts.map((id) => `SUSPENDED: ${id}`)],
   ['hsm clusters', ...clustersText(status)],
   ['key stores', ...keyStoresText(status)],
   ['jobs', ...jobsText(status)],
@@ -59,6 +62,20 @@ const problemsText = ({ Problems }: Status): readonly string[] =>
         `${Kind} (${Level}): ${Detail}`,
         ...`${Summary} ${Advice}`.split(/(?<=\.) /).map((sentence) => `  ${sentence}`),
       ]);
+
+function backupText({ Backup }: Status): readonly string[] {
+  const { Repository, Problem, NewestPoint, IncompletePoints, NotBackedUp, Drill } = Backup;
+  if (Drill) return ['RESTORED and not promoted: no backup is written, and no HSM or timer runs'];
+  if (Repository === undefined)
+    return ['NO REPOSITORY: if this disk is lost, so is everything since the last snapshot (docs/backup.md)'];
+  const age = NewestPoint && duration(Math.max(0, Date.now() - Date.parse(NewestPoint)) / 1000);
+  return [
+    age ? `${Repository}, newest point ${NewestPoint} (${age} ago)` : Repository,
+    ...(Problem === undefined ? [] : [`FAILING: ${Problem}`]),
+    ...(IncompletePoints === 0 ? [] : [`copying the content of ${IncompletePoints} points`]),
+    ...NotBackedUp.map((what) => `in no backup: ${what}`),
+  ];
+}
 
 function sealText({ Seal, Sealed }: Status): string {
   const beside = Seal.BesideData ? ', beside the data: anyone with both can read everything' : '';

@@ -14,7 +14,7 @@ export const programs = [
   'hsm-host/main',
   'server/front',
   'services/s3/content/body-worker',
-  'platform/database/sqlite/scrub',
+  'operator/backup/repository/main',
   'platform/database/sqlite/worker',
 ] as const;
 

@@ -42,6 +42,8 @@ export class HostClient {
   readonly #ours = new Set<string>();
   /** Whether the other machine was reached at an address of this machine. */
   isAtOwnAddress = false;
+  /** While this is set, no connection is requested. */
+  isHeld = false;
   #events: HostEvents | undefined;
   #link: Link<ToHost> | undefined;
   #isRequested = false;
@@ -146,7 +148,7 @@ export class HostClient {
   }
 
   #requestPair(): void {
-    if (this.#isRequested || this.#closed) return;
+    if (this.#isRequested || this.#closed || this.isHeld) return;
     this.#isRequested = true;
     this.#options.requestPair();
   }

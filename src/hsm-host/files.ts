@@ -11,6 +11,8 @@ export const hsmsPath = (data: string): string => join(data, 'hsm');
 /** Returns the folder of rollback marks. It is separate, so that restoring old HSM files leaves the marks intact. */
 export const hsmMarksPath = (data: string): string => join(data, 'hsm-marks');
 export const HSM_BACKUPS_FOLDER = 'hsm-backups';
+/** The id of a backup that is copied into a backup of the server and then removed. Tenants cannot restore it. */
+export const IMAGE_BACKUP_ID = 'backup-imageinprogress';
 /** Returns the folder that contains one file for each backup, named by its id. */
 export const hsmBackupsPath = (data: string): string => join(data, HSM_BACKUPS_FOLDER);
 

@@ -1,4 +1,5 @@
 /** The set of running HSMs, and the handlers of the server's requests. */
+
 import type { Socket } from 'node:net';
 import { TaskQueue } from '../core/task-queue.ts';
 import { errorOrigin, type Log } from '../engine/protocol/log.ts';
@@ -6,7 +7,7 @@ import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, routesOf } from '../hsm/protocol/link.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { BackupFiles } from './backup-files.ts';
-import { eraseHsmFiles } from './files.ts';
+import { eraseHsmFiles, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { type RunRequest, toFront, toHost } from './messages.ts';
 import { PeerSockets } from './peer-sockets.ts';
@@ -66,6 +67,8 @@ export class Host {
         const hsm = this.#require(hsmId);
         const { changes } = await hsm.link().call('describe', {});
         const made = await this.#backups.make(hsm.link(), backupId);
+        // An image must not let DeleteHsm skip its last backup.
+        if (backupId === IMAGE_BACKUP_ID) return made;
         await this.#marks.set(hsmId, { saved: changes });
         this.#changed(hsm);
         return made;

@@ -1,4 +1,5 @@
 /** Supplies the custody report with facts about this server's machine and backups. */
+
 import { readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -6,6 +7,8 @@ import { isLoopback } from '../core/loopback.ts';
 import { processUser } from '../core/process-user.ts';
 import type { KnownBackup, Machine } from '../custody/collect/sources.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
+import { scanAll } from '../platform/database/scan-all.ts';
+import { hsmBackupTable } from '../services/cloudhsm/index.ts';
 import { type BackupRecord, listBackups } from './backup/record.ts';
 import type { ServerFacts } from './parts.ts';
 
@@ -48,7 +51,7 @@ async function accessKeysIn(path: string): Promise<readonly string[]> {
   return [...text.matchAll(/^[\t \ufeff]*aws_access_key_id\s*=\s*(\w+)/gm)].map(([, id = '']) => id);
 }
 
-/** Returns every backup that was completed, including deleted ones, with its current location. */
+/** Returns every backup that holds or held anything, including deleted ones, with its current location. */
 export async function knownBackups(rows: Rows, data: string): Promise<readonly KnownBackup[]> {
   const [dataDisk, all] = await Promise.all([diskOf(data), listBackups(rows)]);
   return Promise.all(
@@ -58,21 +61,34 @@ export async function knownBackups(rows: Rows, data: string): Promise<readonly K
 
 /** Returns the ids of the HSM backups that are contained in an existing server backup. */
 export async function copiedHsmBackups(rows: Rows): Promise<ReadonlySet<string>> {
-  const all = await listBackups(rows);
-  return new Set(
-    all.flatMap(({ value }) => (value.deleted === undefined ? (value.holds?.hsmBackups ?? []) : [])),
-  );
+  const existing = (await listBackups(rows))
+    .map(({ value }) => value)
+    .filter(({ holds, deleted }) => holds && !deleted);
+  const copied = new Set<string>();
+  for await (const {
+    value: { id, created, deletion = Infinity, elsewhere },
+  } of scanAll(rows, hsmBackupTable, '')) {
+    const overlaps = (backup: BackupRecord) =>
+      elsewhere === undefined && created <= (backup.completed ?? Infinity) && deletion >= backup.created;
+    if (existing.some((backup) => backup.holds?.hsmBackups?.includes(id) ?? overlaps(backup))) copied.add(id);
+  }
+  return copied;
 }
 
 async function toKnownBackup(record: BackupRecord, dataDisk: number | undefined): Promise<KnownBackup> {
   const { id, path, created, completed, holds, deleted } = record;
-  const disk = await diskOf(path);
+  // A repository may be on a mount that hangs, so its place comes from the record.
+  const recordedDisk = record.onDataDisk === false ? -1 : dataDisk;
+  const disk = record.kind === 'repository' && deleted === undefined ? recordedDisk : await diskOf(path);
   return {
     id,
     path,
     created,
     completed,
     domainKeys: holds?.domainKeys ?? [],
+    ...(record.kind && { kind: record.kind }),
+    ...(record.days !== undefined && { days: record.days }),
+    ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
     deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
     where: disk === undefined ? 'moved' : disk === dataDisk ? 'data disk' : 'other disk',
   };

@@ -13,3 +13,5 @@ export const nodePath = (data: string): string => join(data, 'node');
 export const restoreMarkPath = (data: string): string => join(data, 'restore.json');
 /** Exists from a failed erasure until one succeeds. */
 export const erasureFailedPath = (data: string): string => join(data, 'erasure-failed');
+/** After `restore --at`, the later calls that were not read-only. */
+export const laterCallsPath = (data: string): string => join(data, 'later-calls.jsonl');

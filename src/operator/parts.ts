@@ -8,6 +8,7 @@ import type { ClockGuard } from '../platform/database/clock-guard.ts';
 import type { JobRunner } from '../platform/database/job-runner.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
+import type { BackupStatus } from './backup/status.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/problems.ts';
 
@@ -19,6 +20,7 @@ export interface OperatorParts {
   /** How many entries were missing from the end of the journal at startup, according to the store. */
   readonly missingEntries: number;
   readonly server: ServerFacts;
+  readonly backup: () => BackupStatus;
   readonly engines: () => readonly EngineState[];
   readonly hsms: () => Promise<HsmStatus>;
   readonly jobs: Pick<JobRunner, 'status'>;

@@ -33,6 +33,7 @@ export function encodeServerEvent(
   name: string,
   facts: JsonObject,
   resources: readonly string[] = [],
+  account = OPERATOR_ACCOUNT,
 ): EncodedEvent {
   const id = randomUUID();
   return encodeEvent({
@@ -42,7 +43,7 @@ export function encodeServerEvent(
     type: 'LockholmEvent',
     source: OPERATOR_EVENTS,
     name,
-    account: OPERATOR_ACCOUNT,
+    account,
     region,
     readOnly: false,
     caller,
@@ -66,5 +67,5 @@ export async function commitWithEvent(
 ): Promise<void> {
   await commit(event);
   await journal.append(event);
-  journalled(event.id);
+  for (const { id } of [event, ...(event.copies ?? [])]) journalled(id);
 }

@@ -5,6 +5,7 @@ import { EngineError } from '../engine/protocol/messages.ts';
 import { HostClient } from '../hsm-host/client.ts';
 import { serverIdentity } from '../hsm-host/preshared-key.ts';
 import { RemoteHost } from '../hsm-host/remote-host.ts';
+import { BackupError } from '../operator/backup/errors.ts';
 import { DomainError } from '../operator/domain-keys/errors.ts';
 import { InitError } from '../operator/init/error.ts';
 import { JournalError } from '../platform/audit/contract.ts';
@@ -22,6 +23,7 @@ import { TlsError } from './tls/tls.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [
+  BackupError,
   DataFolderError,
   StoreError,
   JournalError,
@@ -66,8 +68,6 @@ function hsmHostOf({ data, hsmHost: address, hsmHostKey: keyFile }: Settings): H
     requestPair: () => remote.dial(client),
     machine: address.host,
   });
-  // Connect now, because creating an HSM requires the id of the machine.
-  client.call('identify', {}).catch(() => undefined);
   return client;
 }
 

@@ -36,7 +36,7 @@ function listenOnce(where: ListenOptions): Promise<undefined> {
 }
 
 const RESTORE =
-  'or restore a backup into a new folder with `lockholm backup restore BACKUP --data NEW-FOLDER --journal OLD-JOURNAL`';
+  'or restore a backup into a new folder with `lockholm backup restore BACKUP --data NEW-FOLDER`';
 
 /**
  * Throws DataFolderError `foreign` if the database, the journal or the node's name has been lost. A first start creates

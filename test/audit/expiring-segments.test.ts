@@ -3,8 +3,6 @@ import assert from 'node:assert/strict';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { checkJournal } from '../../src/operator/backup/journal-files.ts';
-import { copyJournal } from '../../src/operator/backup/write.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { lastEntries } from '../../src/platform/audit/journal/read-files.ts';
 import { segmentPath } from '../../src/platform/audit/journal/segment-file.ts';
@@ -39,17 +37,4 @@ test('a reader skips a segment that expires', async (t) => {
 test('a reader reports a segment that disappears for another reason', async (t) => {
   const { folder, lose } = await filledJournal(t);
   await assert.rejects(lastEntries(folder, lose, ENTRIES), { code: 'corrupt' });
-});
-
-test('a backup has a complete journal if a segment expires during the copy', async (t) => {
-  const { folder, first, expire } = await filledJournal(t);
-  const to = await temporaryFolder(t);
-  const copied = await copyJournal(folder, to, ENTRIES, {
-    id: 'backup',
-    target: to,
-    progress: expire,
-    signal: t.signal,
-  });
-  assert.equal(copied.first, first);
-  await checkJournal(to, false);
 });

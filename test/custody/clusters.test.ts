@@ -47,6 +47,7 @@ const put = (table: TableName, id: string, value: object) => overwriteRow(kms.ro
 
 const clustersNow = (parts: Partial<ClusterParts> = {}) =>
   new Clusters({
+    serverBackups: async () => [],
     otherMachine: undefined,
     isOtherHere: () => false,
     rows: kms.rows,

@@ -3,12 +3,8 @@ import { StoreError } from '../../src/platform/database/contract.ts';
 
 export interface OpenStore {
   readonly store: Store;
-  /** A path for a backup: nothing is there. */
-  readonly backupPath: string;
   /** Closes the store and opens it again. */
   reopen(): Promise<Store>;
-  /** Opens a backup as a store, to be closed by the caller. */
-  openBackup(path: string): Promise<Store>;
   /** Closes and removes everything. */
   destroy(): Promise<void>;
 }

@@ -3,9 +3,7 @@
  * runs one statement at a time, so it cannot show what concurrent servers would do.
  */
 
-import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
-import { PGlite, type Transaction } from '@electric-sql/pglite';
+import type { PGlite, Transaction } from '@electric-sql/pglite';
 import {
   checkChange,
   checkId,
@@ -14,6 +12,7 @@ import {
   checkPrefix,
   checkTable,
 } from '../../src/platform/database/check.ts';
+import type { StoreCut } from '../../src/platform/database/contract.ts';
 import {
   type ChangeEntry,
   type CommitResult,
@@ -28,7 +27,6 @@ import {
   type StoreChange,
   StoreError,
   type TableName,
-  tablesWithoutBackup,
 } from '../../src/platform/database/contract.ts';
 import { prefixEnd } from '../../src/platform/database/prefix.ts';
 
@@ -158,11 +156,26 @@ export class PgliteStore implements Store {
     return 'pending';
   }
 
-  async backup(path: string, progress?: (done: number, total: number) => void): Promise<void> {
-    if (existsSync(path)) throw new StoreError('unavailable', `${path} is there already`);
-    const dump = await withoutUncopied(await this.#open().dumpDataDir('none'));
-    await writeFile(path, new Uint8Array(await dump.arrayBuffer()), { flag: 'wx', mode: 0o600 });
-    progress?.(1, 1);
+  /** PGlite has one connection, so this copies what a server would read in a REPEATABLE READ transaction. */
+  cut(): Promise<StoreCut> {
+    return this.#open().transaction(async (tx) => {
+      const all = async <T>(sql: string) => (await tx.query<T>(sql)).rows;
+      const rows = await all<Row>('SELECT tbl AS "table", id, version, content, mac FROM stored_row');
+      const changed = await all<
+        Row & { last: number }
+      >(`SELECT tbl AS "table", id, last, coalesce(version, 0) AS version, content, mac
+        FROM (SELECT tbl, id, max(position) AS last FROM change GROUP BY tbl, id) c LEFT JOIN stored_row USING (tbl, id)`);
+      const [counter] = await all<{ value: number }>("SELECT value FROM counter WHERE name = 'position'");
+      return {
+        position: String(counter?.value),
+        feedStart: '0',
+        schema: 1,
+        outbox: await all<OutboxRow>('SELECT event_id AS id, envelope, body, mac FROM outbox ORDER BY seq'),
+        next: async (since) =>
+          since === undefined ? rows.splice(0) : changed.splice(0).filter(({ last }) => last > Number(since)),
+        close: async () => undefined,
+      };
+    });
   }
 
   async close(): Promise<void> {
@@ -174,12 +187,6 @@ export class PgliteStore implements Store {
     if (this.#closed) throw new StoreError('unavailable', 'the store is closed');
     return this.#pg;
   }
-}
-
-async function withoutUncopied(loadDataDir: Blob): Promise<Blob> {
-  await using copy = await PGlite.create({ loadDataDir });
-  await copy.query('DELETE FROM stored_row WHERE tbl = ANY($1)', [tablesWithoutBackup]);
-  return copy.dumpDataDir('none');
 }
 
 /** The counter's row is locked from here to the commit, so positions are given in the order of commits. */

@@ -1,5 +1,3 @@
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { PGlite } from '@electric-sql/pglite';
 import { conditionsSuite } from './conditions-suite.ts';
@@ -23,12 +21,7 @@ async function open(): Promise<OpenStore> {
   await emptyPglite(pg);
   return {
     store: new PgliteStore(pg, false),
-    backupPath: join(folder.path, 'backup.tar'),
     reopen: async () => new PgliteStore(pg, false),
-    async openBackup(path) {
-      const loadDataDir = new Blob([await readFile(path)]);
-      return new PgliteStore(await PGlite.create({ loadDataDir }), true);
-    },
     destroy: () => folder.remove(),
   };
 }

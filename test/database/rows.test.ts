@@ -42,7 +42,7 @@ class HeldReads {
       outbox: (limit) => store.outbox(limit),
       dropOutbox: (ids) => store.dropOutbox(ids),
       erase: () => store.erase(),
-      backup: (path, progress) => store.backup(path, progress),
+      cut: () => store.cut(),
       close: () => store.close(),
     };
   }

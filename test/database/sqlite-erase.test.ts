@@ -77,37 +77,17 @@ describe('erasing', () => {
     }
   });
 
-  it('waits for a backup, which reads old pages', async () => {
+  it('waits for a cut, which reads old pages', async () => {
     const opened = await temporaryStore();
     const { store, file } = opened;
     try {
       const { live } = await churn(store, 11, 400);
-      const backup = store.backup(opened.backupPath);
-      assert.equal(await store.erase(), 'erased');
+      const cut = await store.cut();
+      const erasing = store.erase();
+      assert((await cut.next()).length > 0);
+      await cut.close();
+      assert.equal(await erasing, 'erased');
       assert.deepEqual(marksIn([file, `${file}-wal`]), live);
-      await backup;
-      const copied = await opened.openBackup(opened.backupPath);
-      try {
-        assert.equal((await copied.scan('material', '', { limit: 10_000 })).length, live.size);
-      } finally {
-        await copied.close();
-      }
-    } finally {
-      await opened.destroy();
-    }
-  });
-
-  it('leaves no bytes of deleted rows or excluded tables in a backup', async () => {
-    const opened = await temporaryStore();
-    const { store, file } = opened;
-    try {
-      const { live } = await churn(store, 13, 800);
-      const content = marked('MARK9999999;', 2000);
-      const row = { table: 'import-key', id: 'a', version: 1, content, mac: Buffer.of(1) } as const;
-      await store.commit({ put: [row] });
-      assert(marksIn([file, `${file}-wal`]).has('MARK9999999;'));
-      await store.backup(opened.backupPath);
-      assert.deepEqual(marksIn([opened.backupPath]), live);
     } finally {
       await opened.destroy();
     }

@@ -121,13 +121,8 @@ describe('an invalid store file', () => {
     const store = await openSqliteStore(path);
     await store.commit({ put: [row('one more')] });
     for (const name of [path, `${path}-wal`, `${path}-shm`]) assert.equal(statSync(name).mode & 0o777, 0o600);
-    await store.backup(join(folder.path, 'copy.db'));
-    assert.equal(statSync(join(folder.path, 'copy.db')).mode & 0o777, 0o600);
     await store.close();
-    assert.deepEqual(
-      [existsSync(`${path}-wal`), existsSync(join(folder.path, 'copy.db-wal'))],
-      [false, false],
-    );
+    assert.equal(existsSync(`${path}-wal`), false);
   });
 
   it('fails every call once it is found damaged in use', async () => {

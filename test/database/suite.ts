@@ -229,46 +229,24 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
     assert.match(await store().erase(), /^(erased|pending)$/);
   });
 
-  it('can be backed up while in use', async () => {
-    await store().commit({
-      put: Array.from({ length: 500 }, (_, i) => row(`old/${i}`, 1, 'x'.repeat(500))),
-      event: event('e'),
-    });
-    const steps: [number, number][] = [];
-    const copying = store().backup(opened().backupPath, (done, total) => steps.push([done, total]));
-    const beside = Array.from({ length: 50 }, (_, i) =>
-      store().commit({ put: [row(`new/${i}`), row(`twin/${i}`)] }),
-    );
-    await Promise.all([copying, ...beside]);
-    for (const [done, total] of steps) assert(done <= total);
-    const copy = await opened().openBackup(opened().backupPath);
-    try {
-      assert.equal((await copy.scan('key', 'old/', { limit: 1000 })).length, 500);
-      assert.deepEqual(ids(await copy.outbox(9)), ['e']);
-      const news = await copy.scan('key', 'new/', { limit: 99 });
-      const twins = await copy.scan('key', 'twin/', { limit: 99 });
-      assert.deepEqual(
-        ids(news).map((id) => id.slice(4)),
-        ids(twins).map((id) => id.slice(5)),
-      );
-      await copy.commit({ put: [row('into the copy')] });
-    } finally {
-      await copy.close();
-    }
-    await assert.rejects(store().backup(opened().backupPath), isCode('unavailable'));
-  });
-
-  it('omits excluded tables from a backup', async () => {
-    await store().commit({ put: [row('kept'), row('left out', 1, 'secret', 'import-key')] });
-    await store().backup(opened().backupPath);
-    const copy = await opened().openBackup(opened().backupPath);
-    try {
-      assert.deepEqual(ids(await copy.scan('import-key', '', { limit: 9 })), []);
-      assert.deepEqual(ids(await copy.scan('key', '', { limit: 9 })), ['kept']);
-    } finally {
-      await copy.close();
-    }
-    assert.deepEqual(ids(await store().scan('import-key', '', { limit: 9 })), ['left out']);
+  it('cuts between the writes that were called before and after', async () => {
+    const { position } = await store().commit({ put: [row('old'), row('gone')] });
+    const [before, cut] = await Promise.all([
+      store().commit({
+        put: [row('before')],
+        delete: [{ table: 'key', id: 'gone', version: 1 }],
+        event: event('e'),
+      }),
+      store().cut(),
+      store().commit({ put: [row('after'), row('old', 2)] }),
+    ]);
+    await store().dropOutbox(['e']);
+    const page = async (since?: string) =>
+      (await cut.next(since)).map(({ id, version }) => `${id} ${version}`).sort();
+    assert.deepEqual([cut.position, ids(cut.outbox)], [before.position, ['e']]);
+    assert.deepEqual([await page(position), await page(position)], [['before 1', 'gone 0'], []]);
+    assert.deepEqual([await page(), await page()], [['before 1', 'old 1'], []]);
+    await cut.close();
   });
 
   it('refuses calls after it was closed', async () => {

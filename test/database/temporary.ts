@@ -19,13 +19,11 @@ export async function temporaryStore(
   return {
     store,
     file,
-    backupPath: join(folder.path, 'backup.db'),
     async reopen() {
       await store.close();
       store = await openSqliteStore(file, options);
       return store;
     },
-    openBackup: (path) => openSqliteStore(path),
     async destroy() {
       await store.close();
       await folder.remove();

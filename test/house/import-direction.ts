@@ -51,12 +51,10 @@ const rank = (path: string): number => order.findIndex((folder) => within(path, 
 const s3Rank = (path: string): number => s3Layers.findIndex((layer) => within(path, `services/s3/${layer}`));
 
 /**
- * Commands import the shapes of operator operations directly, because an index loads its whole service. The replay of a
- * restore repeats the steps of operations.
+ * Commands import the shapes of operator operations directly, because an index loads its whole service.
  */
 const mayBypassIndex = (from: string, to: string): boolean =>
-  (within(from, 'cli/') && to.includes('/operator/')) ||
-  /^operator\/backup\/(?:replay|bucket-plan|objects-at-risk)/.test(from);
+  within(from, 'cli/') && to.includes('/operator/');
 
 /** Why the file may not import the specifier, or undefined when it may. Paths are relative to src/. */
 export const forbiddenImport = (from: string, specifier: string): string | undefined => {

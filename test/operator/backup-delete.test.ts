@@ -60,7 +60,7 @@ test('a symbolic link to a moved backup is not mistaken for the backup', async (
   const refused = await backup('delete', id, '--yes');
   assert.equal(refused.code, 1);
   assert.match(refused.stderr, /is not in .* any more/);
-  assert.equal(existsSync(join(path, 'manifest.json')), true);
+  assert.equal(existsSync(join(path, 'repository.json')), true);
   const { Backups } = JSON.parse((await backup('list')).stdout);
   const listed = Backups.find(({ BackupId }: { BackupId: string }) => BackupId === id);
   assert.equal(listed.Status, 'Complete');

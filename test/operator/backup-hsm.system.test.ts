@@ -1,6 +1,6 @@
 /** Keys in HSM clusters, from a backup to a machine that has nothing but that backup and the seal. */
 import assert from 'node:assert/strict';
-import { copyFile, mkdir, readdir, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -10,11 +10,12 @@ import {
   CreateKeyCommand,
   DecryptCommand,
   DescribeCustomKeyStoresCommand,
+  DisconnectCustomKeyStoreCommand,
   EncryptCommand,
   type KMSClient,
+  UpdateCustomKeyStoreCommand,
 } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { BackupDescription } from '../../src/operator/operations/describe-backup.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { kmsClient } from '../clients/environment.ts';
 import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../support/cloudhsm.ts';
@@ -30,6 +31,7 @@ let kms: KMSClient;
 let user: HsmUser;
 let cluster = '';
 let store = '';
+let first: Parameters<HsmUser['login']>[1];
 const path = (name: string): string => join(folder.path, name);
 
 async function run(...args: readonly string[]): Promise<string> {
@@ -37,8 +39,6 @@ async function run(...args: readonly string[]): Promise<string> {
   assert.equal(code, 0, stderr);
   return stdout;
 }
-const backUp = async (name: string): Promise<BackupDescription> =>
-  JSON.parse(await run('backup', 'create', path(name), '--json')) as BackupDescription;
 
 interface Sealed {
   readonly KeyId: string;
@@ -56,12 +56,14 @@ async function makeKey(): Promise<Sealed> {
 
 before(async () => {
   folder = await temporaryFolder();
-  server = await startServer({ data: path('data') });
+  await lockholm(['backup', 'init', path('backup')]);
+  server = await startServer({ data: path('data'), args: ['--backup', path('backup')] });
   kms = kmsClient(server);
   user = new HsmUser(server);
   await writeFile(path('ca.pem'), user.ca.certificate);
   const { id, hsm } = await user.active();
   cluster = id;
+  first = hsm;
   await user.join(cluster, hsm);
   const admin = await user.login(cluster, hsm);
   await admin.call('createUser', { user: 'kmsuser', role: 1, password: PASSWORD });
@@ -93,7 +95,7 @@ const health = async (): Promise<unknown> =>
 
 async function restart(): Promise<void> {
   kms.destroy();
-  server = await startServer({ data: path('data') });
+  server = await startServer({ data: path('data'), args: ['--backup', path('backup')] });
   kms = kmsClient(server);
   user.client = cloudHsmClient(server);
 }
@@ -177,13 +179,12 @@ test('a cluster with locked HSMs shows in the status, the health check and error
     ...['--data', server.data],
   ]);
   assert.equal(incomplete, 3);
-  assert.match(await run('backup', 'list'), /Complete, without some HSM keys/);
-  const { stdout: verified } = await lockholm(['backup', 'verify', path('locked')]);
+  assert.match(await run('backup', 'list'), /Complete, with losses/);
+  const { stderr: verified } = await lockholm(['backup', 'verify', path('locked')]);
   const args = ['backup', 'restore', path('locked'), '--data', path('elsewhere')];
-  const { stdout: restored } = await lockholm(args);
+  const { stderr: restored } = await lockholm(args);
   for (const text of [created, verified, restored]) {
-    assert.match(text, new RegExp(`${cluster} has a problem: .*lockholm hsm unlock`));
-    assert.match(text, missing);
+    assert.match(text, new RegExp(`${cluster} may not be in the backup: .*lockholm hsm unlock`));
   }
   assert.match(await run('status'), missing);
   const { code, stderr } = await lockholm(['hsm', 'backup', '--data', server.data]);
@@ -196,39 +197,30 @@ test('a damaged cluster backup does not affect other keys', async () => {
   await rename(path(`data/hsm-backups/${newest}`), path('newest'));
   const older = await lockholm(['backup', 'create', path('older'), '--data', server.data]);
   assert.equal(older.code, 3);
-  assert.match(older.stderr, new RegExp(`is gone: .*${newest}`));
-  const [copied = '', ...others] = await readdir(path('older/hsm-backups'));
-  assert.deepEqual([others, copied === newest], [[], false]);
-  assert.equal((await lockholm(['backup', 'verify', path('older')])).code, 0);
-
-  await truncate(path(`older/hsm-backups/${copied}`), 4);
+  assert.match(older.stderr, /has lost some content/);
   const verified = await lockholm(['backup', 'verify', path('older')]);
-  assert.deepEqual([verified.code, verified.stderr.includes(copied)], [1, true]);
   const restored = await lockholm(['backup', 'restore', path('older'), '--data', path('without')]);
-  assert.equal(restored.code, 3);
-  assert.match(restored.stderr, new RegExp(`NOT restored.*${copied}`));
-  assert.doesNotMatch(restored.stdout, /are recreated/);
-  assert.deepEqual(await readdir(path('without/hsm-backups')), []);
-
-  await rename(path('data/hsm-backups'), path('all'));
-  const bare = await lockholm(['backup', 'create', path('bare'), '--data', server.data]);
-  await rename(path('all'), path('data/hsm-backups'));
+  for (const { code, stderr } of [verified, restored])
+    assert.deepEqual([code, stderr.includes(newest)], [3, true]);
+  assert.notDeepEqual(await readdir(path('without/hsm-backups')), []);
   await rename(path('newest'), path(`data/hsm-backups/${newest}`));
-  assert.equal(bare.code, 3);
-  assert.match(bare.stderr, new RegExp(`NO key of HSM cluster ${cluster}`));
-  // Earlier versions left an empty folder.
-  await mkdir(path('bare/hsm-backups'));
-  assert.equal((await lockholm(['backup', 'verify', path('bare')])).code, 0);
 
   await unlock();
   for (const key of keys) await decrypts(key);
 });
 
-test('keys of an HSM survive the loss of everything but a backup and the seal', async () => {
-  const { Holds } = await backUp('backup');
-  const [saved] = Holds?.HsmClusters ?? [];
-  assert.deepEqual([saved?.Changed, saved?.MissingKeys, saved?.Problem], [false, 0, undefined]);
-  assert.deepEqual(await readdir(path('backup/hsm-backups')), [saved?.HsmBackupId]);
+test('a key that was created after a reconnect, just before the loss of the machine, survives', async () => {
+  const named = { CustomKeyStoreId: store };
+  const reaches = (state: string) =>
+    waitFor(state, async () => (await status()).KeyStores[0]?.ConnectionState === state || undefined);
+  await kms.send(new DisconnectCustomKeyStoreCommand(named));
+  await reaches('DISCONNECTED');
+  const admin = await user.login(cluster, first);
+  await admin.call('changePassword', { user: 'kmsuser', password: PASSWORD });
+  await kms.send(new UpdateCustomKeyStoreCommand({ ...named, KeyStorePassword: PASSWORD }));
+  await kms.send(new ConnectCustomKeyStoreCommand(named));
+  await reaches('CONNECTED');
+  keys.push(await makeKey());
 
   await server.kill();
   await mkdir(path('safe'));
@@ -236,9 +228,11 @@ test('keys of an HSM survive the loss of everything but a backup and the seal', 
   await rm(path('data'), { recursive: true });
 
   const restored = await lockholm(['backup', 'restore', path('backup'), '--data', path('data')]);
-  assert.match(restored.stdout, new RegExp(`HSMs of ${cluster} are recreated`), restored.stderr);
+  assert.equal(restored.code, 0, restored.stderr);
   for (const name of ['seal', 'credentials']) await rename(path(`safe/${name}`), path(`data/${name}`));
   await restart();
+  assert.ok(!(await readdir(server.data)).includes('hsm'), 'a drill started an HSM');
+  await run('backup', 'promote', '--up-to-date');
   await waitFor('the health', async () => (await health()) === 'degraded' || undefined);
   await unlock();
   for (const key of keys) await decrypts(key);

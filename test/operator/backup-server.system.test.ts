@@ -12,9 +12,7 @@ import {
   DisableKeyCommand,
   EncryptCommand,
   KMSClient,
-  TagResourceCommand,
 } from '@aws-sdk/client-kms';
-import { s3Caller } from '../s3/s3-raw.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -51,68 +49,70 @@ async function succeeds(...args: readonly string[]): Promise<string> {
   return stdout;
 }
 
-test('a lost server is restored from its backup, journal and seal', async () => {
+test('a lost server is restored from a lone snapshot and the seal', async () => {
   const kms = await client(server.credentialsFile);
   const { KeyMetadata } = await kms.send(new CreateKeyCommand({}));
   const KeyId = KeyMetadata?.KeyId;
   const { KeyMetadata: other } = await kms.send(new CreateKeyCommand({}));
   const { CiphertextBlob } = await kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('kept') }));
 
-  const s3 = s3Caller(server);
-  await s3('PUT', '/reports');
-  await s3('DELETE', '/reports?cors');
-
   const made = await succeeds('backup', 'create', path('backup'), '--data', server.data);
-  assert.match(made, /^Backup \S+: .* in .*\/backup\.$/m);
+  assert.match(made, /^Backup \S+ is in .*\/backup\.$/m);
   assert.match(await succeeds('backup', 'list', '--data', server.data), /Complete/);
   assert.match(await succeeds('backup', 'verify', path('backup')), /^whole +yes/m);
-  const twice = await lockholm(['backup', 'create', path('backup/store.db'), '--data', server.data]);
+  const twice = await lockholm([
+    'backup',
+    'create',
+    path('backup/points/000000000001'),
+    '--data',
+    server.data,
+  ]);
   assert.equal(twice.code, 1);
   assert.match(twice.stderr, /exists and is not a folder/);
 
   await kms.send(new DisableKeyCommand({ KeyId: other?.KeyId }));
-  await kms.send(new TagResourceCommand({ KeyId, Tags: [{ TagKey: 'team', TagValue: 'red' }] }));
-  // Of these two, only the policy is replayed.
-  await s3('DELETE', '/reports?policy');
-  await s3('DELETE', '/reports?tagging');
   await server.kill();
   const args = ['backup', 'restore', path('backup'), '--data', path('restored')];
-  const said = await succeeds(...args, '--journal', path('data/journal'));
-  assert.deepEqual(said.match(/^- .*/gm), [
-    `- TagResource on ${KeyMetadata?.Arn} by account 000000000000`,
-    '- DeleteBucketTagging on arn:aws:s3:::reports by account 000000000000',
-  ]);
-  const [seal = '', serve = ''] = said.split('\n').filter((line) => line.startsWith('  '));
-  assert.match(seal, /install -m 600 \S+ \S+\/restored\/seal$/);
-  assert.match(serve, /lockholm serve --data \S+\/restored$/);
+  const said = await succeeds(...args);
+  assert.match(said, /seal at \S+\/restored\/seal,.*lockholm serve --data \S+\/restored\n/s);
   assert.match((await lockholm(args)).stderr, /not empty/);
 
   await assert.rejects(startServer({ data: path('restored') }), /seal/);
   await copyFile(path('data/seal'), path('restored/seal'));
   server = await startServer({ data: path('restored') });
   const again = await client(path('data/credentials'));
+  await assert.rejects(again.send(new DecryptCommand({ CiphertextBlob })), /suspended/);
+  assert.match(
+    (await lockholm(['backup', 'promote', '--up-to-date', '--data', server.data])).stderr,
+    /went back in time/,
+  );
+  await succeeds('backup', 'promote', '--data', server.data);
+  assert.match(
+    await succeeds('account', 'resume', '000000000000', '--yes', '--data', server.data),
+    /UNKNOWN/,
+  );
   const { Plaintext } = await again.send(new DecryptCommand({ CiphertextBlob }));
   assert.equal(Buffer.from(Plaintext ?? []).toString(), 'kept');
   const described = await again.send(new DescribeKeyCommand({ KeyId: other?.KeyId }));
-  assert.equal(described.KeyMetadata?.KeyState, 'Disabled');
+  assert.equal(described.KeyMetadata?.KeyState, 'Enabled');
 });
 
 test('commands print JSON, and fail with a message that says what to do', async () => {
   const verified = JSON.parse(await succeeds('backup', 'verify', path('backup'), '--json'));
-  assert.deepEqual([verified.ManifestAuthenticated, verified.DomainEpoch], [false, 1]);
+  assert.deepEqual([verified.Points, verified.Damage], [1, []]);
   const begun = JSON.parse(
     await succeeds('backup', 'create', path('second'), '--data', server.data, '--no-wait', '--json'),
   );
   assert.equal(begun.Path, path('second'));
   const listed = JSON.parse(await succeeds('backup', 'list', '--data', server.data, '--json'));
-  assert.equal(listed.Backups.length, 2);
+  assert.equal(listed.Backups.length, 3);
 
-  await appendFile(path('backup/store.db'), 'x');
+  await appendFile(path('backup/points/000000000001'), 'x');
   await mkdir(path('restored/..inside'));
   const failing: [RegExp, ...string[]][] = [
-    [/store\.db has \d+ bytes.*another backup/, 'backup', 'verify', path('backup')],
+    [/points\/0+1 is damaged/, 'backup', 'verify', path('backup')],
     [/is damaged/, 'backup', 'restore', path('backup'), '--data', path('new')],
-    [/is not a backup: it has no manifest\.json/, 'backup', 'verify', path('data')],
+    [/repository\.json is missing/, 'backup', 'verify', path('data')],
     [
       /in the data folder: choose a place outside/,
       'backup',

@@ -9,10 +9,6 @@ import { canonicalContext } from '../../src/core/encryption-context.ts';
 import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/core/ids.ts';
 import type { JsonObject } from '../../src/core/json.ts';
 import { StepBudget } from '../../src/core/step-budget.ts';
-import { Backups } from '../../src/operator/backup/backups.ts';
-import { finishRestore, verifyRestored } from '../../src/operator/backup/finish-restore.ts';
-import { getBackup } from '../../src/operator/backup/record.ts';
-import { readRestoreMark } from '../../src/operator/backup/restore-mark.ts';
 import { journalPath, storePath } from '../../src/operator/data-files.ts';
 import { Domain } from '../../src/operator/domain-keys/domain.ts';
 import { reloadingEngine } from '../../src/operator/domain-keys/reloading-engine.ts';
@@ -43,7 +39,6 @@ import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { buildService } from '../../src/platform/service/build.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
-import { clusterTimers } from '../../src/services/cloudhsm/timers.ts';
 import { iamService } from '../../src/services/iam/index.ts';
 import { kmsService } from '../../src/services/kms/index.ts';
 import type { KeyRecord } from '../../src/services/kms/key.ts';
@@ -64,12 +59,6 @@ export async function temporaryFolder(): Promise<{ readonly path: string; remove
   return { path, remove: () => rm(path, { recursive: true, force: true }) };
 }
 
-/** There are none: backup-hsm.system.test.ts has a server with some. */
-const clusters = {
-  make: async () => ({ backups: [], older: [], problems: new Map() }),
-  describe: async () => [],
-};
-
 export interface TestNode {
   readonly data: string;
   readonly store: Store;
@@ -77,7 +66,6 @@ export interface TestNode {
   readonly domain: Domain;
   readonly rows: FrontRows;
   readonly kms: Kms;
-  readonly backups: Backups;
   readonly parts: {
     readonly journal: FileJournal;
     readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
@@ -149,28 +137,14 @@ export async function startNode(
     wake: () => undefined,
   });
   try {
-    const mark = await readRestoreMark(data);
     await domain.load();
-    if (mark) await verifyRestored(mark, engine);
     // As at every start, replay the events that are in the store but not yet in the journal.
     await replayOutbox({ store, journal, node: NODE, authenticator });
-    await domain.start(rows, mark !== undefined || options.restored);
-    if (mark) await finishRestore(mark, { ...parts, kms, rows, data, clusterTimers });
+    await domain.start(rows, options.restored);
   } catch (error) {
     await close();
     throw error;
   }
-  const source = {
-    store,
-    engine,
-    domain,
-    data,
-    journalFolder: journalPath(data),
-    lockholm: '0.0.0',
-    clusters,
-  };
-  const backups = new Backups({ ...parts, ...source, rows });
-  await backups.recover();
   const runners: JobRunner[] = [];
   return {
     data,
@@ -179,7 +153,6 @@ export async function startNode(
     domain,
     rows,
     kms,
-    backups,
     parts,
     logged,
     jobs(settleMs = 100) {
@@ -191,7 +164,6 @@ export async function startNode(
       return runner;
     },
     async stop() {
-      await backups.stop();
       await Promise.all(runners.map((runner) => runner.stop()));
       await close();
     },
@@ -257,17 +229,6 @@ export async function decrypt(node: TestNode, key: KeyRecord, ciphertext: Uint8A
 
 export async function eventually(holds: () => Promise<boolean> | boolean): Promise<void> {
   while (!(await holds())) await new Promise((resolve) => setTimeout(resolve, 10));
-}
-
-/** Writes a backup and waits for its end. */
-export async function backUp(node: TestNode, path: string) {
-  const { record, change } = await node.backups.plan(path);
-  await node.rows.commit(change);
-  node.backups.begin(record);
-  await eventually(() => !node.backups.busy);
-  const stored = await getBackup(node.rows, record.id);
-  if (stored === undefined) throw new Error('the backup is not on record');
-  return stored.value;
 }
 
 /** Returns the events in the journal of a node, in their order: names and facts. */

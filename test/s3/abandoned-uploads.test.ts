@@ -45,7 +45,16 @@ test('uploads older than the configured age are removed with their part files', 
       await rows.commit(change);
       ended.push(id);
     };
-    startUploadExpiry({ rows, files, reclaimer, clock, days, isTimeKnown, commit })();
+    startUploadExpiry({
+      isSuspended: () => false,
+      rows,
+      files,
+      reclaimer,
+      clock,
+      days,
+      isTimeKnown,
+      commit,
+    })();
     await reclaimer.close();
     await files.close();
     return files.list();

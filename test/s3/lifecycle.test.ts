@@ -89,6 +89,7 @@ async function runAt(days: number, isTimeKnown = true, afterCommit = async () =>
   const parts: LifecycleParts = {
     s3,
     clock: kms.clock,
+    isSuspended: () => false,
     isTimeKnown: async () => isTimeKnown,
     commit: async (_, facts, change) => {
       await s3.rows.commit(change);

@@ -1,6 +1,6 @@
 /** `lockholm storage`: usage of buckets, limits of accounts, and the check of everything that is stored. */
 import assert from 'node:assert/strict';
-import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import type { StorageUsage } from '../../src/services/s3/operator/get-storage-usage.ts';
@@ -100,7 +100,7 @@ async function filesIn(folder: string): Promise<Set<string>> {
   return new Set(found.flat());
 }
 
-test('the check reads all objects, restores files that were set aside, and reports damage', async () => {
+test('the check reads all objects and reports damage', async () => {
   await s3('PUT', '/checked');
   const folder = join(server.data, 'objects');
   const putFile = async (key: string, headers: Readonly<Record<string, string>> = {}): Promise<string> => {
@@ -110,7 +110,7 @@ test('the check reads all objects, restores files that were set aside, and repor
     return made ?? assert.fail('no file');
   };
   await expectPut(s3, '/checked/small', 'small');
-  const lost = await putFile('lost');
+  await putFile('intact');
   const altered = await putFile('altered');
   const ofKms = await putFile('kms%0Aforged%1B', { 'x-amz-server-side-encryption': 'aws:kms' });
   const twice = await putFile('dsse', { 'x-amz-server-side-encryption': 'aws:kms:dsse' });
@@ -118,13 +118,10 @@ test('the check reads all objects, restores files that were set aside, and repor
   assert.deepEqual(usage?.Current, { Objects: 5, Bytes: 12 * KIB * KIB + 5 });
 
   const whole = await check();
-  const { Damaged, Repaired, Unread, Total, Done } = whole.found;
-  assert.deepEqual([whole.code, Damaged, Repaired, Unread], [0, 0, 0, 1], JSON.stringify(whole.found));
+  const { Damaged, Unread, Total, Done } = whole.found;
+  assert.deepEqual([whole.code, Damaged, Unread], [0, 0, 1], JSON.stringify(whole.found));
   assert.deepEqual(Done, Total);
 
-  const removed = join(folder, 'removed', '1');
-  await mkdir(removed, { recursive: true });
-  await rename(lost, join(removed, lost.slice(-32)));
   for (const path of [altered, twice]) {
     const bytes = await readFile(path);
     bytes[2 * KIB * KIB] = ~(bytes[2 * KIB * KIB] ?? 0) & 0xff;
@@ -133,10 +130,10 @@ test('the check reads all objects, restores files that were set aside, and repor
   await rm(ofKms);
   const after = await check();
   assert.equal(after.code, 1);
-  assert.deepEqual([after.found.Repaired, after.found.Damaged], [1, 3]);
+  assert.deepEqual([after.found.Damaged], [3]);
   const named = after.found.Problems.map((problem) => problem.Object);
   assert.deepEqual(named.toSorted(), ['checked/altered', 'checked/dsse', 'checked/kms\nforged\x1b']);
-  assert.equal((await s3('GET', '/checked/lost')).status, 200);
+  assert.equal((await s3('GET', '/checked/intact')).status, 200);
   const shown = await run('check');
   assert.match(shown.stdout, /checked\/kms\\u000aforged\\u001b: /);
   assert.match(shown.stdout, /incomplete uploads are not checked/);

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -21,6 +21,7 @@ import { ALLOW_ALL, IAM, type Sample, SECRET } from '../auth/sample-requests.ts'
 import type { S3Options } from '../s3/s3-raw.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { startHypervisor } from '../support/attestation.ts';
+import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { hasDerivedSamples, samplesFor, taggedArns } from './samples.ts';
 
@@ -74,8 +75,8 @@ const setPolicy = async (statement: object) =>
 const denyIf = (key: string) =>
   setPolicy({ ...ALLOW_ALL, Effect: 'Deny', Condition: { StringEquals: { [key]: 'prod' } } });
 
-function storedRows(table: string): { readonly id: string; readonly value: object }[] {
-  using db = new DatabaseSync(storePath(server.data), { readOnly: true, timeout: 30_000 });
+function storedRows(table: string, data = server.data): { readonly id: string; readonly value: object }[] {
+  using db = new DatabaseSync(storePath(data), { readOnly: true, timeout: 30_000 });
   return db
     .prepare('SELECT id, CAST(content AS TEXT) AS json FROM row WHERE tbl = ?')
     .all(table)
@@ -240,6 +241,46 @@ test('no sensitive value is in the journal, the log or a row', async () => {
       user.credentials?.secretAccessKey ?? '',
     ])
       assert.ok(!text.includes(secret), place);
+});
+
+test('a restore has every row and file, and refuses every operation until the account is resumed', async (t) => {
+  const [backup, data] = [join(folder, 'backup'), join(folder, 'restored')];
+  for (const args of [
+    ['create', backup, '--data', server.data],
+    ['restore', backup, '--data', data],
+  ]) {
+    const { code, stderr } = await lockholm(['backup', ...args]);
+    assert.equal(code, 0, stderr);
+  }
+  for (const { name, files, backup: kind } of services.flatMap(({ tables }) => tables)) {
+    assert.deepEqual(storedRows(name, data), kind === 'never' ? [] : storedRows(name), name);
+    for (const { value } of storedRows(name, data))
+      for (const { path } of files === 'none' ? [] : files.of(value))
+        assert.ok(existsSync(join(data, path)), path);
+  }
+  for (const name of ['seal', 'credentials']) await copyFile(join(server.data, name), join(data, name));
+  // The sample requests go to this address, with the credentials in the old folder.
+  const old = server;
+  await old.kill();
+  while (
+    await fetch(old.endpoint).then(
+      () => true,
+      () => false,
+    )
+  )
+    await setTimeout(50, undefined, { signal: t.signal });
+  const restored = await startServer({ data, listen: new URL(old.endpoint).host, args: ['--dev'] });
+  server = { ...restored, stop: () => restored.stop().finally(old.stop) };
+  for (const { name: service, operations } of services)
+    for (const { name } of operations.filter(
+      ({ name }) => service !== 's3' || !(`s3:${name}` in NOT_REFUSED),
+    ))
+      for (const { send } of name === 'AssumeRoleWithWebIdentity' ? [] : requestsOf(service, name)) {
+        const { status, text } = await send({});
+        assert.ok(text === '' ? status === 403 : text.includes('suspended'), `${name}: ${status} ${text}`);
+      }
+  await callOperator(data, 'PromoteServer', { UpToDate: false });
+  await callOperator(data, 'ResumeAccount', { AccountId: '000000000000' });
 });
 
 test('a reset empties the tables that say so, and keeps the other resources', async () => {

@@ -11,7 +11,6 @@ import { rewrapPage } from '../../src/operator/domain-keys/rewrap.ts';
 import { guardTokens } from '../../src/operator/domain-keys/token-guard.ts';
 import { tokenTables } from '../../src/operator/domain-keys/token-rows.ts';
 import { allTables } from '../../src/operator/tables.ts';
-import { tablesWithoutBackup } from '../../src/platform/database/contract.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import type { Table } from '../../src/platform/database/table.ts';
 import { buildService } from '../../src/platform/service/build.ts';
@@ -138,7 +137,7 @@ test('tables have distinct names, and backups exclude those that say so', () => 
   assert.equal(new Set(allTables.map(({ name }) => name)).size, allTables.length);
   assert.deepEqual(
     allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
-    tablesWithoutBackup,
+    ['import-key'],
   );
 });
 

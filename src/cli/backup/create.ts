@@ -7,9 +7,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
-import { percent, progressLine, readableSize } from '../progress.ts';
-import { isIncomplete, missingInBackup } from './clusters.ts';
-import { excludedObjectsAdvice } from './objects.ts';
+import { progressLine } from '../progress.ts';
 
 interface Options {
   readonly data: string;
@@ -20,12 +18,6 @@ type Begun = Pick<BackupDescription, 'BackupId' | 'Path'>;
 
 const POLL_MS = 250;
 const POLL_MOST_MS = 5_000;
-const stages = {
-  hsms: 'backing up HSM clusters',
-  store: 'copying the store',
-  journal: 'copying the journal',
-  check: 'reading back',
-} as const;
 
 export function registerCreate(backup: Command): void {
   const command = backup
@@ -35,12 +27,14 @@ export function registerCreate(backup: Command): void {
       'the folder to create on the server’s machine, or an existing folder to create it in',
       parsePath,
     )
-    .description('back up a running server: everything but its seal and the credentials file')
+    .description(
+      'write a lone snapshot of a running server: everything but its seal and the credentials file',
+    )
     .option('--no-wait', 'return at once; `lockholm backup list` shows the progress')
     .addHelpText(
       'after',
       '\nExit codes: 0 the backup holds everything it should; 1 there is no backup; 2 wrong arguments; 3 the backup was\n' +
-        'made and can be restored, but keys of HSM clusters are or may be missing from it: standard error says which.',
+        'made and can be restored, but something may be missing from it: standard error names it.',
     );
   addServerOptions(command).action(async (folder: string, { data, json, wait: waits }: Options) => {
     const begun = await callOperator<Begun>(data, 'CreateBackup', { Path: resolve(folder) });
@@ -50,17 +44,14 @@ export function registerCreate(backup: Command): void {
       throw new Failure(
         `Backup ${done.BackupId} failed: ${done.Failure ?? 'the log of the server says why'}`,
       );
-    const entries = `${done.Holds?.JournalEntries ?? 0} journal entries`;
     const lines = [
-      `Backup ${done.BackupId}: ${readableSize(done.Holds?.Bytes ?? 0)}, ${entries}, in ${done.Path}.`,
+      `Backup ${done.BackupId} is in ${done.Path}.`,
       'The seal is not in it, and without the seal the backup is useless: keep a copy of the seal elsewhere.',
-      ...excludedObjectsAdvice(done.Holds?.Objects, resolve(data)),
       `To check it: lockholm backup verify ${quoteForShell(done.Path)}`,
     ];
     show(done, json, lines.join('\n'));
-    const clusters = done.Holds?.HsmClusters;
-    for (const line of missingInBackup(clusters)) printNotice(line);
-    if (isIncomplete(clusters)) process.exitCode = EXIT_INCOMPLETE;
+    for (const line of done.Losses) printNotice(line);
+    if (done.Losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
   });
 }
 
@@ -70,10 +61,7 @@ async function waitForBackup(data: string, id: string): Promise<BackupDescriptio
     for (let pause = POLL_MS; ; pause = Math.min(pause * 1.5, POLL_MOST_MS)) {
       const found = await callOperator<BackupDescription>(data, 'DescribeBackup', { BackupId: id });
       if (found.Status !== 'Running') return found;
-      if (found.Progress !== undefined) {
-        const { Stage, Done, Total } = found.Progress;
-        line.show(`${stages[Stage]}: ${percent(Done, Total)}`);
-      }
+      line.show(`${found.FilesCopied ?? 0} files copied`);
       await wait(pause);
     }
   } finally {

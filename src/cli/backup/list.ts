@@ -3,8 +3,6 @@ import type { BackupDescription } from '../../operator/operations/describe-backu
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { percent, readableSize } from '../progress.ts';
-import { isIncomplete } from './clusters.ts';
 
 interface Options {
   readonly data: string;
@@ -23,23 +21,21 @@ export function registerList(backup: Command): void {
     else if (listed.Backups.length === 0) print('No backup was made: lockholm backup create FOLDER');
     else
       printTable(
-        ['BACKUP', 'CREATED', 'STATUS', 'SIZE', 'DOMAIN KEYS', 'PATH'],
+        ['BACKUP', 'KIND', 'FROM', 'STATUS', 'DOMAIN KEYS', 'PATH'],
         listed.Backups.map((each) => [
           each.BackupId,
+          each.Kind,
           each.Created,
           statusOf(each),
-          each.Holds === undefined ? '' : readableSize(each.Holds.Bytes),
-          each.Holds?.DomainKeys.join(' ') ?? '',
+          each.DomainKeys.join(' '),
           each.Path,
         ]),
       );
   });
 }
 
-function statusOf({ Status, Failure, Progress, Holds }: BackupDescription): string {
+function statusOf({ Status, Failure, FilesCopied, Losses }: BackupDescription): string {
   if (Failure !== undefined) return `Failed: ${Failure}`;
-  if (Status === 'Complete' && isIncomplete(Holds?.HsmClusters)) return 'Complete, without some HSM keys';
-  return Progress === undefined
-    ? Status
-    : `${Status}, ${Progress.Stage} ${percent(Progress.Done, Progress.Total)}`;
+  if (Status === 'Complete' && Losses.length > 0) return 'Complete, with losses';
+  return FilesCopied === undefined ? Status : `${Status}, ${FilesCopied} files copied`;
 }

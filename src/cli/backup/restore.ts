@@ -1,118 +1,112 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import { systemClock } from '../../core/clock.ts';
+import { InvalidArgumentError } from 'commander';
 import { printable } from '../../core/printable.ts';
-import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
-import type { BucketWarning } from '../../operator/backup/bucket-plan.ts';
-import type { Restored } from '../../operator/backup/restore.ts';
+import type { RestoreMark } from '../../operator/backup/restore/mark.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { EXIT_INCOMPLETE } from '../failure.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import { percent, progressLine } from '../progress.ts';
-import { missingInBackup, unlockAdvice } from './clusters.ts';
-import { objectsAtRiskWarning, restoreObjectsAdvice } from './objects.ts';
-import { facts } from './verify.ts';
+import type { Flags } from '../program.ts';
+import { givenFlags } from '../program.ts';
+import { progressLine, readableSize } from '../progress.ts';
 
 interface Options {
   readonly data: string;
-  readonly journal?: string;
+  readonly config?: string;
+  readonly at?: number;
+  readonly objects?: string;
   readonly json?: boolean;
 }
 
-export function registerRestore(backup: Command): void {
+/** Returns the path of the seal according to the flags, the environment and the settings file. */
+export type FindSeal = (flags: Flags) => string;
+
+export function registerRestore(backup: Command, findSeal: FindSeal): void {
   backup
     .command('restore')
-    .argument('<folder>', 'the backup', parsePath)
+    .argument('<folder>', 'a repository or a lone snapshot', parsePath)
     .requiredOption('--data <folder>', 'the data folder to restore into: new or empty')
+    .option('--config <file>', 'the settings file that the restored server will use (LOCKHOLM_CONFIG)')
     .option(
-      '--journal <folder>',
-      'what is left of the journal of the server that was lost, usually <its data folder>/journal: later changes ' +
-        'of keys, grants, access keys and buckets are replayed from it, and other changes of access are listed',
-      parsePath,
+      '--at <time>',
+      'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
+      parseInstant,
     )
+    .option('--objects <folder>', 'for a backup with a manifest.json: your copy of objects/', parsePath)
     .option('--json', 'print JSON')
-    .description('restore a backup into a new data folder')
-    .addHelpText(
-      'after',
-      '\nExit code 3: restored, without backups of HSM clusters that are damaged: standard error names them.',
-    )
-    .action(async (folder: string, { data, journal, json }: Options) => {
+    .description('restore a backup into a new data folder, with all accounts suspended')
+    .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
+    .action(async (folder: string, options: Options, self: Command) => {
+      const { data, at, objects, json } = options;
+      const seal = findSeal(givenFlags(self));
+      // These load the services, which the other commands do not need.
+      const { restoreBackup } = await import('../../operator/backup/restore/restore.ts');
+      const { allTables: tables } = await import('../../operator/tables.ts');
       const line = progressLine();
-      // This loads the services, which the other commands do not need.
-      const { restoreBackup } = await import('../../operator/backup/restore.ts');
-      const restored = await restoreBackup({
-        backup: folder,
+      let shown = 0;
+      const showLosses = (losses: readonly string[]): void => {
+        for (const loss of losses.slice(shown)) printNotice(`LOST: ${printable(loss)}`);
+        shown = losses.length;
+      };
+      const { mark, losses, lastComplete } = await restoreBackup({
+        backup: resolve(folder),
         data,
-        clock: systemClock,
-        progress: (done, total) => line.show(`checking: ${percent(done, total)}`),
-        ...(journal === undefined ? {} : { journal: resolve(journal) }),
+        tables,
+        at,
+        objects,
+        progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+        chosen(time, known) {
+          line.end();
+          if (!json) print(`Restoring the state of ${isoTime(time)}. Anything later is not in it.`);
+          showLosses(known);
+        },
       }).finally(() => line.end());
+      showLosses(losses);
+      if (lastComplete !== undefined)
+        printNotice(`The last point with all its content: --at ${isoTime(lastComplete)}`);
       if (json)
         printJson({
-          ...facts(restored.manifest),
-          Data: restored.data,
-          JournalEntries: restored.entries,
-          DamagedHsmBackups: restored.damagedHsmBackups,
-          NotReplayed: restored.unreplayed,
-          ObjectsAtRisk: restored.objectsAtRisk,
-          BucketWarnings: restored.bucketWarnings,
+          BackupId: mark.backup,
+          Data: data,
+          RestoredTo: isoTime(mark.time),
+          Rollback: mark.newestPoint === null,
+          Losses: losses,
         });
-      else show(restored, journal !== undefined);
-      for (const path of restored.damagedHsmBackups)
-        printNotice(`NOT restored, because it is damaged or missing in the backup: ${path}`);
-      if (restored.damagedHsmBackups.length > 0) process.exitCode = EXIT_INCOMPLETE;
+      else print(nextSteps(mark, seal, options).join('\n'));
+      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
     });
 }
 
-function show(restored: Restored, survived: boolean): void {
-  const { data, manifest, entries, damagedHsmBackups, unreplayed } = restored;
-  const created = new Date(manifest.created).toISOString();
-  const since = survived
-    ? 'Later changes in that journal (keys deleted or disabled, key policies, grants, access keys, buckets) are repeated\nby the first start, before anything is served.'
-    : 'What was deleted, disabled or revoked since then is in use again, because no later journal was given\n(--journal): repeat those changes when the server runs.';
-  const { HsmClusters } = facts(manifest);
-  const whole = HsmClusters.filter(
-    ({ HsmBackupId: id }) => !damagedHsmBackups.includes(`${HSM_BACKUPS_FOLDER}/${id}`),
-  );
-  const hsms = [...missingInBackup(HsmClusters), ...unlockAdvice(whole)];
-  print(
-    `Restored backup ${manifest.id} of ${created} into ${data}, with ${entries} journal entries.\n${since}\n${hsms.map((line) => `${line}\n`).join('')}\n` +
-      unreplayedWarning(unreplayed) +
-      bucketsWarning(restored.bucketWarnings) +
-      objectsAtRiskWarning(restored.objectsAtRisk) +
-      'The old server must not run any more. Put its seal in place, which no backup holds, then start:\n' +
-      `  install -m 600 /path/to/the/seal ${quoteForShell(`${data}/seal`)}\n` +
-      restoreObjectsAdvice(manifest.objects)
-        .map((line) => `\n${line}\n  cp -a /path/to/the/copy/. ${quoteForShell(`${data}/objects`)}\n\n`)
-        .join('') +
-      `  lockholm serve --data ${quoteForShell(data)}`,
-  );
+function parseInstant(given: string): number {
+  const time = Date.parse(given);
+  if (/^\d{4}-\d\d-\d\dT[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d)$/.test(given) && Number.isFinite(time)) return time;
+  throw new InvalidArgumentError('Give a time with its zone, such as 2026-11-24T15:45:00Z.');
 }
 
-const bucketTexts: Readonly<Record<BucketWarning, string>> = {
-  LifecycleDisabled:
-    'its lifecycle rules will be disabled, because they could delete objects that were meant to stay',
-  PublicAccessBlocked:
-    'public access will be blocked, because objects that were deleted or overwritten are back',
-  PolicyNotReplayed: 'it keeps an earlier policy, because the journal does not have the last one',
-};
-
-function bucketsWarning(warnings: Restored['bucketWarnings']): string {
-  if (warnings.length === 0) return '';
-  const lines = warnings.map(
-    ({ Bucket, Account, Warning }) => `- ${Bucket} of account ${Account}: ${bucketTexts[Warning]}\n`,
-  );
-  return `These buckets changed after the backup. Ask their owners to review them and to set them up again:\n${lines.join('')}\n`;
-}
-
-function unreplayedWarning(changes: Restored['unreplayed']): string {
-  if (changes.length === 0) return '';
-  const lines = changes.map(
-    ({ Account, Event, Resource, Calls }) =>
-      `- ${Event} on ${printable(Resource)} by account ${Account}${Calls > 1 ? ` (${Calls} calls)` : ''}\n`,
-  );
-  return (
-    'These later changes are NOT replayed, so any access that they took away is allowed again.\n' +
-    `Repeat them before clients can reach the server (details: lockholm audit tail --json --event NAME):\n${lines.join('')}\n`
-  );
+function nextSteps(
+  { newestPoint, path, time }: RestoreMark,
+  seal: string,
+  { data, config }: Options,
+): readonly string[] {
+  const where = `--data ${quoteForShell(data)}`;
+  const serve = `  lockholm serve ${where}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}`;
+  return [
+    `Restored into ${data}.`,
+    ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
+    'Start it. All accounts are suspended, so only new access keys work:',
+    ...(newestPoint === null
+      ? [
+          serve,
+          'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
+          'Copy out what you need and erase the folder. To keep it instead, start it with a new repository and run:',
+          `  lockholm backup promote ${where}`,
+        ]
+      : [
+          `${serve} --backup ${quoteForShell(path)}`,
+          `If this is not a drill, and the old server stopped at ${isoTime(time)}:`,
+          `  lockholm backup promote --up-to-date ${where}`,
+        ]),
+  ];
 }

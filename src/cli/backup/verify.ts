@@ -1,77 +1,67 @@
 import type { Command } from 'commander';
-import { checkBackup } from '../../operator/backup/check.ts';
-import { damagedBackup } from '../../operator/backup/errors.ts';
-import type { Manifest } from '../../operator/backup/manifest.ts';
-import { shownSavedCluster } from '../../services/cloudhsm/operator/saved-clusters.ts';
-import { printFacts, printJson } from '../output.ts';
+import { printable } from '../../core/printable.ts';
+import { checkBackup, isLegacyBackup } from '../../operator/backup/legacy/check.ts';
+import { folderRepository } from '../../operator/backup/repository/folder.ts';
+import type { Verified } from '../../operator/backup/verify.ts';
+import { verifyRepository, withProgress } from '../../operator/backup/verify.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
+import { printFacts, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import { percent, progressLine, readableSize } from '../progress.ts';
-import { missingInBackup } from './clusters.ts';
-import { excludedObjectsAdvice } from './objects.ts';
+import { progressLine, readableSize } from '../progress.ts';
 
 export function registerVerify(backup: Command): void {
   backup
     .command('verify')
-    .argument('<folder>', 'the backup', parsePath)
-    .description('check a backup; this needs neither its server nor its seal')
+    .argument('<folder>', 'a repository or a lone snapshot', parsePath)
+    .description('check every file of a backup; this needs neither its server nor its seal')
     .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nExit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
+    )
     .action(async (folder: string, { json }: { readonly json?: boolean }) => {
       const line = progressLine();
-      const check = checkBackup(folder, (done, total) => line.show(`reading: ${percent(done, total)}`));
-      const { manifest, damagedHsmBackups: damaged } = await check.finally(() => line.end());
-      if (damaged.length > 0)
-        throw damagedBackup(
-          folder,
-          `${damaged.join(', ')} is missing or was changed. A restore leaves out these keys of HSM clusters, and ` +
-            'restores everything else',
-        );
-      if (json) printJson({ ...facts(manifest), ManifestAuthenticated: false });
-      else show(manifest);
+      const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
+      const checking = isLegacyBackup(folder)
+        ? verifyLegacy(folder, progress)
+        : verifyRepository(withProgress(folderRepository(folder), progress));
+      const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
+      if (json)
+        printJson({
+          Points: points,
+          From: isoTime(from),
+          To: isoTime(to),
+          Damage: damage,
+          Losses: losses,
+          Notices: notices,
+        });
+      for (const notice of [...losses, ...notices]) printNotice(printable(notice));
+      if (damage.length > 0) throw new Failure([`backup ${folder} is damaged:`, ...damage].join('\n  '));
+      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+      if (!json)
+        printFacts([
+          ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
+          [
+            'whole',
+            'yes: every file matches its hash',
+            'Only the seal can detect a forgery: the first start after a restore checks that.',
+          ],
+        ]);
     });
 }
 
-/** Summarises a manifest for the output of `backup verify` and `backup restore`. */
-export function facts({
-  id,
-  created,
-  lockholm,
-  journal,
-  domain,
-  files,
-  objects = 0,
-  clusters = [],
-}: Manifest) {
+async function verifyLegacy(folder: string, progress: (bytes: number) => void): Promise<Verified> {
+  const {
+    manifest: { created, objects },
+    damagedHsmBackups,
+  } = await checkBackup(folder, progress);
   return {
-    BackupId: id,
-    Created: new Date(created).toISOString(),
-    Lockholm: lockholm,
-    Node: journal.node,
-    JournalEntries: journal.end,
-    DomainEpoch: domain.epoch,
-    DomainKeys: domain.keys,
-    Files: files.length,
-    Bytes: files.reduce((sum, { size }) => sum + size, 0),
-    Objects: objects,
-    HsmClusters: clusters.map(shownSavedCluster),
+    points: 1,
+    from: created,
+    to: created,
+    losses: [],
+    damage: damagedHsmBackups.map((path) => `${path} is missing or damaged`),
+    notices: objects ? ['This backup has no content of objects: keep your copy of objects/ with it.'] : [],
   };
-}
-
-function show(manifest: Manifest): void {
-  const { BackupId, Created, Lockholm, Node, JournalEntries, DomainEpoch, Bytes, Files, HsmClusters } =
-    facts(manifest);
-  printFacts([
-    ['backup', `${BackupId}, of ${Created}, by Lockholm ${Lockholm} (${Node})`],
-    [
-      'holds',
-      `${readableSize(Bytes)} in ${Files} files; ${JournalEntries} journal entries; domain epoch ${DomainEpoch}`,
-      ...excludedObjectsAdvice(manifest.objects),
-      ...missingInBackup(HsmClusters),
-    ],
-    [
-      'whole',
-      'yes: every file is as the manifest says, the store is sound, the journal gapless',
-      'Only a server with the seal can detect a replaced manifest: the first start after a',
-      'restore checks that before it serves anything.',
-    ],
-  ]);
 }

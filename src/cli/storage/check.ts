@@ -51,7 +51,7 @@ async function waitForCheck(data: string): Promise<StorageCheckDescription> {
   }
 }
 
-function show({ Done, Unread, Repaired, Damaged, Problems }: StorageCheckDescription): void {
+function show({ Done, Unread, Damaged, Problems }: StorageCheckDescription): void {
   print(
     `${Done.Objects} objects were checked (${readableSize(Done.Bytes)}). Parts of incomplete uploads are not checked.`,
   );
@@ -60,7 +60,6 @@ function show({ Done, Unread, Repaired, Damaged, Problems }: StorageCheckDescrip
       `${Unread} of them are encrypted with KMS or customer-provided keys, which this check does not use: their files are ` +
         'there, with a valid header and a plausible size. Other damage shows only when they are read.',
     );
-  if (Repaired > 0) print(`${Repaired} were missing and have been restored.`);
   if (Damaged === 0) {
     print('No damage was found.');
     return;

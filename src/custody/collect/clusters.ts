@@ -13,6 +13,7 @@ import {
   hsmBackupTable,
 } from '../../services/cloudhsm/index.ts';
 import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../services/kms/index.ts';
+import { backupExists } from './backups.ts';
 import type { Names } from './declared.ts';
 import type { HsmCluster, HsmFacts, HsmMaterialName, HsmMember, UnreachableClusters } from './hsm-facts.ts';
 import {
@@ -27,7 +28,7 @@ import {
   storageKeyName,
   unlockName,
 } from './names.ts';
-import type { Machine } from './sources.ts';
+import type { KnownBackup, Machine } from './sources.ts';
 
 export interface ClusterParts {
   readonly rows: Rows;
@@ -40,6 +41,7 @@ export interface ClusterParts {
   readonly machine: () => Promise<Machine>;
   /** Returns the ids of HSM backups that a server backup contains, even if the originals were deleted. */
   readonly copied: () => Promise<ReadonlySet<string>>;
+  readonly serverBackups: () => Promise<readonly KnownBackup[]>;
   /** The name of the remote HSM host in the settings, or undefined if they give none. */
   readonly otherMachine: string | undefined;
   /** Whether the remote HSM host was reached at a local address. */
@@ -80,6 +82,7 @@ export class Clusters implements HsmFacts {
     const store = await this.#storeOf(material);
     const machine = await this.#parts.machine();
     const copied = await this.#parts.copied();
+    const serverBackups = (await this.#parts.serverBackups()).filter(backupExists);
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
@@ -95,7 +98,8 @@ export class Clusters implements HsmFacts {
             .map((backup) => ({
               ...backupOf(backup, cluster, this.#hostOf(cluster, machine)),
               ...(copied.has(backup.id) ? { until: undefined } : {}),
-            })),
+            }))
+            .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine))),
           isRemoteAtLocalAddress: cluster.elsewhere !== undefined && this.#parts.isOtherHere(),
           open: {
             hosts: cluster.elsewhere === undefined ? [machine.host] : (cluster.machineNames ?? []),
@@ -222,6 +226,20 @@ const hasCopy = ({ id, state }: BackupRecord, copied: ReadonlySet<string>): bool
 
 const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
   content?.keys !== 0 && created >= made && (erased === undefined || created <= erased);
+
+/** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
+function imagesIn(
+  { id, created, completed = Infinity, hsmImages, where }: KnownBackup,
+  cluster: ClusterRecord,
+  { made = 0, erased = Infinity }: HsmMaterialName,
+  { host }: Machine,
+) {
+  const sealOpens = hsmImages?.[cluster.id];
+  if (sealOpens === undefined || made > completed || erased < created) return [];
+  return [
+    { id: `${cluster.id} in ${id}`, until: undefined, host, onDataDisk: where === 'data disk', sealOpens },
+  ];
+}
 
 const backupOf = (
   { id, state, deletion, content }: BackupRecord,

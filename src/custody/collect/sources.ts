@@ -26,12 +26,18 @@ export interface Machine {
   readonly accessKeysInFolder: readonly string[];
 }
 
-/** A backup of KMS. Times are milliseconds since the epoch. */
+/** A backup, which may hold all that the server stored from `created` to `completed`. Times are milliseconds since the epoch. */
 export interface KnownBackup {
   readonly id: string;
   readonly path: string;
   readonly created: number;
-  /** When the backup completed. Undefined if that was not recorded. */
+  /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
+  readonly kind?: 'repository' | 'unknown';
+  /** A repository's retention. A state stays for up to a day longer, because whole days are pruned. */
+  readonly days?: number;
+  /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
+  readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** Undefined for a repository, and if the end was not recorded. */
   readonly completed: number | undefined;
   readonly domainKeys: readonly number[];
   readonly deleted:

@@ -1,5 +1,8 @@
 /** Notes beside the table of a subject: why an answer is not known, and what to do. */
+
+import { DAY_MS } from '../../core/clock.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
+import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';
@@ -37,6 +40,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         .map((left) => untracedExportNote(left, material)),
     ]),
   ),
+  ...backupNotes(found, collected),
   ...(isLockedHere(collected)
     ? [
         'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/hsms-on-your-machine.md.',
@@ -107,3 +111,40 @@ const untracedExportNote = ({ hsmId, time, publicKeyHash }: HsmExport, material:
 
 const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));
+
+/** Returns what repositories keep beyond its deletion, and the effects of a rollback. */
+function backupNotes(
+  { kind: subject, keys }: FoundSubject,
+  { backups: groups, facts }: Collected,
+): readonly string[] {
+  return groups
+    .flatMap(({ backups }) => backups)
+    .flatMap(({ id, kind, created, days }) => {
+      if (kind === 'unknown')
+        return [
+          `The server was restored to ${toIsoTime(created)}. Later calls and backups are not known, and keys that were destroyed later are back.`,
+        ];
+      if (kind !== 'repository') return [];
+      const until = (deleted: number): string => {
+        const due = deleted + ((days ?? 0) + 1) * DAY_MS;
+        return days !== undefined && due > Date.parse(facts.at)
+          ? `until ${toIsoTime(due)}, if the server keeps pruning it`
+          : 'until it is pruned or deleted';
+      };
+      const notes = keys
+        .flatMap(({ materials }) => materials)
+        .flatMap((material) => {
+          const deleted = material.storagePeriods.at(-1)?.end?.time ?? 0;
+          return deleted < created
+            ? []
+            : [
+                `Material ${material.id} was deleted, but is in the backup repository ${id}: recoverable with the seal ${until(deleted)}.`,
+              ];
+        });
+      if (subject === 'bucket' || subject === 'object')
+        notes.push(
+          `The backup repository ${id} has every object as it was since ${toIsoTime(created)}, also deleted ones and under earlier keys. One that is deleted or re-encrypted now is recoverable with the seal, and its key of that time, ${until(Date.parse(facts.at))}.`,
+        );
+      return notes;
+    });
+}

@@ -1,35 +1,58 @@
-/**
- * Rows of table `backup`, keyed by backup id. Every backup that was started has one, so that the custody report can
- * list the backups that still contain key material that was destroyed later.
- */
+/** The record of which backups exist and which times they cover. The custody report relies on it. */
 
 import { randomUUID } from 'node:crypto';
-import { basename, dirname } from 'node:path';
-import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
+import { canonicalJson } from '../../core/canonical-json.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
-import type { SavedCluster } from '../../services/cloudhsm/index.ts';
-import type { Manifest } from './manifest.ts';
+import type { ClusterImage } from '../../services/cloudhsm/index.ts';
+import type { Point } from './repository/point.ts';
 
+/**
+ * A backup may hold any row and any content that the server had from `created` to `completed`, and nothing else. The
+ * record grows before the backup does, and shrinks after it. Times are milliseconds since the epoch.
+ */
 export interface BackupRecord {
   readonly id: string;
-  /** Absolute, on the server. */
+  /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
+  readonly kind?: 'repository' | 'unknown';
+  /** Absolute, on the server. Empty if it is not known. */
   readonly path: string;
-  /** Milliseconds since the epoch. Key material destroyed before this time is not in the backup. */
-  readonly created: number;
   readonly status: 'Running' | 'Complete' | 'Failed' | 'Deleted';
-  /** Set when the backup completes. */
-  readonly holds?: BackupFacts;
-  /** When the backup was recorded as complete, in milliseconds since the epoch. It contains nothing newer. */
+  /** In a repository, the time of the oldest point that has not been pruned. */
+  readonly created: number;
+  /** Absent while later states may still be added. */
   readonly completed?: number;
-  /** Only when deleted. */
+  /** Absent if the backup holds nothing. */
+  readonly holds?: BackupFacts;
+  /** A repository's retention in days, the number of its oldest point, and its place. */
+  readonly days?: number;
+  readonly firstPoint?: number;
+  readonly onDataDisk?: boolean;
   readonly deleted?: Deletion;
-  /** Only when failed. */
   readonly failure?: string;
+  /** What a complete lone snapshot lacks. */
+  readonly losses?: readonly string[];
 }
 
-/** Records of backups: when and where each was made, and what is in it. */
+export interface BackupFacts {
+  readonly domainKeys: readonly number[];
+  /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
+  readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** Only in the earlier format, which copied some HSM backups. Now all local ones are copied. */
+  readonly hsmBackups?: readonly string[];
+}
+
+export interface Deletion {
+  readonly time: number;
+  /** `removed`: Lockholm removed the files. `declared`: an operator declared that no copy is left. */
+  readonly how: 'removed' | 'declared';
+  /** The id of its journal entry. */
+  readonly eventId: string;
+}
+
+/** Backups, by id. */
 export const backupTable = defineTable<BackupRecord>({
   name: 'backup',
   sinceSchema: 1,
@@ -38,28 +61,6 @@ export const backupTable = defineTable<BackupRecord>({
   token: 'none',
   files: 'none',
 });
-export interface Deletion {
-  /** Milliseconds since the epoch. */
-  readonly time: number;
-  /** `removed`: Lockholm removed the files. `declared`: an operator declared that no copy is left. */
-  readonly how: 'removed' | 'declared';
-  /** The id of its journal entry. */
-  readonly eventId: string;
-}
-export interface BackupFacts {
-  /** The position of the store. */
-  readonly position: string;
-  /** The number of journal entries. */
-  readonly journalSize: number;
-  readonly epoch: number;
-  readonly domainKeys: readonly number[];
-  readonly bytes: number;
-  /** The number of S3 objects, whose content is not backed up. Absent in older records. */
-  readonly objects?: number;
-  /** Ids of the HSM cluster backups that were copied. This and `clusters` are absent in older records. */
-  readonly hsmBackups?: readonly string[];
-  readonly clusters?: readonly SavedCluster[];
-}
 
 /** Returns a unique id that sorts by time, such as `20261124T154512Z-1a2b3c4d`. */
 export function newBackupId(now: number): string {
@@ -67,26 +68,40 @@ export function newBackupId(now: number): string {
   return `${time}-${randomUUID().slice(0, 8)}`;
 }
 
-/** Summarises a manifest for the backup's record. */
-export const factsOf = ({
-  store,
-  journal,
-  domain,
-  files,
-  objects = 0,
-  clusters = [],
-}: Manifest): BackupFacts => ({
-  position: store.position,
-  journalSize: journal.end,
-  epoch: domain.epoch,
-  domainKeys: domain.keys,
-  bytes: files.reduce((sum, { size }) => sum + size, 0),
-  objects,
-  hsmBackups: files
-    .filter(({ path }) => dirname(path) === HSM_BACKUPS_FOLDER)
-    .map(({ path }) => basename(path)),
-  clusters,
-});
+/** Adds what a point holds to a record. */
+export function withPoint(
+  record: BackupRecord,
+  point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },
+): BackupRecord {
+  const hsmImages = { ...record.holds?.hsmImages };
+  for (const { clusterId, content } of point.clusters) hsmImages[clusterId] ||= content.hostOpens !== false;
+  const domainKeys = [...new Set([...(record.holds?.domainKeys ?? []), ...point.domainKeys])];
+  return { ...record, holds: { domainKeys, hsmImages } };
+}
+
+/** Returns the record of a repository that was pruned up to a snapshot. */
+export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRecord {
+  const domainKeys = (record.holds?.domainKeys ?? []).filter((id) => id >= Math.min(...kept.domainKeys));
+  // The image of a cluster that could not be backed up is older than the snapshot, and may have erased keys.
+  const stale = kept.clusters.filter((image) =>
+    kept.staleClusters.some(({ clusterId }) => clusterId === image.clusterId),
+  );
+  const created = Math.min(kept.time, ...stale.map((image) => image.created));
+  return { ...record, created, firstPoint: kept.number, holds: { ...record.holds, domainKeys } };
+}
+
+/** Creates or changes a record, unless it would stay the same. */
+export const updateBackup = (
+  rows: Rows,
+  id: string,
+  change: (known: BackupRecord | undefined) => BackupRecord,
+): Promise<void> =>
+  retryConflicts(async () => {
+    const stored = await getBackup(rows, id);
+    const value = change(stored?.value);
+    if (!stored || canonicalJson(value) !== canonicalJson(stored.value))
+      await rows.commit(backupTable.upsert(id, stored, value));
+  });
 
 /** Returns the record of a backup in any status, or undefined if the id is unknown. */
 export const getBackup = (rows: Rows, id: string): Promise<Stored<BackupRecord> | undefined> =>

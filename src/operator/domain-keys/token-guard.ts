@@ -8,6 +8,7 @@
 import { domainKeyOf } from '../../engine/protocol/token-header.ts';
 import { isConflict } from '../../platform/database/conflict.ts';
 import { type Row, type Store, type StoreChange, StoreError } from '../../platform/database/contract.ts';
+import { withCommit } from '../../platform/database/with-commit.ts';
 import { domainRow } from './state-row.ts';
 import { isTokenTable, type TokenRow, tokenOf } from './token-rows.ts';
 
@@ -26,20 +27,9 @@ export interface GuardedDomain {
 
 /** Wraps a store so that committing a new token under an old domain key rejects with StoreError `conflict`. */
 export function guardTokens(store: Store, domain: GuardedDomain): Store {
-  return {
-    get: (table, id) => store.get(table, id),
-    getTogether: (refs) => store.getTogether(refs),
-    scan: (table, prefix, options) => store.scan(table, prefix, options),
-    count: (table, prefix) => store.count(table, prefix),
-    commit: (change) => (writesToken(change) ? commitTokens(store, domain, change) : store.commit(change)),
-    changes: (position, limit) => store.changes(position, limit),
-    position: () => store.position(),
-    outbox: (limit) => store.outbox(limit),
-    dropOutbox: (ids) => store.dropOutbox(ids),
-    erase: () => store.erase(),
-    backup: (path, progress) => store.backup(path, progress),
-    close: () => store.close(),
-  };
+  return withCommit(store, (change) =>
+    writesToken(change) ? commitTokens(store, domain, change) : store.commit(change),
+  );
 }
 
 /** Looks at every row, so that a table that no service lists is always refused. */

@@ -100,7 +100,14 @@ export const problemRows = {
       'If an engine is unavailable, fix that first. Otherwise look in the log for a database error ' +
       'or a row that is not authentic, and check whether the machine is overloaded.',
   },
-  BackupStale: {
+  BackupFailing: {
+    level: 'critical',
+    minutes: 5,
+    summary: 'The backup repository cannot be written or pruned.',
+advice: 'Check that its disk is mounted and has space; lockholm status shows the reason. The server then catches up. ' +
+'While it cannot be written, new key material is refused and changes are in no backup.',
+},
+BackupStale: {
     level: 'warning',
     minutes: 30,
     summary: 'There is no recent backup.',

@@ -1,20 +1,15 @@
 import type { Operation } from '../../core/call.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure, text } from '../../platform/service/operator/shapes.ts';
-import type { Backups } from '../backup/backups.ts';
 import { BackupError } from '../backup/errors.ts';
-
-export interface BackupOperationParts {
-  readonly backups: Backups;
-  readonly rows: Rows;
-}
+import { backupTable } from '../backup/record.ts';
+import type { BackupParts } from '../backup/status.ts';
 
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
-/** Begins a backup, which is written in the background. DescribeBackup returns its progress. */
-export const createBackup = ({ backups }: BackupOperationParts): Operation =>
+/** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
+export const createBackup = ({ lone }: BackupParts): Operation =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -25,22 +20,19 @@ export const createBackup = ({ backups }: BackupOperationParts): Operation =>
     readOnly: false,
     audit: ['Path'],
     async run({ Path }, call) {
-      const release = backups.claim();
-      if (release === undefined)
+      const record = await lone
+        .begin(Path, (made) => {
+          call.record.responseElements = { backupId: made.id, path: made.path };
+          return call.commit(backupTable.insert(made.id, made));
+        })
+        .catch((error: unknown) => {
+          throw error instanceof BackupError ? validationError(error.message) : error;
+        });
+      if (record === undefined)
         throw new ServiceError(
           'BackupInProgressException',
           'A backup is being written. To see its progress: lockholm backup list',
         );
-      try {
-        const { record, change } = await backups.plan(Path).catch((error: unknown) => {
-          throw error instanceof BackupError ? validationError(error.message) : error;
-        });
-        call.record.responseElements = { backupId: record.id, path: record.path };
-        await call.commit(change);
-        backups.begin(record);
-        return { BackupId: record.id, Path: record.path };
-      } finally {
-        release();
-      }
+      return { BackupId: record.id, Path: record.path };
     },
   });

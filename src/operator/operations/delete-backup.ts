@@ -5,11 +5,11 @@ import { flag, structure } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../backup/errors.ts';
 import { type BackupRecord, backupTable } from '../backup/record.ts';
 import { removeBackup } from '../backup/remove.ts';
-import type { BackupOperationParts } from './create-backup.ts';
+import type { BackupParts } from '../backup/status.ts';
 import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
 
 /** Deletes a backup's files but keeps its record, because the custody report needs to list what it contained. */
-export const deleteBackup = ({ rows }: BackupOperationParts): Operation =>
+export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts): Operation =>
   operatorOperation({
     name: 'DeleteBackup',
     input: structure(
@@ -28,6 +28,16 @@ export const deleteBackup = ({ rows }: BackupOperationParts): Operation =>
       if (stored.value.status !== 'Complete')
         throw validationError(
           `backup ${BackupId} is ${stored.value.status.toLowerCase()}: only a complete one is deleted`,
+        );
+      if (suspension.isDrill())
+        throw validationError('A restored server deletes no backup until it is promoted.');
+      if (
+        stored.value.kind === 'repository' &&
+        stored.value.path === path &&
+        BackupId === (continuous?.session?.id ?? BackupId)
+      )
+        throw validationError(
+          'The server writes to this repository. To erase its past: lockholm backup prune --now',
         );
       if (!Gone) await removeFiles(stored.value);
       const how = Gone ? 'declared' : 'removed';

@@ -11,47 +11,37 @@ import {
   text,
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
-import { savedClusterShape, shownSavedCluster } from '../../services/cloudhsm/index.ts';
 import { type BackupRecord, getBackup } from '../backup/record.ts';
-import type { BackupProgress } from '../backup/write.ts';
-import type { BackupOperationParts } from './create-backup.ts';
+import type { BackupParts } from '../backup/status.ts';
 
 export type BackupDescription = ValueOf<typeof backupShape>;
 
-const holds = {
-  StorePosition: text,
-  JournalEntries: count,
-  DomainEpoch: count,
-  DomainKeys: listOf(count),
-  Bytes: count,
-  /** The number of S3 objects, whose content is not backed up. */
-  Objects: count,
-  /** The HSM clusters, and which of their keys are not backed up. */
-  HsmClusters: listOf(savedClusterShape),
-};
 export const backupShape = structure(
   {
     BackupId: text,
     Path: text,
+    Kind: oneOf('snapshot', 'repository', 'unknown'),
+    /** It covers the time from `Created` to `Completed`, or to the present. */
     Created: text,
+    Completed: text,
     Status: oneOf('Running', 'Complete', 'Failed', 'Deleted'),
     /** Set if the backup failed. */
     Failure: text,
     /** Set while the backup is being written. */
-    Progress: structure({ Stage: oneOf('hsms', 'store', 'journal', 'check'), Done: count, Total: count }),
+    FilesCopied: count,
     /** When it was deleted, and `removed` or `declared` (lockholm backup delete). */
     Deleted: text,
     DeletedHow: text,
-    /** Set once the backup has completed. */
-    Holds: structure(holds),
+    DomainKeys: listOf(count),
+    Losses: listOf(text),
   },
-  ['Failure', 'Progress', 'Deleted', 'DeletedHow', 'Holds'],
+  ['Failure', 'FilesCopied', 'Deleted', 'DeletedHow', 'Completed'],
 );
 
 export const backupId = { type: 'string', pattern: '[0-9A-Za-z-]{1,64}' } as const;
 
 /** Returns the record of a backup, with its progress if it is running. */
-export const describeBackup = ({ backups, rows }: BackupOperationParts): Operation =>
+export const describeBackup = ({ lone, rows }: BackupParts): Operation =>
   operatorOperation({
     name: 'DescribeBackup',
     input: structure({ BackupId: backupId }),
@@ -60,7 +50,7 @@ export const describeBackup = ({ backups, rows }: BackupOperationParts): Operati
     audit: ['BackupId'],
     async run({ BackupId }) {
       const stored = await requireBackup(rows, BackupId);
-      return shownBackup(stored.value, backups.progress(BackupId));
+      return shownBackup(stored.value, lone.progress(BackupId));
     },
   });
 
@@ -72,30 +62,30 @@ export async function requireBackup(rows: Rows, id: string): Promise<Stored<Back
 }
 
 /** Converts a backup record to its form in a response. */
-export function shownBackup(record: BackupRecord, progress: BackupProgress | undefined): BackupDescription {
-  const { id, path, created, status, failure, deleted, holds: facts } = record;
+export function shownBackup(record: BackupRecord, files: number | undefined): BackupDescription {
+  const {
+    id,
+    kind = 'snapshot',
+    path,
+    created,
+    completed,
+    status,
+    failure,
+    deleted,
+    holds,
+    losses = [],
+  } = record;
   return {
     BackupId: id,
+    Kind: kind,
     Path: path,
     Created: isoTime(created),
     Status: status,
-    ...(failure === undefined ? {} : { Failure: failure }),
-    ...(progress === undefined
-      ? {}
-      : { Progress: { Stage: progress.stage, Done: progress.done, Total: progress.total } }),
-    ...(deleted === undefined ? {} : { Deleted: isoTime(deleted.time), DeletedHow: deleted.how }),
-    ...(facts === undefined
-      ? {}
-      : {
-          Holds: {
-            StorePosition: facts.position,
-            JournalEntries: facts.journalSize,
-            DomainEpoch: facts.epoch,
-            DomainKeys: facts.domainKeys,
-            Bytes: facts.bytes,
-            Objects: facts.objects ?? 0,
-            HsmClusters: (facts.clusters ?? []).map(shownSavedCluster),
-          },
-        }),
+    DomainKeys: holds?.domainKeys ?? [],
+    Losses: losses,
+    ...(completed !== undefined && { Completed: isoTime(completed) }),
+    ...(failure !== undefined && { Failure: failure }),
+    ...(files !== undefined && { FilesCopied: files }),
+    ...(deleted && { Deleted: isoTime(deleted.time), DeletedHow: deleted.how }),
   };
 }

@@ -15,6 +15,7 @@ import {
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
+import { backupStatusShape } from '../backup/status.ts';
 import type { OperatorParts } from '../parts.ts';
 
 export type Status = ValueOf<typeof output>;
@@ -63,6 +64,7 @@ const output = structure(
       ['LastEntry', 'MissingEntries', 'Throttled'],
     ),
     Accounts: count,
+    Backup: backupStatusShape,
     Jobs: structure(
       {
         Running: count,
@@ -132,6 +134,7 @@ export const getStatus = (parts: OperatorParts): Operation =>
           ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
         },
         Accounts: accounts.length,
+        Backup: parts.backup(),
         Jobs: jobs(parts.jobs.status()),
         Facts: server.facts().map(declared),
         ...hsms,

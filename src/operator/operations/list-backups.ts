@@ -2,11 +2,11 @@ import type { Operation } from '../../core/call.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure } from '../../platform/service/operator/shapes.ts';
 import { listBackups as allBackups } from '../backup/record.ts';
-import type { BackupOperationParts } from './create-backup.ts';
+import type { BackupParts } from '../backup/status.ts';
 import { backupShape, shownBackup } from './describe-backup.ts';
 
 /** Lists every backup that was started, oldest first. It does not check whether the files still exist. */
-export const listBackups = ({ backups, rows }: BackupOperationParts): Operation =>
+export const listBackups = ({ lone, rows }: BackupParts): Operation =>
   operatorOperation({
     name: 'ListBackups',
     input: structure({}),
@@ -15,6 +15,6 @@ export const listBackups = ({ backups, rows }: BackupOperationParts): Operation 
     audit: [],
     async run() {
       const all = await allBackups(rows);
-      return { Backups: all.map(({ id, value }) => shownBackup(value, backups.progress(id))) };
+      return { Backups: all.map(({ id, value }) => shownBackup(value, lone.progress(id))) };
     },
   });

@@ -72,6 +72,7 @@ export class PipelineCall implements Call<RowsChange> {
   admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
   committed: OutboxEvent | undefined;
+  change: RowsChange | undefined;
   /** Whether a commit was started. It may have succeeded despite an error, so its event id must not be reused. */
   commitBegun = false;
   /** The rows that are locked for this call until it ends; set once it commits a change. */
@@ -120,6 +121,7 @@ export class PipelineCall implements Call<RowsChange> {
     this.commitBegun = true;
     try {
       this.committed = await this.#commit(this, change);
+      this.change = change;
     } catch (error) {
       // After a conflict nothing took effect. An operation that cannot run again may read the rows and commit again.
       if (isConflict(error)) this.commitBegun = false;

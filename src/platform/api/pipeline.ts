@@ -40,6 +40,10 @@ export interface PipelineParts {
   /** Called once an event that was committed with a change is in the journal, so that its outbox row can be dropped. */
   readonly journalled: (eventId: string) => void;
   readonly clientOf: (head: HttpHead) => Client;
+  /** Rejects if the caller's account is suspended. */
+  readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
+  /** Holds back a successful response until what it depends on is backed up. Rejects with ServiceError. */
+  readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
 }
 
 /** A request whose body was read, or arrives as a stream under a declared hash. */
@@ -195,6 +199,8 @@ export class Pipeline {
       const input = reading instanceof Promise ? await reading : reading;
       validate(input);
       call.input = input;
+      const checking = this.#parts.beforeResolve?.(call);
+      if (checking !== undefined) await checking;
       const output = await this.#retryConflicts(call, async () => {
         const { targets, resolved } = await operation.resolve(input, call);
         await this.#authorise(call, targets);
@@ -208,10 +214,14 @@ export class Pipeline {
       await discard(answer);
       throw await this.#fail(call, error);
     }
-    await this.#append(call, event).catch(async (error: unknown) => {
+    try {
+      await this.#append(call, event);
+      const saving = this.#parts.beforeAnswer?.(call);
+      if (saving !== undefined) await saving;
+    } catch (error) {
       await discard(answer);
       throw error;
-    });
+    }
     return answer;
   }
 

@@ -16,6 +16,8 @@ export interface Account {
   readonly alias?: string | null;
   /** The maximum total size of the account's S3 buckets, in bytes. */
   readonly storageLimit?: number;
+  /** While the account is suspended, the id of the restore that suspended it. */
+  readonly suspendedBy?: string;
   /** Milliseconds since the epoch. */
   readonly created: number;
 }

@@ -11,15 +11,6 @@ import { CodedError } from '../../core/errors.ts';
 /** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
 export type TableName = string;
 
-/**
- * Tables whose rows refer to object content. Content that no row refers to is removed; parts of unfinished uploads are
- * tracked in `upload-part`. Current objects MUST come first (`ContentRows`).
- */
-export const contentTableNames = ['object', 'object-version'] as const satisfies readonly TableName[];
-
-/** Tables excluded from backups. Clients can recreate their rows, and no copy may survive a row's deletion. */
-export const tablesWithoutBackup: readonly TableName[] = ['import-key'];
-
 export interface RowRef {
   readonly table: TableName;
   readonly id: string;
@@ -116,6 +107,24 @@ export interface ScanOptions {
   readonly limit: number;
 }
 
+export interface CutFacts {
+  readonly position: string;
+  /** The earliest position that the change feed can be read from. */
+  readonly feedStart: string;
+  readonly schema: number;
+  readonly outbox: readonly OutboxRow[];
+}
+
+export interface StoreCut extends CutFacts {
+  /**
+   * Returns the next page of all rows, or of those that changed after the position `since`, with version 0 for a
+   * deleted row. An empty page is the end.
+   */
+  next(since?: string): Promise<readonly Row[]>;
+  /** Erasures wait for this. */
+  close(): Promise<void>;
+}
+
 export interface Store {
   get(table: TableName, id: string): Promise<Row | undefined>;
   /** Returns those of the rows that exist. All MUST be read from one snapshot. */
@@ -144,10 +153,10 @@ export interface Store {
    */
   erase(): Promise<'erased' | 'pending'>;
   /**
-   * Writes a consistent copy of the store to one file at `path`, which MUST NOT exist, while the store is in use. The
-   * copy has all tables but `tablesWithoutBackup`, and no traces of deleted rows.
+   * Returns a view of this instant while the store stays in use. It MUST see the writes that were called before it, and
+   * none that are called after it.
    */
-  backup(path: string, progress?: (done: number, total: number) => void): Promise<void>;
+  cut(): Promise<StoreCut>;
   close(): Promise<void>;
 }
 

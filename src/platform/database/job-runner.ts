@@ -41,6 +41,8 @@ export interface JobRunnerOptions {
   readonly log: Log;
   /** Unique among running processes, and the same after a restart, so that a runner resumes its own jobs at once. */
   readonly owner: string;
+  /** Jobs whose payload names a suspended account wait. */
+  readonly isSuspended?: (account: string) => boolean;
   readonly pollMs?: number;
   readonly leaseMs?: number;
   readonly concurrency?: number;
@@ -158,8 +160,8 @@ export class JobRunner {
     return end === -1 ? found : found.slice(0, end);
   }
 
-  #isAvailable({ id, value: { lease } }: Stored<JobRecord>): boolean {
-    if (this.#running.has(id)) return false;
+  #isAvailable({ id, value: { lease, payload } }: Stored<JobRecord>): boolean {
+    if (this.#running.has(id) || this.#options.isSuspended?.(String(payload.account))) return false;
     return lease === null || lease.owner === this.#options.owner || lease.until <= this.#options.clock.now();
   }
 

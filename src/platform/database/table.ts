@@ -52,6 +52,7 @@ export interface TableDefinition<Row> {
   readonly files: { of(row: Row): readonly FileRef[] } | 'none';
 }
 
+/** Content that is durable before a row names it, and never changes. Await `BackupView.mayRemove` before removing it. */
 export interface FileRef {
   /** Relative to the data folder. */
   readonly path: string;

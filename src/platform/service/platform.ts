@@ -27,6 +27,7 @@ export interface SharedPlatform {
   readonly engine: Engine;
   readonly hsmHost: HostClient;
   readonly authorizer: Authorizer;
+  readonly backup: BackupView;
   /** Reads the journal and the views that are derived from it. */
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
     readonly journal: Pick<Journal, 'read' | 'size' | 'subscribe'>;
@@ -40,8 +41,21 @@ export interface SharedPlatform {
   erase(): Promise<void>;
   /** Starts the jobs that are due now, instead of at the next poll. */
   wakeJobs(): void;
-  /** Defers background work until all services have started and a pending restore is complete. */
+  /** Defers background work until all services have started and a restored server is promoted. */
   onReady(work: () => void): void;
+}
+
+/** What services must respect so that backups and restores are exact. */
+export interface BackupView {
+  /**
+   * Call it when no row names some content any more. It resolves when backups no longer need that content, or with
+   * false if the server is stopping; the content MUST then stay.
+   */
+  readonly mayRemove: () => Promise<boolean>;
+  /** Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by `payload.account`. */
+  readonly isSuspended: (account: string) => boolean;
+  /** A restored server MUST NOT change anything outside its data folder until it is promoted. */
+  readonly isDrill: () => boolean;
 }
 
 export interface Platform extends SharedPlatform {
@@ -82,8 +96,6 @@ export interface ServiceSettings {
   readonly abandonedUploadDays: number;
   /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */
   readonly anonymousRequests: number;
-  /** 0: the content of deleted S3 objects is removed at once. */
-  readonly removedObjectDays: number;
   /** Customer managed KMS keys that an account may have in a Region. */
   readonly keyQuota: number;
   /** Whether AWS's per-second request quotas are enforced. */

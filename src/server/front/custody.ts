@@ -68,6 +68,7 @@ function custodyReporter(
       now,
       machine,
       copied: () => copiedHsmBackups(rows),
+      serverBackups: () => knownBackups(rows, data),
       otherMachine: cloudHsm.host.machine,
       isOtherHere: () => cloudHsm.host.isAtOwnAddress,
       stateOf: (id) => cloudHsm.host.state(id),

@@ -2,12 +2,17 @@
 
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
+import { backupStatus } from '../../operator/backup/status.ts';
+import { journalPath } from '../../operator/data-files.ts';
 import { createBackup } from '../../operator/operations/create-backup.ts';
 import { deleteBackup } from '../../operator/operations/delete-backup.ts';
 import { describeBackup } from '../../operator/operations/describe-backup.ts';
 import { describeDomain } from '../../operator/operations/describe-domain.ts';
 import { listBackups } from '../../operator/operations/list-backups.ts';
+import { promoteServer } from '../../operator/operations/promote-server.ts';
+import { pruneBackup } from '../../operator/operations/prune-backup.ts';
 import { reloadSettings } from '../../operator/operations/reload-settings.ts';
+import { resumeAccount } from '../../operator/operations/resume-account.ts';
 import { revokeSessions } from '../../operator/operations/revoke-sessions.ts';
 import { rotateDomainKey } from '../../operator/operations/rotate-domain-key.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
@@ -25,6 +30,7 @@ import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import { ensureAccount } from '../ensure-account.ts';
 import { prepareClients } from '../first-account.ts';
 import { authorityPath } from '../tls/authority-files.ts';
+import { storeAuthority } from '../tls/stored-authority.ts';
 import { openTls, type TlsCertificate } from '../tls/tls.ts';
 import { type CustodyParts, custodyOperations } from './custody.ts';
 import { devProtocol } from './dev.ts';
@@ -54,6 +60,7 @@ export async function startListening(
   const { pipeline, budget, host, s3 } = services;
   closing.defer(() => pipeline.throttled.flush());
   const tls = await openTls(settings, log);
+  if (settings.tls === 'auto') await storeAuthority(data, rows, unsealed.authenticator);
   const monitoring = startMonitoring({
     ...opening,
     storage,
@@ -113,6 +120,8 @@ export async function startListening(
   const caller = operatorCaller(process.getuid?.() ?? 0, OPERATOR_ACCOUNT);
   const initialise = async (): Promise<void> => {
     if (settings.init === null) return;
+    if (services.backups.suspension.accounts.length > 0)
+      return log.warn('the init file is not applied while accounts are suspended');
     const { applyInitFile } = await import('./init.ts');
 
     await applyInitFile(settings.init, opening, {
@@ -181,6 +190,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     missingEntries: audit.missingEntries,
     server,
     jobs: runner,
+    backup: () => backupStatus(backups),
     clockGuard: guard,
     hsms: () => hsmStatus({ cloudHsm, keyStores: services.kms.keyStores, clusterBackups }),
   };
@@ -188,10 +198,13 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     rotateDomainKey({ domain, rows, clock }),
     revokeSessions(domain),
     describeDomain({ domain, rows, clock }),
-    createBackup({ backups, rows }),
-    describeBackup({ backups, rows }),
-    listBackups({ backups, rows }),
-    deleteBackup({ backups, rows }),
+    createBackup(backups),
+    describeBackup(backups),
+    listBackups(backups),
+    deleteBackup(backups),
+    pruneBackup(backups),
+    promoteServer(backups),
+    resumeAccount(backups),
 
     reloadSettings(() => live.reload()),
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),

@@ -82,7 +82,8 @@ function detectorsOf(
       idsWhere(stored?.clusters, ({ expires }) => expires - clock.now() < CLUSTER_NOTICE_MS),
     AuthenticationFailures: () => failures.problem,
     CallsThrottled: () => services.budget.problem,
-    ErasureFailed: services.erasureProblem,
+    BackupFailing: () => services.backups.continuous?.problem,
+ErasureFailed: services.erasureProblem,
     JobFailing: () => listed(runner.status().failing ?? []),
     ClockInDoubt: () => {
       const jobs = runner.status();
@@ -92,10 +93,10 @@ function detectorsOf(
 }
 
 async function readState({ unsealed, services }: Monitored): Promise<StoredState> {
-  const newest = (await listBackups(unsealed.rows)).findLast(({ value }) => value.status === 'Complete');
+  const newest = (await listBackups(unsealed.rows)).findLast(({ value }) => value.status === 'Complete' && value.kind === undefined);
   return {
     ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
-    backedUp: newest?.value.created ?? 0,
+    backedUp: Math.max(newest?.value.created ?? 0, services.backups.continuous?.session?.writer.head?.summary.time ?? 0),
   };
 }
 

@@ -1,9 +1,8 @@
 /** The services behind the front's APIs. */
 
-import { lockholmVersion } from '../../cli/version.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
-import { Backups } from '../../operator/backup/backups.ts';
-import { finishRestore } from '../../operator/backup/finish-restore.ts';
+import { finishRestore } from '../../operator/backup/restore/finish.ts';
+import { Suspension } from '../../operator/backup/restore/suspension.ts';
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
@@ -23,16 +22,21 @@ import { cloudHsmService } from '../../services/cloudhsm/index.ts';
 import { services } from '../../services/index.ts';
 import { kmsService } from '../../services/kms/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
+import { restoreAuthority } from '../tls/stored-authority.ts';
+import { bindBackup } from './backup.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
 /** Starts the services, backups and jobs. A pending restore is completed before any of them is used. */
 export async function startServices(
-  { settings, live, log, clock, closing }: StartContext,
-  { store, node, audit, events }: StoreAndJournal,
-  { engine, domain, rows, restore }: Unsealed,
+  opening: StartContext,
+  storage: StoreAndJournal,
+  unsealed: Unsealed,
   hsmHost: HostClient,
 ) {
+  const { settings, live, log, clock, closing } = opening;
+  const { store, commits, node, audit, events } = storage;
+  const { engine, domain, rows, authenticator, restore } = unsealed;
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
 
@@ -41,7 +45,13 @@ export async function startServices(
   const { erase, problem: erasureProblem } = createEraser(store, erasureFailedPath(data), warn);
 
   let wake = (): void => undefined;
-  const authorizer = new PolicyAuthorizer({ rows, bindsRoot: (): boolean => enforcement.isOn });
+  hsmHost.isHeld = true;
+  const suspension = new Suspension(rows);
+  const { isSuspended, isDrill } = suspension;
+  const enforcement = await openEnforcement(rows);
+  const authorizer = suspension.guard(new PolicyAuthorizer({ rows, bindsRoot: () => enforcement.isOn }));
+  // Removals wait for the backup to start, because the last run may have left content to copy.
+  const removals = Promise.withResolvers<() => Promise<boolean>>();
 
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.journalBudget,
@@ -55,6 +65,8 @@ export async function startServices(
     rows,
     authorizer,
     log,
+    beforeResolve: suspension.check,
+    beforeAnswer: commits.beforeAnswer,
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
   const { lastTimeFound } = audit;
@@ -72,6 +84,7 @@ export async function startServices(
     live,
     closing,
     erase,
+    backup: { isSuspended, isDrill, mayRemove: async () => (await removals.promise)() },
     sessionKeys: () => domain.inForce.sessionKeys,
     wakeJobs: () => wake(),
     onReady: (work) => void deferred.push(work),
@@ -81,31 +94,21 @@ export async function startServices(
   const kms = await host.use(kmsService);
   const cloudHsm = await host.use(cloudHsmService);
   if (restore !== undefined) {
-    const facts = await finishRestore(restore, {
-      ...events,
-      kms,
-      rows,
-      data,
-      clusterTimers: cloudHsm.timers,
-    });
-    log.warn('the data folder was restored from a backup', facts);
+    await restoreAuthority(data, rows, authenticator);
+    const domainKeys = domain.inForce.keys.map(({ id }) => id);
+    await finishRestore(restore, { ...events, rows, data, clusters: cloudHsm.images, domainKeys });
   }
-  // A restore can turn enforcement on, so it is read afterwards.
-  const enforcement = await openEnforcement(rows);
+  await suspension.load();
+  // If the start fails, the removals that wait must end before their services can close.
+  using _ = { [Symbol.dispose]: () => removals.resolve(async () => false) };
   for (const service of services) await host.use(service);
   const { s3 } = await host.use(s3Service);
-  const source = {
-    store,
-    engine,
-    domain,
-    data,
-    journalFolder: journalPath(data),
-    lockholm: lockholmVersion(),
-    clusters: cloudHsm.clusterBackups,
-  };
-  const backups = new Backups({ ...events, ...source, rows, log: warn });
-  await backups.recover();
-  closing.defer(() => backups.stop());
+  const backup = await bindBackup(opening, storage, unsealed, {
+    host,
+    clusters: cloudHsm.images,
+    guard,
+    suspension,
+  });
   const handlers: Record<string, JobHandler> = {
     [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase }),
   };
@@ -114,9 +117,7 @@ export async function startServices(
       if (Object.hasOwn(handlers, kind)) throw new Error(`two services have jobs of kind ${kind}`);
       handlers[kind] = handler;
     }
-  const runner = new JobRunner({ rows, clock, guard, owner: node, handlers, log: warn });
-  runner.start();
-  wake = () => void runner.poll();
+  const runner = new JobRunner({ rows, clock, guard, owner: node, handlers, isSuspended, log: warn });
   closing.defer(() => runner.stop());
   const rotation = {
     ...events,
@@ -127,8 +128,26 @@ export async function startServices(
       return live.current.domainKeyRotationDays;
     },
   };
-  closing.defer(startRotationSchedule(rotation));
-  for (const work of deferred) work();
+  let stopRotations: (() => unknown) | undefined;
+  closing.defer(async () => void (await stopRotations?.()));
+  const goLive = async (): Promise<void> => {
+    await backup.start();
+    if (stopRotations !== undefined) return;
+    stopRotations = startRotationSchedule(rotation);
+    hsmHost.isHeld = false;
+    // Connect to another machine now, because creating an HSM requires its id.
+    if (hsmHost.machine !== undefined) hsmHost.call('identify', {}).catch(() => undefined);
+    runner.start();
+    wake = () => void runner.poll();
+    for (const work of deferred) work();
+  };
+  if (isDrill())
+    log.warn(
+      'the data folder was restored from a backup: all accounts are suspended until lockholm backup promote',
+    );
+  else await goLive();
+  removals.resolve(backup.mayRemove);
+  const backups = { ...backup, goLive };
   return { host, pipeline, budget, kms, cloudHsm, s3, backups, guard, runner, erasureProblem };
 }
 

@@ -5,6 +5,7 @@ import { mkdir } from 'node:fs/promises';
 import type { Clock } from '../../core/clock.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
 import { openAudit } from '../../platform/audit/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
@@ -31,10 +32,12 @@ export interface StartContext {
 const LOCK_WAIT_MS = 5_000;
 
 /** Locks the data folder, then opens its store and journal. `closing` releases all three. */
-export async function openStoreAndJournal({ settings, log, clock, closing }: StartContext) {
+export async function openStoreAndJournal({ settings, live, log, clock, closing }: StartContext) {
   const { data, journalSegmentSize: segmentBytes, journalRetentionDays: retentionDays } = settings;
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
-  const store = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
+  const database = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
+  const commits = new CommitTracker(database, () => live.current.backupOutage === 'refuse');
+  const { store } = commits;
   const node = await nodeName(data);
   const opened = await openAudit({
     folder: journalPath(data),
@@ -48,7 +51,7 @@ export async function openStoreAndJournal({ settings, log, clock, closing }: Sta
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
-  return { store, node, audit, events };
+  return { store, commits, node, audit, events };
 }
 
 /** `events`: journals the actions of Lockholm itself. */

@@ -1,8 +1,7 @@
 /** The second step of starting the front. After it, keys can be used and rows can be verified. */
 
 import type { Log } from '../../core/log.ts';
-import { verifyRestored } from '../../operator/backup/finish-restore.ts';
-import { readRestoreMark } from '../../operator/backup/restore-mark.ts';
+import { readRestoreMark, verifyRestored } from '../../operator/backup/restore/mark.ts';
 import { Domain } from '../../operator/domain-keys/domain.ts';
 import { reloadingEngine } from '../../operator/domain-keys/reloading-engine.ts';
 import { DeclarationEntries } from '../../platform/audit/declaration-entries.ts';
@@ -35,7 +34,7 @@ export async function unseal(
   const rows = await openRows(domain.guardedStore, authenticator);
   const restore = await readRestoreMark(settings.data);
   await domain.load();
-  if (restore !== undefined) await verifyRestored(restore, engine);
+  if (restore !== undefined) await verifyRestored(restore, authenticator);
   logRecovery(await audit.begin(authenticator), audit, log);
   const { journal } = audit;
   const warn = (error: Error) => log.warn('the list of changed declarations was not stored', { error });
@@ -45,7 +44,7 @@ export async function unseal(
   );
   await domain.start(rows, restore !== undefined);
   const pendingCalls = client.pendingCalls.bind(client);
-  return { engine, pendingCalls, watch, domain, rows, restore, declarations };
+  return { engine, authenticator, pendingCalls, watch, domain, rows, restore, declarations };
 }
 
 /** Logs what the last run left unfinished. An empty journal is reported by the domain. */

@@ -18,12 +18,12 @@ import {
   oneOf,
   optionalDomain,
   optionalPath,
-  type Parser,
   path,
   regions,
   size,
 } from './parsers.ts';
 import { NotAllowed, SettingsError } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
 import {
   CONFIG_VARIABLE,
   readYaml,
@@ -36,39 +36,11 @@ import type { Settings } from './values.ts';
 export type { DeclaredFact } from './facts.ts';
 export type { ListenAddress } from './parsers.ts';
 export { SettingsError } from './problems.ts';
+export type { SettingRow } from './row.ts';
 export type { Settings } from './values.ts';
 
 /** The value of `data` for a server whose data is removed when it stops. */
 export const IN_MEMORY = ':memory:';
-
-export interface SettingRow {
-  readonly name: keyof Settings;
-  /** The name in YAML. `--key` is the flag. */
-  readonly key: string;
-  readonly env: string;
-  /** The placeholder for the flag's value in the help. Empty if it takes no value, absent if there is no flag. */
-  readonly takes?: string;
-  readonly description: string;
-  /** In the form that a user would write; a function of the data folder if it depends on that. */
-  readonly default: string | ((data: string) => string);
-  readonly defaultText: string;
-  readonly parse: Parser<Settings[keyof Settings]>;
-  /** Whether a running server applies a new value (reload.ts). */
-  readonly reloads: boolean;
-}
-
-type RowFacts<N extends keyof Settings> = Pick<SettingRow, 'takes' | 'default' | 'description'> & {
-  readonly defaultText?: string;
-  readonly reloads?: true;
-  readonly parse: Parser<Settings[N]>;
-};
-
-/** `drainTimeout` is `drain-timeout` in YAML, `--drain-timeout` and `LOCKHOLM_DRAIN_TIMEOUT`. */
-function row<N extends keyof Settings>(name: N, facts: RowFacts<N>): SettingRow {
-  const key = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  const env = `LOCKHOLM_${key.toUpperCase().replaceAll('-', '_')}`;
-  return { name, key, env, defaultText: String(facts.default), reloads: false, ...facts };
-}
 
 export const settingRows: readonly SettingRow[] = [
   row('data', {
@@ -202,11 +174,25 @@ export const settingRows: readonly SettingRow[] = [
     parse: integer(0, 3_650),
     reloads: true,
   }),
-  row('removedObjectDays', {
+  row('backup', {
+    takes: '<folder>',
+    description: 'back up continuously to this repository, made by `lockholm backup init`',
+    default: '',
+    defaultText: 'none',
+    parse: optionalPath,
+  }),
+  row('backupDays', {
     takes: '<days>',
-    description: 'how long the content of deleted S3 objects is kept for restored backups, if there is space',
+    description: 'how far back the repository can restore; deleted data stays in it for a day longer',
     default: '7',
     parse: integer(0, 3_650),
+    reloads: true,
+  }),
+  row('backupOutage', {
+    takes: '<refuse|continue>',
+    description: 'whether new key material is created while the repository cannot be written',
+    default: 'refuse',
+    parse: oneOf(['refuse', 'continue']),
     reloads: true,
   }),
   row('anonymousRequests', {

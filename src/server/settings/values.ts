@@ -13,6 +13,11 @@ export interface Settings extends ServiceSettings {
   readonly devOpen: boolean;
   /** Absolute path of an init file, or of a folder of them. */
   readonly init: string | null;
+  /** Absolute path of the backup repository. */
+  readonly backup: string | null;
+  readonly backupDays: number;
+  /** Whether new key material is created while it cannot be backed up. */
+  readonly backupOutage: 'refuse' | 'continue';
   readonly tlsKey: string | null;
   /** Absolute path of the file seal. */
   readonly seal: string;

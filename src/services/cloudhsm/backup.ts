@@ -7,6 +7,7 @@ import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { BackupState, ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
+import { HSM_BACKUPS_FOLDER } from '../../hsm-host/files.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import type { ClusterRecord, Initialization } from './cluster.ts';
@@ -50,7 +51,12 @@ export const hsmBackupTable = defineTable<BackupRecord>({
   backup: 'sync',
   onReset: 'keep',
   token: 'none',
-  files: 'none',
+  files: {
+    of: ({ id, state, content, elsewhere }) =>
+      content === undefined || state === 'DELETED' || elsewhere !== undefined
+        ? []
+        : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false }],
+  },
 });
 export type StoredBackup = Stored<BackupRecord>;
 

@@ -28,7 +28,8 @@ export const cloudHsmService = defineService({
   tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable],
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
-  content: 'none',
+  // The file of a backup names no others, and a reset keeps it.
+  content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
   jobs: (started) => cloudHsmJobs(started),
   operatorOperations: (started) => [
@@ -41,15 +42,12 @@ export const cloudHsmService = defineService({
 // What other folders may use.
 
 export { type BackupRecord, hsmBackupTable } from './backup.ts';
-export { Backups } from './backups.ts';
 export type { CloudHsm } from './cloudhsm.ts';
 export { recordExports } from './cluster/exports.ts';
-export { restoreHsms } from './cluster/restore-hsms.ts';
 export { ageInHours, type ClusterRecord, clusterTable } from './cluster.ts';
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
-export { ClusterBackups, type MadeBackups, type SavedCluster } from './operator/cluster-backups.ts';
 export { type HsmInventory, hsmInventory } from './operator/hsm-inventory.ts';
+export type { SavedCluster } from './operator/cluster-backups.ts';
+export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
-export { savedClusterShape, shownSavedCluster } from './operator/saved-clusters.ts';
-export type { ClusterTimers } from './timers.ts';

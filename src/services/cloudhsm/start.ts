@@ -17,6 +17,7 @@ import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
 import { type ClusterJobs, clusterTimers } from './timers.ts';
+import { ClusterImages } from './operator/cluster-images.ts';
 
 export interface CloudHsmParts {
   readonly clock: Clock;
@@ -75,5 +76,5 @@ export async function startCloudHsm(platform: Platform) {
     keyStores,
     log: (event, facts) => log.warn(event, facts),
   });
-  return { ...cloudHsm, directory, reconciler, clusterBackups };
+  return { ...cloudHsm, directory, reconciler, clusterBackups, images: new ClusterImages(cloudHsm, platform.live.current.data) };
 }

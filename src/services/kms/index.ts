@@ -80,7 +80,13 @@ export {
 } from './export-receipts.ts';
 export { Grants } from './grants.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
-export { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from './key-store.ts';
+export {
+  credentialTable,
+  isConnected,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+} from './key-store.ts';
 export { KeyStores } from './key-stores.ts';
 export {
   type Holder,
@@ -91,6 +97,7 @@ export {
   lineageOf,
   sameMaterial,
 } from './lineage.ts';
+export { materialTable } from './materials.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';

@@ -102,7 +102,10 @@ export async function startKms(platform: Platform) {
   const { dev, regions, attestationRoots: roots } = live.current;
   const warn = log.warn.bind(log);
   let directory: HsmClusters | undefined;
-  const clusters: HsmClusters = { find: async (...name) => directory?.find(...name) };
+  // In a drill, the addresses of the clusters belong to the HSMs of the real server.
+  const clusters: HsmClusters = {
+    find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
+  };
   const keyStores = bindKeyStores({ rows, engine, events, clusters, clock, warn, erase });
   const { stores } = keyStores;
   platform.closing.defer(() => stores.connections.stop());

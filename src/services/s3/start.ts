@@ -12,7 +12,6 @@ import { BodyThreads } from './content/body-threads.ts';
 import { DiskReserve } from './content/disk-reserve.ts';
 import { ObjectFiles } from './content/files.ts';
 import { Packs } from './content/packs.ts';
-import { RemovedFiles } from './content/removed-files.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
 import { translateKmsErrors } from './kms-errors.ts';
@@ -44,16 +43,12 @@ export async function startS3(platform: Platform) {
   const folder = join(data, 'objects');
   const unremoved = warn('a file of an object was not removed');
   const trustedTime = () => guard.trustedTime(clock.now());
-  const days = () => live.current.removedObjectDays;
-  const aside = closing.adopt(
-    await RemovedFiles.open({ folder: join(folder, 'removed'), days, trustedTime, failed: unremoved }),
-    (open) => open.close(),
-  );
-  const files = closing.adopt(await ObjectFiles.open(folder, unremoved, aside), (open) => open.close());
-  const packs = closing.adopt(await Packs.open(join(folder, 'packs'), aside), (open) => open.close());
+  const { mayRemove, isSuspended } = platform.backup;
+  const files = closing.adopt(await ObjectFiles.open(folder, unremoved, mayRemove), (open) => open.close());
+  const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
-    new StorageReclaimer({ rows, files, packs, aside, failed: unreclaimed }),
+    new StorageReclaimer({ rows, files, packs, mayRemove, failed: unreclaimed }),
     (open) => open.close(),
   );
 
@@ -83,7 +78,7 @@ export async function startS3(platform: Platform) {
   const sweeping = sweep(found, rows, reclaimer.content, files, packs, partFilesOf).then(
     ({ removed, gone, missing }) => {
       reclaimer.addGarbage(gone);
-      if (removed > 0) log.warn('files that belong to no object were set aside', { removed });
+      if (removed > 0) log.warn('files that belong to no object were removed', { removed });
       for (let at = 0; at < missing.length; at += OBJECTS_PER_LOG_LINE)
         log.error(
           'objects have no content: put the files of the data folder back (docs/backup.md), or delete them',
@@ -106,6 +101,7 @@ export async function startS3(platform: Platform) {
       return live.current.abandonedUploadDays;
     },
     isTimeKnown,
+    isSuspended,
     commit: (upload, { id, value: { account, region } }, change) => {
       const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
       return own.commit(change, {
@@ -143,6 +139,7 @@ export async function startS3(platform: Platform) {
     s3,
     clock,
     isTimeKnown,
+    isSuspended,
     commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
       own.commit(change, {
         ...own.begin(),
@@ -157,13 +154,12 @@ export async function startS3(platform: Platform) {
   const check = new StorageCheck(
     s3,
     () => clock.now(),
-    ({ damaged, repaired, problems }) => {
+    ({ damaged, problems }) => {
       if (damaged > 0)
         log.error('the check of all objects found damage', {
           damaged,
           problems: problems.slice(0, OBJECTS_PER_LOG_LINE),
         });
-      if (repaired > 0) log.warn('the check of all objects restored missing content', { repaired });
     },
   );
 

@@ -28,6 +28,21 @@ export interface JournalOptions {
   readonly report?: (error: Error) => void;
 }
 
+/** The durable sizes of a segment's files. */
+export interface SegmentExtent extends Sizes {
+  readonly first: number;
+}
+
+/** The durable part of a journal at one instant. Its bytes never change. */
+export interface JournalExtent {
+  readonly first: number;
+  readonly size: number;
+  /** The id of the last event; empty if none was appended since the journal was opened. */
+  readonly lastEvent: string;
+  readonly closed: readonly SegmentExtent[];
+  readonly last: SegmentExtent;
+}
+
 const SEGMENT_BYTES = 256 * 1024 * 1024;
 const HOUR_MS = 3_600_000;
 /** Errors that clear once disk space is freed: disk full, quota exceeded, file too large. */
@@ -138,6 +153,17 @@ export class FileJournal implements Journal {
   get lastSegment(): number {
     return this.#writer.first;
   }
+  get extent(): JournalExtent {
+    const { log, bodies } = this.#writer.sizes;
+    return {
+      first: this.first,
+      size: this.size,
+      lastEvent: this.#lastEvent?.id ?? '',
+      closed: [...this.#closed],
+      last: { first: this.lastSegment, log, bodies },
+    };
+  }
+
   get lastTime(): number {
     return this.#lastEvent === undefined ? this.#lastTimeFound : entryTime(this.#lastEvent);
   }

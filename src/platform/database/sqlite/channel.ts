@@ -6,11 +6,9 @@ import type { Worker } from 'node:worker_threads';
 import { StoreError } from '../contract.ts';
 import { OPENED, type OperationName, type Operations, type Reply, type Request } from './messages.ts';
 
-type Progress = (done: number, total: number) => void;
 interface Waiting {
   readonly resolve: (value: never) => void;
   readonly reject: (error: StoreError) => void;
-  readonly progress: Progress | undefined;
 }
 
 /** Matches the worker's replies to calls by sequence number, and rejects failed calls with StoreError. */
@@ -26,7 +24,7 @@ export class Channel {
   constructor(worker: Worker) {
     this.#worker = worker;
     this.opened = new Promise((resolve, reject) => {
-      this.#waiting.set(OPENED, { resolve, reject, progress: undefined });
+      this.#waiting.set(OPENED, { resolve, reject });
     });
     worker.on('message', (replies: readonly Reply[]) => {
       for (const reply of replies) this.#settle(reply);
@@ -41,14 +39,13 @@ export class Channel {
   call<Name extends OperationName>(
     op: Name,
     args: Operations[Name]['args'],
-    progress?: Progress,
   ): Promise<Operations[Name]['result']> {
     if (this.#ended) return Promise.reject(this.#ended);
     this.#seq += 1;
     const seq = this.#seq;
     if (this.#queue.length === 0) setImmediate(() => this.#flush());
     this.#queue.push({ seq, op, ...args } as unknown as Request);
-    return new Promise((resolve, reject) => this.#waiting.set(seq, { resolve, reject, progress }));
+    return new Promise((resolve, reject) => this.#waiting.set(seq, { resolve, reject }));
   }
 
   /** Rejects all pending calls, and stops the worker. */
@@ -69,10 +66,6 @@ export class Channel {
   #settle(reply: Reply): void {
     const waiting = this.#waiting.get(reply.seq);
     if (!waiting) return;
-    if ('done' in reply) {
-      waiting.progress?.(reply.done, reply.total);
-      return;
-    }
     this.#waiting.delete(reply.seq);
     if ('failure' in reply) waiting.reject(new StoreError(reply.failure.code, reply.failure.message));
     else waiting.resolve(reply.value as never);

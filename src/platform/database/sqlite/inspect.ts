@@ -2,7 +2,7 @@
 
 import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import { contentTableNames, type Row, StoreError } from '../contract.ts';
+import { type Row, StoreError } from '../contract.ts';
 import { decodeRow } from '../row-content.ts';
 import type { Rows } from '../rows-contract.ts';
 import { diagnose } from './failures.ts';
@@ -15,8 +15,6 @@ export interface StoreFacts {
   readonly position: string;
   /** The row that holds the sealed domain state. */
   readonly domain: Row | undefined;
-  /** The number of object rows, including older versions. Object content is in files outside the store. */
-  readonly objects: number;
 }
 
 /**
@@ -34,7 +32,6 @@ export function inspectStore(path: string, thorough: boolean): StoreFacts {
         schema: schemaOf(db),
         position: reads.meta('position'),
         domain: reads.get('domain', 'state'),
-        objects: contentTableNames.reduce((sum, table) => sum + reads.count(table, ''), 0),
       };
     } finally {
       db.close();

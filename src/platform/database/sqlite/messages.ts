@@ -2,6 +2,7 @@
 import type {
   ChangeEntry,
   CommitResult,
+  CutFacts,
   OutboxRow,
   Row,
   RowRef,
@@ -22,7 +23,9 @@ export interface Operations {
   outbox: { args: { limit: number }; result: readonly OutboxRow[] };
   dropOutbox: { args: { ids: readonly string[] }; result: undefined };
   erase: { args: object; result: 'erased' };
-  backup: { args: { path: string }; result: undefined };
+  cut: { args: object; result: CutFacts & { cut: number } };
+  readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
+  closeCut: { args: { cut: number }; result: undefined };
   close: { args: object; result: undefined };
 }
 export type OperationName = keyof Operations;
@@ -39,8 +42,7 @@ export interface Failure {
 
 export type Reply =
   | { readonly seq: number; readonly value: unknown }
-  | { readonly seq: number; readonly failure: Failure }
-  | { readonly seq: number; readonly done: number; readonly total: number };
+  | { readonly seq: number; readonly failure: Failure };
 
 /** The `seq` of the worker's first message, which reports whether the store could be opened. */
 export const OPENED = 0;

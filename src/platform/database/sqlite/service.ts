@@ -1,7 +1,8 @@
 /** Handles batches of requests: first all writes, in groups, then reads and long-running operations. */
+
 import type { DatabaseSync } from 'node:sqlite';
 import type { StoreError } from '../contract.ts';
-import { backup } from './backup.ts';
+import { Cuts } from './cuts.ts';
 import { erase } from './erase.ts';
 import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
@@ -11,7 +12,7 @@ import { type Write, Writes } from './writes.ts';
 /** The maximum number of writes in one transaction, which bounds the latency of the first. */
 const GROUP = 512;
 
-type Question = Exclude<Request, Write | RequestOf<'erase' | 'backup' | 'close'>>;
+type Question = Exclude<Request, Write | RequestOf<'erase' | 'close'>>;
 const isWrite = (request: Request): request is Write =>
   request.op === 'commit' || request.op === 'dropOutbox';
 
@@ -22,26 +23,35 @@ export class Service {
   readonly #send: (replies: readonly Reply[]) => void;
   readonly #reads: Reads;
   readonly #writes: Writes;
-  /** Settles when running backups have ended. An erasure waits for them, because they keep old pages. */
-  #backups: Promise<unknown> = Promise.resolve();
+  readonly #cuts: Cuts;
   #failure: StoreError | undefined;
 
   constructor(db: DatabaseSync, options: WorkerOptions, send: (replies: readonly Reply[]) => void) {
     this.#db = db;
     this.#path = options.path;
     this.#send = send;
+    this.#cuts = new Cuts(options.path);
     this.#reads = new Reads(db);
     this.#writes = new Writes(db, this.#reads, options.path, options.keepChanges);
   }
 
+  /** A cut is a barrier: no write is moved ahead of it. */
   handle(batch: readonly Request[]): void {
+    let from = 0;
+    for (const [i, { op }] of batch.entries()) {
+      if (op !== 'cut' && i < batch.length - 1) continue;
+      this.#handle(batch.slice(from, i + 1));
+      from = i + 1;
+    }
+  }
+
+  #handle(batch: readonly Request[]): void {
     const writes = batch.filter(isWrite);
     for (let at = 0; at < writes.length; at += GROUP) this.#write(writes.slice(at, at + GROUP));
     const replies: Reply[] = [];
     for (const request of batch) {
       if (isWrite(request)) continue;
-      if (request.op === 'erase' || request.op === 'backup' || request.op === 'close')
-        void this.#long(request);
+      if (request.op === 'erase' || request.op === 'close') void this.#long(request);
       else replies.push(this.#attempt(request.seq, () => this.#answer(request)));
     }
     if (replies.length > 0) this.#send(replies);
@@ -73,12 +83,18 @@ export class Service {
         return this.#reads.changes(request.position, request.limit);
       case 'position':
         return this.#reads.meta('position');
+      case 'cut':
+        return this.#cuts.open(request.seq);
+      case 'readCut':
+        return this.#cuts.next(request.cut, request.since);
+      case 'closeCut':
+        return this.#cuts.close(request.cut);
       case 'outbox':
         return this.#reads.outbox(request.limit);
     }
   }
 
-  async #long(request: RequestOf<'erase' | 'backup' | 'close'>): Promise<void> {
+  async #long(request: RequestOf<'erase' | 'close'>): Promise<void> {
     const { seq } = request;
     try {
       if (this.#failure && request.op !== 'close') throw this.#failure;
@@ -88,15 +104,13 @@ export class Service {
     }
   }
 
-  async #run(request: RequestOf<'erase' | 'backup' | 'close'>): Promise<unknown> {
-    if (request.op === 'backup') {
-      const progress = (done: number, total: number) => this.#send([{ seq: request.seq, done, total }]);
-      const running = backup(this.#path, request.path, progress);
-      this.#backups = Promise.allSettled([this.#backups, running]);
-      return running;
+  async #run(request: RequestOf<'erase' | 'close'>): Promise<unknown> {
+    if (request.op === 'erase') {
+      // Cuts keep old pages.
+      await this.#cuts.idle();
+      return erase(this.#db);
     }
-    await this.#backups;
-    if (request.op === 'erase') return erase(this.#db);
+    this.#cuts.closeAll();
     this.#db.close();
     return undefined;
   }
@@ -112,7 +126,10 @@ export class Service {
 
   #failed(seq: number, cause: unknown): Reply {
     const { error, fatal } = diagnose(cause, this.#path);
-    if (fatal) this.#failure ??= error;
+    if (fatal) {
+      this.#failure ??= error;
+      this.#cuts.closeAll();
+    }
     return { seq, failure: { code: error.code, message: error.message } };
   }
 }

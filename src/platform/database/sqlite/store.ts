@@ -1,8 +1,9 @@
 /** A store in one SQLite file, for one server. Format: docs/formats/store.md. */
+
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
-import type { OutboxRow, RowRef, ScanOptions, Store, StoreChange, TableName } from '../contract.ts';
+import type { OutboxRow, RowRef, ScanOptions, Store, StoreChange, StoreCut, TableName } from '../contract.ts';
 import { Channel } from './channel.ts';
 import type { WorkerOptions } from './messages.ts';
 
@@ -100,8 +101,13 @@ class SqliteStore implements Store {
     return this.#channel.call('erase', {});
   }
 
-  backup(path: string, progress?: (done: number, total: number) => void) {
-    return this.#channel.call('backup', { path }, progress);
+  async cut(): Promise<StoreCut> {
+    const { cut, ...facts } = await this.#channel.call('cut', {});
+    return {
+      ...facts,
+      next: (since) => this.#channel.call('readCut', { cut, since }),
+      close: () => this.#channel.call('closeCut', { cut }),
+    };
   }
 
   close(): Promise<void> {

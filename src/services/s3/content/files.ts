@@ -2,14 +2,15 @@
  * Object files: `objects/<first two digits>/<generation>` in the data folder. A file has no effect until a row refers
  * to it, and its name is never reused.
  */
+
 import { randomInt } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { takeRandom } from '../../../core/random-pool.ts';
 import { checkNotReplaced, syncFolder } from '../../../platform/database/durable-file.ts';
 import { ignoreMissing } from '../../../platform/database/missing-files.ts';
+import type { BackupView } from '../../../platform/service/platform.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
-import type { RemovedFiles } from './removed-files.ts';
 
 const SHARDS = 256;
 const FOLDER_MODE = 0o700;
@@ -25,28 +26,28 @@ const shardName = (shard: number): string => shard.toString(16).padStart(2, '0')
 export class ObjectFiles {
   readonly #folder: string;
   readonly #failed: (error: unknown) => void;
-  readonly #aside: RemovedFiles | undefined;
+  readonly #mayRemove: BackupView['mayRemove'];
   readonly #shards = new Map<string, Shard>();
   readonly #removals = new Set<Promise<void>>();
   #named = randomInt(SHARDS * NAMES_PER_SHARD);
 
-  private constructor(folder: string, failed: (error: unknown) => void, aside: RemovedFiles | undefined) {
+  private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
     this.#folder = folder;
     this.#failed = failed;
-    this.#aside = aside;
+    this.#mayRemove = mayRemove;
   }
 
   /** Creates any missing folders. `failed` is called when a file cannot be removed. */
   static async open(
     folder: string,
     failed: (error: unknown) => void,
-    aside?: RemovedFiles,
+    mayRemove: BackupView['mayRemove'] = async () => true,
   ): Promise<ObjectFiles> {
     const shards = Array.from({ length: SHARDS }, (_, shard) => join(folder, shardName(shard)));
     for (const path of shards) await mkdir(path, { recursive: true, mode: FOLDER_MODE });
     await syncFolder(folder);
     await syncFolder(join(folder, '..'));
-    return new ObjectFiles(folder, failed, aside);
+    return new ObjectFiles(folder, failed, mayRemove);
   }
 
   /**
@@ -77,28 +78,14 @@ export class ObjectFiles {
     return found.sync();
   }
 
-  /** Deletes files without setting them aside. After a crash, the next start removes any that remain. */
+  /** Deletes files that no row refers to, once backups have them. The next start removes any that remain. */
   remove(names: readonly string[]): void {
-    this.#removeInBackground(names, (name) => removeFile(this.path(name)));
-  }
-
-  /** Sets aside files that no row refers to any more, because an older backup may still need them. */
-  retire(names: readonly string[]): void {
-    const aside = this.#aside;
-    if (aside === undefined) this.remove(names);
-    else this.#removeInBackground(names, (name) => aside.add(this.path(name), name));
-  }
-
-  /** Restores a file that was set aside. Resolves with false if it never was, or has since been deleted. */
-  async restore(name: string): Promise<boolean> {
-    return (await this.#aside?.restore(name, this.path(name))) ?? false;
-  }
-
-  #removeInBackground(names: readonly string[], remove: (name: string) => Promise<void>): void {
     const left = names.values();
     const failures: unknown[] = [];
     const removeNext = async (): Promise<void> => {
-      for (const name of left) await remove(name).catch((error: unknown) => failures.push(error));
+      if (!(await this.#mayRemove())) return;
+      for (const name of left)
+        await removeFile(this.path(name)).catch((error: unknown) => failures.push(error));
     };
     const gone = Promise.all(Array.from({ length: Math.min(names.length, REMOVED_AT_ONCE) }, removeNext));
     const work = gone.then(() => {

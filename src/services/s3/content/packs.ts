@@ -1,24 +1,15 @@
-/**
- * Packs: files that hold many small objects, `objects/packs/<32 hexadecimal digits>`. One sync covers all objects that
- * arrive together, and none needs a directory entry. Objects never move: disk space is reclaimed by rewriting the pack
- * with holes (docs/decisions/small-objects-in-packs.md).
- */
-import { existsSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { syncFolder, writeWhole } from '../../../platform/database/durable-file.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { READ_ONLY } from '../envelope/small-file.ts';
 import { PackWriter } from './pack-writer.ts';
-import type { RemovedFiles } from './removed-files.ts';
 
 export const PACK_BYTES = 32 * 1024 * 1024;
 /** The approximate number of bytes that compaction copies at a time. */
 const PART_BYTES = 1024 * 1024;
 const NAME = /^[0-9a-f]{32}$/;
 const NEW = '.new';
-/** The suffix of packs that are set aside. */
-const COPY = '.pack';
 const FOLDER_MODE = 0o700;
 /** The unit of `blocks` in stat(2), in bytes. */
 const STAT_BLOCK_SIZE = 512;
@@ -34,28 +25,23 @@ export interface Packed {
 /** The file length and the allocated disk space of each pack, in bytes. */
 export type PackSizes = ReadonlyMap<string, { readonly size: number; readonly allocated: number }>;
 
-/** Appends small objects to the open pack, and compacts and restores closed packs. */
+/** Appends small objects to the open pack, and compacts closed packs. */
 export class Packs {
   readonly #folder: string;
   #writer: PackWriter | undefined;
   /** For each pack, the number of calls that may still commit a row that refers to it. */
   readonly #pending = new Map<string, number>();
   readonly #closing = new Set<Promise<void>>();
-  readonly #aside: RemovedFiles | undefined;
-  /** Packs with a set-aside copy, which may hold more objects. They are not compacted before `finishSweep`. */
-  #copied: ReadonlySet<string>;
 
-  private constructor(folder: string, aside: RemovedFiles | undefined, copied: ReadonlySet<string>) {
+  private constructor(folder: string) {
     this.#folder = folder;
-    this.#aside = aside;
-    this.#copied = copied;
   }
 
-  static async open(folder: string, aside?: RemovedFiles): Promise<Packs> {
+  static async open(folder: string): Promise<Packs> {
     await mkdir(folder, { recursive: true, mode: FOLDER_MODE });
     await syncFolder(dirname(folder));
     for (const name of await readdir(folder)) if (name.endsWith(NEW)) await rm(join(folder, name));
-    return new Packs(folder, aside, (await aside?.names(COPY)) ?? new Set());
+    return new Packs(folder);
   }
 
   path({ pack }: Pick<PackLocation, 'pack'>): string {
@@ -92,46 +78,7 @@ export class Packs {
   async closed(): Promise<readonly string[]> {
     if (this.#writer?.failed) this.#closeWriter();
     const names = (await readdir(this.#folder)).filter((name) => NAME.test(name));
-    return names.filter(
-      (name) => name !== this.#writer?.name && !this.#pending.has(name) && !this.#copied.has(name + COPY),
-    );
-  }
-
-  /**
-   * Whether the object is still in its pack. A restored index may refer to locations that have since been freed; in
-   * that case the earlier pack is restored, if it was set aside.
-   */
-  async isThere(place: PackLocation): Promise<boolean> {
-    if (!this.#copied.has(place.pack + COPY)) return existsSync(this.path(place));
-    return (await this.#isWritten(place)) || (await this.#replace(place));
-  }
-
-  /** Restores the set-aside pack if the object is missing. Resolves with true if that recovered the object. */
-  async restore(place: PackLocation): Promise<boolean> {
-    return !(await this.#isWritten(place)) && (await this.#replace(place));
-  }
-
-  /** Allows all packs to be compacted. It is called once the sweep has checked the location of every row. */
-  finishSweep(): void {
-    this.#copied = new Set();
-  }
-
-  async #replace(place: PackLocation): Promise<boolean> {
-    const path = this.path(place);
-    const isFound = (await this.#aside?.restore(place.pack + COPY, path)) ?? false;
-    return isFound && this.#isWritten(place);
-  }
-
-  /** Holes read as zeros, and no sealed object starts with a zero byte. */
-  async #isWritten({ at, pack }: PackLocation): Promise<boolean> {
-    try {
-      await using file = await open(this.path({ pack }), READ_ONLY);
-      const { buffer } = await file.read(Buffer.alloc(1), 0, 1, at);
-      return buffer[0] !== 0;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
-      throw error;
-    }
+    return names.filter((name) => name !== this.#writer?.name && !this.#pending.has(name));
   }
 
   /**
@@ -140,19 +87,13 @@ export class Packs {
    */
   async keepOnly(pack: string, used: readonly PackLocation[]): Promise<void> {
     const path = this.path({ pack });
-    const aside = this.#aside;
-    if (used.length === 0) {
-      // A link, unlike a rename, does not replace an earlier copy, which has more objects.
-      await aside?.keepCopy(path, pack + COPY);
-      return unlink(path);
-    }
+    if (used.length === 0) return unlink(path);
     const { blocks, size } = await stat(path);
     const parts = partsOf(used);
     if (2 * allocatedSize(parts) > blocks * STAT_BLOCK_SIZE) return;
     const made = path + NEW;
     try {
       await copyParts(path, made, parts, size);
-      await aside?.keepCopy(path, pack + COPY);
       await rename(made, path);
       await syncFolder(this.#folder);
     } catch (error) {

@@ -25,8 +25,6 @@ const output = structure(
     Done: usage,
     /** The number of SSE-KMS and SSE-C objects. Only their names, sizes and headers were checked. */
     Unread: count,
-    /** The number of objects whose missing content was restored. */
-    Repaired: count,
     Damaged: count,
     /** The damaged objects. The list may be truncated; `Damaged` has the total. */
     Problems: listOf(structure({ Object: text, What: text })),
@@ -60,7 +58,7 @@ export const describeStorageCheck = (check: StorageCheck): Operation =>
       const { state } = check;
       if (state === undefined)
         throw new ServiceError('NotFoundException', 'Nothing was checked since the server started.');
-      const { started, ended, failure, total, done, unread, repaired, damaged, problems } = state;
+      const { started, ended, failure, total, done, unread, damaged, problems } = state;
       return {
         Started: isoTime(started),
         ...(ended !== undefined && { Ended: isoTime(ended) }),
@@ -68,7 +66,6 @@ export const describeStorageCheck = (check: StorageCheck): Operation =>
         Total: { Objects: total.objects, Bytes: total.bytes },
         Done: { Objects: done.objects, Bytes: done.bytes },
         Unread: unread,
-        Repaired: repaired,
         Damaged: damaged,
         Problems: problems.map(({ object, what }) => ({ Object: object, What: what })),
       };

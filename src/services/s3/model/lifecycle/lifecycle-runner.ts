@@ -9,6 +9,7 @@ import { isConflict, retryConflicts } from '../../../../platform/database/confli
 import type { RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { joinChanges, type Table } from '../../../../platform/database/table.ts';
+import type { BackupView } from '../../../../platform/service/platform.ts';
 import { isLocked } from '../lock.ts';
 import { dropParts, parseUploadName, uploadTable } from '../multipart/uploads.ts';
 import {
@@ -44,6 +45,7 @@ export interface Ended {
 export interface LifecycleParts {
   readonly s3: S3;
   readonly clock: Clock;
+  readonly isSuspended: BackupView['isSuspended'];
   /** False while the clock may be wrong. */
   readonly isTimeKnown: (now: number) => Promise<boolean>;
   /** Commits a change with its event. */
@@ -73,7 +75,8 @@ export async function runLifecycles(parts: LifecycleParts, done = new Map<string
   for await (const bucket of scanAll(parts.s3.rows, bucketTable, '')) {
     const rules = bucket.value.lifecycle?.rules.filter(({ isEnabled }) => isEnabled) ?? [];
     const state = `${bucket.mac}/${Math.floor(now / DAY_MS)}`;
-    if (rules.length === 0 || done.get(bucket.id) === state) continue;
+    if (rules.length === 0 || done.get(bucket.id) === state || parts.isSuspended(bucket.value.account))
+      continue;
     parts.s3.reclaimer.checkOpen();
     try {
       await new BucketRun(parts, bucket, rules, now).run();

@@ -7,12 +7,14 @@ import { type Clock, DAY_MS } from '../../../../core/clock.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
+import type { BackupView } from '../../../../platform/service/platform.ts';
 import { getBucket, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { dropParts, type StoredUpload, uploadTable } from './uploads.ts';
 
 export interface AbandonedParts extends Pick<S3, 'rows' | 'files' | 'reclaimer'> {
   readonly clock: Clock;
+  readonly isSuspended: BackupView['isSuspended'];
   /** The age at which uploads are removed; 0 keeps them. It is read again for each run. */
   readonly days: number;
   /** False while the clock may be wrong. */
@@ -39,7 +41,7 @@ async function removeAbandoned(parts: AbandonedParts): Promise<void> {
   for await (const upload of scanAll(rows, uploadTable, '')) {
     if (now - upload.value.created < days * DAY_MS) continue;
     const bucket = await getBucket(rows, upload.id.slice(0, upload.id.indexOf('/')));
-    if (bucket === undefined) continue;
+    if (bucket === undefined || parts.isSuspended(bucket.value.account)) continue;
     try {
       await parts.commit(upload, bucket, uploadTable.delete(upload));
     } catch (error) {

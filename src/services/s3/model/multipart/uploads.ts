@@ -219,8 +219,9 @@ export async function dropParts(
     const page = await rows.scan(partTable, `${upload}/`, { limit: PAGE });
     if (page.length === 0) return 0;
     const gone = page.map(({ value }) => value).filter(({ generation }) => !kept.has(generation));
-    files.remove(gone.map(({ generation }) => generation));
+    // The rows go first, so that no backup names a removed file.
     await rows.commit(joinChanges(page.map(partTable.delete)));
+    files.remove(gone.map(({ generation }) => generation));
     const bytes = gone.reduce((sum, { size }) => sum + size, 0);
     limits?.changed(upload.slice(0, upload.indexOf('/')), -bytes);
     return page.length;

@@ -1,15 +1,12 @@
-/** Verifies all stored objects while the server is running, and restores missing files that were set aside. */
+/** Verifies all stored objects while the server is running. */
 
-import { existsSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Call } from '../../../../core/call.ts';
 import { messageOf } from '../../../../core/errors.ts';
 import { EngineError } from '../../../../engine/protocol/messages.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
-import { MissingObject } from '../../envelope/object-errors.ts';
-import { bucketTable, getBucket, type StoredBucket } from '../rows.ts';
+import { bucketTable, getBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { readPartList } from '../stored-object.ts';
 import { checkContent } from './check-content.ts';
 import type { NamedContent } from './content-rows.ts';
 import { isStillReferenced, nameOf } from './sweep.ts';
@@ -31,7 +28,6 @@ export interface CheckState {
   readonly done: Usage;
   /** The number of objects for which only name, size and header could be checked. */
   readonly unread: number;
-  readonly repaired: number;
   readonly damaged: number;
   /** The damaged objects, up to PROBLEMS_MAX. */
   readonly problems: readonly Problem[];
@@ -67,7 +63,7 @@ export class StorageCheck {
   start(call: Pick<Call, 'caller' | 'region'>): boolean {
     if (this.#state !== undefined && this.#state.ended === undefined) return false;
     const none = { objects: 0, bytes: 0 };
-    const counts = { total: none, done: none, unread: 0, repaired: 0, damaged: 0, problems: [] };
+    const counts = { total: none, done: none, unread: 0, damaged: 0, problems: [] };
     const state: Mutable<CheckState> = { started: this.#now(), ...counts };
     this.#state = state;
     this.#lastPause = performance.now();
@@ -110,13 +106,7 @@ export class StorageCheck {
     const bucket = await getBucket(s3.rows, content.bucket);
     if (bucket === undefined) return;
     try {
-      const attempt = () => this.#withEngine(() => checkContent(content, bucket, call, s3, progress));
-      const isRead = await attempt().catch(async (error: unknown) => {
-        if (!isMissing(error) || !(await restoreContent(content, bucket, s3))) throw error;
-        const found = await attempt();
-        state.repaired += 1;
-        return found;
-      });
+      const isRead = await this.#withEngine(() => checkContent(content, bucket, call, s3, progress));
       if (!isRead) state.unread += 1;
     } catch (error) {
       s3.reclaimer.checkOpen();
@@ -152,17 +142,3 @@ export class StorageCheck {
 }
 
 const plus = (a: Usage, b: Usage): Usage => ({ objects: a.objects + b.objects, bytes: a.bytes + b.bytes });
-const isMissing = (error: unknown): boolean =>
-  error instanceof MissingObject || (error as NodeJS.ErrnoException).code === 'ENOENT';
-
-/** Restores the object's missing files from those set aside. Resolves with true if it restored any. */
-async function restoreContent({ key, value }: NamedContent, bucket: StoredBucket, s3: S3): Promise<boolean> {
-  const { files, packs } = s3;
-  const { generation, place, parts } = value;
-  const back = async (name: string) => !existsSync(files.path(name)) && (await files.restore(name));
-  let found = place === undefined ? await back(generation) : await packs.restore(place);
-  if (parts === undefined) return found;
-  const list = await readPartList(bucket, key, { value }, s3);
-  for (const part of list.parts) found = (await back(part.generation)) || found;
-  return found;
-}

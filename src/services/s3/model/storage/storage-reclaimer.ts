@@ -1,8 +1,9 @@
 /** Reclaims the disk space of objects that no row refers to any more. */
+
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import type { BackupView } from '../../../../platform/service/platform.ts';
 import type { ObjectFiles } from '../../content/files.ts';
 import { PACK_BYTES, type Packs } from '../../content/packs.ts';
-import type { RemovedFiles } from '../../content/removed-files.ts';
 import type { PackLocation } from '../../envelope/pack-location.ts';
 import type { ObjectRow } from '../rows.ts';
 import { ContentRows } from './content-rows.ts';
@@ -24,7 +25,7 @@ export interface StorageReclaimerParts {
   readonly rows: Rows;
   readonly files: ObjectFiles;
   readonly packs: Packs;
-  readonly aside?: RemovedFiles;
+  readonly mayRemove?: BackupView['mayRemove'];
   /** Is called when compaction or other background work fails. */
   readonly failed: (error: unknown) => void;
 }
@@ -61,11 +62,11 @@ export class StorageReclaimer {
     for (const { generation, partFiles: parts = [] } of objects) {
       if (parts.length === 0) continue;
       const reading = this.#reading.get(generation);
-      if (reading === undefined) this.#parts.files.retire(parts);
+      if (reading === undefined) this.#parts.files.remove(parts);
       else reading.gone = parts;
     }
     const own = objects.filter(({ place }) => place === undefined);
-    if (own.length > 0) this.#parts.files.retire(own.map(({ generation }) => generation));
+    if (own.length > 0) this.#parts.files.remove(own.map(({ generation }) => generation));
     this.addGarbage(objects.reduce((sum, { place }) => sum + (place?.size ?? 0), 0));
   }
 
@@ -80,7 +81,7 @@ export class StorageReclaimer {
       held = false;
       if (reading.readers > 0 || this.#reading.get(generation) !== reading) return;
       this.#reading.delete(generation);
-      if (reading.gone.length > 0) this.#parts.files.retire(reading.gone);
+      if (reading.gone.length > 0) this.#parts.files.remove(reading.gone);
     };
   }
 
@@ -108,12 +109,12 @@ export class StorageReclaimer {
 
   /**
    * Frees as much disk space as possible, and never rejects. If that cannot make up for a `shortfall` in bytes, it does
-   * nothing, because older backups need the set-aside files.
+   * nothing.
    */
   async freeDiskSpace(shortfall = 0): Promise<void> {
-    const { files, aside } = this.#parts;
+    const { files } = this.#parts;
     await files.finishRemovals();
-    if (shortfall > (aside?.bytes ?? 0) + this.#garbage + PACK_BYTES) return;
+    if (shortfall > this.#garbage + PACK_BYTES) return;
     this.#freeing ??= this.#freeDiskSpace().finally(() => {
       this.#freeing = undefined;
     });
@@ -121,8 +122,7 @@ export class StorageReclaimer {
   }
 
   async #freeDiskSpace(): Promise<void> {
-    const { packs, aside } = this.#parts;
-    await aside?.freeDiskSpace();
+    const { packs } = this.#parts;
     await this.#work;
     if (this.#hasOpenGarbage) {
       this.#hasOpenGarbage = !packs.closeOpenPack();
@@ -130,7 +130,6 @@ export class StorageReclaimer {
     }
     this.compactPacks();
     await this.#work;
-    await aside?.freeDiskSpace();
   }
 
   /** Starts a compaction if there is any garbage, even below the threshold. */
@@ -154,7 +153,7 @@ export class StorageReclaimer {
   }
 
   async #compactPacks(): Promise<void> {
-    const { packs, aside } = this.#parts;
+    const { packs } = this.#parts;
     this.#garbage = 0;
     const closed = await packs.closed();
     const failures: unknown[] = [];
@@ -162,12 +161,12 @@ export class StorageReclaimer {
     for (let at = 0; at < closed.length && !this.#closed; at += PACKS_PER_SCAN) {
       const { found, rows } = await this.#placesIn(closed.slice(at, at + PACKS_PER_SCAN));
       threshold += rows * THRESHOLD_PER_ROW;
+      // This must follow the scan: only backups that were cut before its end can name what it did not find.
+      if ((await this.#parts.mayRemove?.()) === false) return;
       // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the others.
       for (const [pack, places] of [...found].sort(([, a], [, b]) => a.length - b.length)) {
         if (this.#closed) return;
         await packs.keepOnly(pack, places).catch((error) => failures.push(error));
-        // The old pack was set aside, so without this the copies of many packs could fill the disk.
-        await aside?.trim();
         for (const { size } of places) threshold += size / 2;
       }
     }

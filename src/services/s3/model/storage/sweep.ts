@@ -29,7 +29,7 @@ export interface SweepResult {
 export type PartFilesOf = (content: NamedContent) => Promise<readonly string[]>;
 
 /**
- * Removes unreferenced files, restores set-aside files that are needed again, and reports missing content. If any row
+ * Removes unreferenced files, and reports missing content. If any row
  * cannot be read, it rejects and removes nothing.
  */
 export async function sweep(
@@ -42,21 +42,20 @@ export async function sweep(
 ): Promise<SweepResult> {
   const missing = new Set<string>();
   let gone = [...found.packs.values()].reduce((sum, { allocated }) => sum + allocated, 0);
-  const hasFile = async (name: string): Promise<boolean> =>
-    found.files.delete(name) || existsSync(files.path(name)) || files.restore(name);
-  const isThere = async ({ generation, place }: ObjectRow): Promise<boolean> => {
+  const hasFile = (name: string): boolean => found.files.delete(name) || existsSync(files.path(name));
+  const isThere = ({ generation, place }: ObjectRow): boolean => {
     if (place === undefined) return hasFile(generation);
     const pack = found.packs.get(place.pack);
     if (pack !== undefined) gone -= place.size;
     if (pack !== undefined && place.at + place.size > pack.size) return false;
-    return packs.isThere(place);
+    return existsSync(packs.path(place));
   };
   /** If a part list is unreadable, any file might belong to it, so none is removed. */
   let unlisted = false;
   const hasParts = async (row: NamedContent): Promise<boolean> => {
     if (row.value.parts === undefined) return true;
     try {
-      return (await Promise.all((await partFilesOf(row)).map(hasFile))).every(Boolean);
+      return (await partFilesOf(row)).map(hasFile).every(Boolean);
     } catch {
       unlisted = true;
       return false;
@@ -65,15 +64,14 @@ export async function sweep(
   // Scan uploads before objects, so that an upload completed in the meantime is found as one or the other.
   const finished = await keepUploads(found.files, rows);
   for await (const row of content.all()) {
-    const own = await isThere(row.value);
+    const own = isThere(row.value);
     const parts = await hasParts(row);
     if (own && parts) continue;
     // It may have been overwritten or deleted since its row was read.
     if (await isStillReferenced(row, rows)) missing.add(nameOf(row));
   }
   const left = unlisted ? [] : [...found.files];
-  files.retire(left);
-  packs.finishSweep();
+  files.remove(left);
   for (const upload of finished) await dropParts(upload, { rows, files: { remove: () => undefined } });
   return { removed: left.length, gone: Math.max(0, gone), missing: [...missing] };
 }

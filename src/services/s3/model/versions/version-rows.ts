@@ -28,7 +28,7 @@ export const versionTable = defineTable<VersionRow>({
   files: { of: (row) => (isMarker(row) ? [] : [contentFile(row)]) },
 });
 export type StoredVersion = Stored<VersionRow>;
-/** The tables of `contentTableNames`, in the same order. */
+/** Tables whose rows refer to object content. Current objects MUST come first (`ContentRows`). */
 export const contentTables: readonly Table<VersionRow>[] = [objectTable, versionTable];
 
 export const isMarker = (row: VersionRow): row is MarkerRow => 'marker' in row;

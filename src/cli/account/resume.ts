@@ -1,0 +1,57 @@
+import { open } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { printable } from '../../core/printable.ts';
+import { laterCallsPath } from '../../operator/data-files.ts';
+import type { ResumeFacts } from '../../operator/operations/resume-account.ts';
+import type { Envelope } from '../../platform/audit/entry.ts';
+import { ignoreMissing } from '../../platform/database/missing-files.ts';
+import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
+import { Failure } from '../failure.ts';
+import { ask } from '../hsm/prompt.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, printNotice } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+
+interface Options {
+  readonly data: string;
+  readonly json?: boolean;
+  readonly yes?: boolean;
+}
+
+export function registerResume(account: Command): void {
+  const command = account
+    .command('resume')
+    .argument('<account>', 'its id')
+    .description('end the suspension of an account after a restore')
+    .option('--yes', 'do not ask');
+  addServerOptions(command).action(async (AccountId: string, { data, json, yes }: Options) => {
+    const facts = await callOperator<ResumeFacts>(data, 'ResumeAccount', { AccountId, DryRun: true });
+    const show = json ? printNotice : print;
+    show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
+    for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
+    if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
+    for (const line of facts.Overdue) show(`  ${line}`);
+    if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
+      throw new Failure('The account stays suspended.');
+    await callOperator(data, 'ResumeAccount', { AccountId });
+    if (json) printJson(facts);
+    else print(`Account ${AccountId} is resumed.`);
+  });
+}
+
+async function* laterCalls(
+  data: string,
+  id: string,
+  { SuspendedEarlier }: ResumeFacts,
+): AsyncGenerator<string> {
+  await using file = await open(laterCallsPath(data)).catch(ignoreMissing);
+  if (file === undefined || SuspendedEarlier) {
+    yield 'Its later calls are UNKNOWN. Any access that was revoked since then works again.';
+    return;
+  }
+  yield 'These later calls of the account and of the operator are undone, including any revocations:';
+  for await (const line of file.readLines()) {
+    const { account, time, name, resources } = JSON.parse(line) as Envelope;
+    if (account === id || account === OPERATOR_ACCOUNT) yield `  ${time} ${name} ${resources.join(' ')}`;
+  }
+}

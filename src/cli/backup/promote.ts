@@ -1,0 +1,37 @@
+import type { Command } from 'commander';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, quoteForShell } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+
+interface Options {
+  readonly data: string;
+  readonly json?: boolean;
+  readonly upToDate?: boolean;
+}
+
+interface Promoted {
+  readonly RestoredTo: string;
+  readonly SuspendedAccounts: readonly string[];
+}
+
+export function registerPromote(backup: Command): void {
+  const command = backup
+    .command('promote')
+    .description('make a restored server the real one: it starts its HSMs and writes to its repository')
+    .option(
+      '--up-to-date',
+      'declare that the old server stopped at the restored time, and resume all accounts',
+    );
+  addServerOptions(command).action(async ({ data, json, upToDate = false }: Options) => {
+    const promoted = await callOperator<Promoted>(data, 'PromoteServer', { UpToDate: upToDate });
+    if (json) return printJson(promoted);
+    print(`This server continues from ${promoted.RestoredTo}.`);
+    print(
+      promoted.SuspendedAccounts.length === 0
+        ? 'All accounts are resumed.'
+        : 'Review and resume each account:',
+    );
+    for (const id of promoted.SuspendedAccounts)
+      print(`  lockholm account resume ${id} --data ${quoteForShell(data)}`);
+  });
+}

@@ -1,0 +1,32 @@
+import type { Command } from 'commander';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { progressLine } from '../progress.ts';
+
+export function registerPrune(backup: Command): void {
+  const command = backup
+    .command('prune')
+    .description(
+      'take a snapshot and erase all earlier points, with the keys and objects that only they hold',
+    )
+    .requiredOption('--now', 'do not wait for --backup-days to pass');
+  addServerOptions(command).action(
+    async ({ data, json }: { readonly data: string; readonly json?: boolean }) => {
+      const line = progressLine();
+      const began = Date.now();
+      const timer = setInterval(
+        () => line.show(`taking a snapshot and pruning: ${Math.round((Date.now() - began) / 1000)} s`),
+        1000,
+      );
+      const pruned = await callOperator<{ readonly OldestPoint: string }>(data, 'PruneBackup', {}).finally(
+        () => {
+          clearInterval(timer);
+          line.end();
+        },
+      );
+      if (json) printJson(pruned);
+      else print(`The repository now begins at ${pruned.OldestPoint}.`);
+    },
+  );
+}

@@ -1,0 +1,63 @@
+/** Copies of whole files. Each ends with the SHA-256 of its name and content. */
+
+import { createHash } from 'node:crypto';
+import { open } from 'node:fs/promises';
+import { damagedFile, missingFile } from '../errors.ts';
+import { readUpTo } from './folder.ts';
+import type { Repository } from './repository.ts';
+import { newUploadName } from './repository.ts';
+
+export const COPY_CHUNK = 1024 * 1024;
+const HASH_SIZE = 32;
+
+/** A handler for `catch` that returns undefined if a local file is gone or unreadable for good. */
+export function ignoreLost(error: NodeJS.ErrnoException): undefined {
+  if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
+}
+
+/** Copies a local file, unless the repository has it. Returns false if neither has it. */
+export async function writeCopy(
+  repository: Repository,
+  name: string,
+  path: string,
+  progress: () => void,
+): Promise<boolean> {
+  if ((await repository.size(name)) !== undefined) return true;
+  await using file = await open(path, 'r').catch(ignoreLost);
+  if (file === undefined) return false;
+  const upload = newUploadName();
+  const digest = createHash('sha256').update(name);
+  try {
+    for (let at = 0; ; at += COPY_CHUNK) {
+      const chunk = await readUpTo(file, at, COPY_CHUNK).catch(ignoreLost);
+      if (chunk === undefined) return false;
+      digest.update(chunk);
+      const isLast = chunk.length < COPY_CHUNK;
+      await repository.append(upload, at, isLast ? Buffer.concat([chunk, digest.digest()]) : chunk);
+      progress();
+      if (isLast) break;
+    }
+    await repository.publish(upload, name);
+    return true;
+  } finally {
+    await repository.remove(upload);
+  }
+}
+
+/** Passes a copy to `take` in chunks. Rejects with BackupError `damaged`, possibly after the last chunk. */
+export async function readCopy(
+  repository: Repository,
+  name: string,
+  take?: (chunk: Buffer, at: number) => void,
+): Promise<void> {
+  const size = await repository.size(name);
+  if (size === undefined) throw missingFile(name);
+  const end = Math.max(0, size - HASH_SIZE);
+  const digest = createHash('sha256').update(name);
+  for (let at = 0; at === 0 || at < end; at += COPY_CHUNK) {
+    const chunk = await repository.read(name, at, Math.min(COPY_CHUNK, end - at));
+    digest.update(chunk);
+    take?.(chunk, at);
+  }
+  if (!digest.digest().equals(await repository.read(name, end, HASH_SIZE))) throw damagedFile(name);
+}

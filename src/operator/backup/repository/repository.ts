@@ -1,0 +1,82 @@
+/** All access to the files of a repository, and their names (docs/formats/backup-repository.md). */
+
+import { hash, randomUUID } from 'node:crypto';
+import { basename } from 'node:path';
+import { BackupError, damagedFile } from '../errors.ts';
+import type { Point } from './point.ts';
+
+/** A store of files that never change. It MUST NOT recreate a repository that is missing. */
+export interface Repository {
+  /** Returns the full names of a folder's files, in order. */
+  list(folder: string): Promise<readonly string[]>;
+  /** Returns the size in bytes, or undefined if there is no such file. */
+  size(name: string): Promise<number | undefined>;
+  /** Returns fewer bytes only at the end of the file. */
+  read(name: string, at: number, size: number): Promise<Buffer>;
+  /** Appends to an upload in `partial/`, which has `at` bytes so far. */
+  append(upload: string, at: number, bytes: Uint8Array): Promise<void>;
+  /** Durably and atomically gives an upload its name. Returns false, and drops the upload, if the name is taken. */
+  publish(upload: string, name: string): Promise<boolean>;
+  /** Ignores a missing file. */
+  remove(name: string): Promise<void>;
+}
+
+export const IDENTITY_FILE = 'repository.json';
+
+export interface RepositoryIdentity {
+  readonly format: 1;
+  readonly id: string;
+}
+
+const digits = (number: number): string => String(number).padStart(12, '0');
+
+export const newUploadName = (): string => `partial/${randomUUID()}`;
+export const pointName = (number: number): string => `points/${digits(number)}`;
+export const startName = (number: number): string => `start/${digits(number)}`;
+
+/** Other files of a point also have a unique id in their names, because a failed attempt may leave some behind. */
+export const numberedName = (folder: string, number: number, id: string): string =>
+  `${folder}/${digits(number)}-${id}`;
+
+export const snapshotName = ({ number, id }: Pick<Point, 'number' | 'id'>): string =>
+  numberedName('snapshots', number, id);
+
+/** Returns the name of the archive with the ranges that belong to a content index. */
+export const rangesName = (index: string): string => index.replace('content/', 'ranges/');
+
+/** Returns the number of the point that a file belongs to. */
+export const pointNumberOf = (name: string): number => Number.parseInt(basename(name), 10);
+
+/** Lists the numbered files of a folder, and ignores files of other programs. */
+export const listNumbered = async (repository: Repository, folder: string): Promise<readonly string[]> =>
+  (await repository.list(folder)).filter((name) => /^\d{12}(?:-[\w-]+)?$/.test(basename(name)));
+
+/** Returns the name of the copy of a whole file. `path` is relative to the data folder. */
+export const copyName = (path: string): string =>
+  `files/${hash('sha256', path, 'hex').slice(0, 2)}/${path.replaceAll('/', '+')}`;
+
+/** Returns the number of the oldest retained point. Files of earlier points are left over from pruning. */
+export const firstRetained = async (repository: Repository): Promise<number> =>
+  pointNumberOf((await listNumbered(repository, 'start')).at(-1) ?? startName(1));
+
+/** Writes a small file. */
+export async function putFile(repository: Repository, name: string, content: string): Promise<void> {
+  const upload = newUploadName();
+  await repository.append(upload, 0, Buffer.from(content));
+  await repository.publish(upload, name);
+}
+
+/** Rejects with BackupError unless this is a repository of a known format. */
+export async function readIdentity(repository: Repository): Promise<RepositoryIdentity> {
+  if ((await repository.size(IDENTITY_FILE)) === undefined)
+    throw new BackupError(
+      'unavailable',
+      `${IDENTITY_FILE} is missing: mount the repository's disk, or create one with lockholm backup init`,
+    );
+  const content = (await repository.read(IDENTITY_FILE, 0, 1024)).toString();
+  const [, format, id] = /^\{"format":(\d+),"id":"([0-9A-Za-z-]{1,64})"/.exec(content) ?? [];
+  if (id === undefined) throw damagedFile(IDENTITY_FILE);
+  if (format !== '1')
+    throw new BackupError('newer', `${IDENTITY_FILE} has format ${format}: use the Lockholm that wrote it`);
+  return { format: 1, id };
+}

@@ -1,0 +1,99 @@
+/** Completes a restore at the first start, in one commit, before any request is served. */
+
+import { rm } from 'node:fs/promises';
+import { rootArn } from '../../../core/ids.ts';
+import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
+import { accountTable } from '../../../platform/auth/accounts.ts';
+import { syncFolder } from '../../../platform/database/durable-file.ts';
+import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../platform/database/scan-all.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { isoTime } from '../../../platform/service/operator/shapes.ts';
+import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
+import { restoreMarkPath } from '../../data-files.ts';
+import type { EventParts } from '../../server-event.ts';
+import { commitWithEvent, encodeServerEvent } from '../../server-event.ts';
+import { backupTable, listBackups, withPoint } from '../record.ts';
+import type { RestoreMark } from './mark.ts';
+import { RESTORE_ROW, restoreTable } from './suspension.ts';
+
+export interface FinishParts extends EventParts {
+  readonly rows: Rows;
+  readonly data: string;
+  readonly clusters: Pick<ClusterImages, 'restore'>;
+  readonly domainKeys: readonly number[];
+}
+
+/** Returns the id of the record that stands for backups made after the restored time. */
+export const unknownBackupsId = (restore: string): string => `unknown-${restore}`;
+
+/** Suspends all accounts, recreates the HSMs, and records the restore in the log of each account. */
+export async function finishRestore(mark: RestoreMark, parts: FinishParts): Promise<void> {
+  const { rows, data, clock } = parts;
+  const before = await rows.get(restoreTable, RESTORE_ROW);
+  // An earlier start may have been killed between the commit and the removal of the mark.
+  if (before?.value.id !== mark.id) {
+    const { id, time, newestPoint } = mark;
+    const started = clock.now();
+    const postdatedKeys: string[] = [];
+    for await (const key of scanAll(rows, accessKeyTable, ''))
+      if (key.value.created >= started) postdatedKeys.push(key.id);
+    const accounts = await Array.fromAsync(scanAll(rows, accountTable, ''));
+    const clusters = await parts.clusters.restore(mark.clusters);
+    const change = joinChanges(
+      restoreTable.upsert(RESTORE_ROW, before, {
+        id,
+        time,
+        newestPoint,
+        started,
+        postdatedKeys,
+        promoted: 'no',
+      }),
+      // An account that an earlier rollback suspended keeps that mark, so that `promote` does not resume it.
+      accounts.map((row) => accountTable.update(row, { suspendedBy: id, ...row.value })),
+      await backupRecords(mark, started, parts),
+      clusters.change,
+    );
+    const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
+    const own = encodeServerEvent(parts, 'RestoreCompleted', {
+      ...facts,
+      backup: mark.backup,
+      hsmClustersLost: clusters.lost,
+    });
+    const copies = accounts.map(({ value }) =>
+      encodeServerEvent(parts, 'AccountRestored', facts, [rootArn(value.id)], value.id),
+    );
+    await commitWithEvent(parts, { ...own, copies }, (event) => rows.commit({ ...change, event }));
+  }
+  await rm(restoreMarkPath(data));
+  await syncFolder(data);
+}
+
+/** A backup cannot contain the record of its own completion, nor of later backups. */
+async function backupRecords(
+  mark: RestoreMark,
+  now: number,
+  { rows, domainKeys }: FinishParts,
+): Promise<readonly RowsChange[]> {
+  const known = await listBackups(rows);
+  const held = { domainKeys, clusters: mark.clusters };
+  const base = { created: mark.time, status: 'Complete' } as const;
+  const unknown = unknownBackupsId(mark.id);
+  return [
+    ...known
+      .filter(({ value }) => value.status === 'Running')
+      .map((row) =>
+        backupTable.update(row, withPoint({ ...row.value, status: 'Complete', completed: now }, held)),
+      ),
+    known.some(({ id }) => id === mark.backup)
+      ? {}
+      : backupTable.insert(
+          mark.backup,
+          withPoint({ ...base, id: mark.backup, kind: 'repository', path: mark.path }, held),
+        ),
+    backupTable.insert(
+      unknown,
+      withPoint({ ...base, id: unknown, kind: 'unknown', path: '', completed: now }, held),
+    ),
+  ];
+}

@@ -1,0 +1,223 @@
+/** Restores one point into a new data folder, without a server and without the seal. */
+
+import { randomUUID } from 'node:crypto';
+import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { canonicalJson } from '../../../core/canonical-json.ts';
+import { HSM_BACKUPS_FOLDER } from '../../../hsm-host/files.ts';
+import { parseEnvelope } from '../../../platform/audit/entry.ts';
+import { readJournalFiles } from '../../../platform/audit/journal/read-files.ts';
+import type { RetentionStart } from '../../../platform/audit/journal/retention.ts';
+import { SegmentReader } from '../../../platform/audit/journal/segment-reader.ts';
+import { openDataFolder } from '../../../platform/database/data-folder.ts';
+import { syncFolder } from '../../../platform/database/durable-file.ts';
+import { ignoreMissing } from '../../../platform/database/missing-files.ts';
+import type { StoreLoader } from '../../../platform/database/sqlite/loader.ts';
+import { openDiskMap, openStoreLoader } from '../../../platform/database/sqlite/loader.ts';
+import type { Table } from '../../../platform/database/table.ts';
+import type { ClusterImage } from '../../../services/cloudhsm/index.ts';
+import {
+  JOURNAL_FOLDER,
+  journalPath,
+  laterCallsPath,
+  nodePath,
+  restoreMarkPath,
+  storePath,
+} from '../../data-files.ts';
+import { BackupError, damagedFile } from '../errors.ts';
+import { isLegacyBackup } from '../legacy/check.ts';
+import { restoreLegacy } from '../legacy/restore.ts';
+import type { Archive } from '../repository/archive.ts';
+import { openArchive, proofRow, readRecords } from '../repository/archive.ts';
+import { folderRepository } from '../repository/folder.ts';
+import type { Point } from '../repository/point.ts';
+import { rowOfRecord, staleClusterText } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import { copyName } from '../repository/repository.ts';
+import { withProgress } from '../verify.ts';
+import type { WantedContent, WantedRef } from './content.ts';
+import { findWanted, restoreContent } from './content.ts';
+import type { RestoreMark } from './mark.ts';
+import { markProof } from './mark.ts';
+import type { RestorePlan } from './plan.ts';
+import { lastCompleteTime, planRestore } from './plan.ts';
+import { syncTree, TargetFiles } from './target-files.ts';
+
+export interface RestoreOptions {
+  readonly backup: string;
+  /** It must be empty or not exist. */
+  readonly data: string;
+  readonly tables: readonly Table<object>[];
+  /** Milliseconds since the epoch. Default: the newest point. */
+  readonly at?: number | undefined;
+  /** For a backup in the earlier format, a copy of the server's folder `objects/`. */
+  readonly objects?: string | undefined;
+  /** Called before the long work, with the time that will be restored and the losses known so far. */
+  readonly chosen?: (time: number, losses: readonly string[]) => void;
+  /** Called with the number of bytes read so far. */
+  readonly progress?: (bytes: number) => void;
+}
+
+export interface Restored {
+  readonly mark: RestoreMark;
+  readonly losses: readonly string[];
+  /** If content is missing, the time of the last point that has all of its content. */
+  readonly lastComplete?: number | undefined;
+}
+
+const MAX_NAMED = 1000;
+
+/** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
+export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
+  const { data, backup } = options;
+  const found = await stat(data).catch(ignoreMissing);
+  if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
+    throw new BackupError(
+      'target',
+      `${data} exists and is not empty: a backup is restored into a new folder. Nothing was changed`,
+    );
+  const partial = join(dirname(data), `.${basename(data)}.restoring`);
+  await mkdir(partial, { mode: 0o700 }).catch(({ code }: NodeJS.ErrnoException) => {
+    const advice =
+      code === 'EEXIST'
+        ? 'remove it unless another restore is running'
+        : 'its parent must exist and be writable';
+    throw new BackupError('target', `${partial} cannot be created (${code}): ${advice}`);
+  });
+  try {
+    await openDataFolder(partial);
+    const restored = await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint);
+    await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
+    await syncTree(partial);
+    // This replaces an empty folder, but fails for any other (rename(2)).
+    await rename(partial, data);
+    await syncFolder(dirname(data));
+    return restored;
+  } finally {
+    await rm(partial, { recursive: true, force: true });
+  }
+}
+
+async function fill(
+  options: RestoreOptions,
+  folder: string,
+  restore: typeof restorePoint,
+): Promise<Restored> {
+  using files = new TargetFiles(folder);
+  using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
+  const restored = await restore(options, files, wanted);
+  const missing = new Set<string>();
+  let more = 0;
+  for (const [, { row }] of wanted.entries('')) {
+    if (missing.size < MAX_NAMED) missing.add(`the content of ${row} is missing`);
+    else more += 1;
+  }
+  if (more > 0)
+    missing.add(`${more} more files or ranges are missing: lockholm storage check names their objects`);
+  return { ...restored, losses: [...restored.losses, ...missing] };
+}
+
+async function restorePoint(
+  options: RestoreOptions,
+  files: TargetFiles,
+  wanted: WantedContent,
+): Promise<Restored> {
+  const { backup: path, at, tables } = options;
+  if (options.objects !== undefined)
+    throw new BackupError('target', 'this backup has its content: leave out --objects');
+  const repository = withProgress(folderRepository(path), options.progress);
+  const plan = await planRestore(repository, at);
+  const point = plan.target.summary;
+  const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
+  options.chosen?.(point.time, losses);
+  using store = openStoreLoader(storePath(files.folder));
+  if (point.schema > store.schema)
+    throw new BackupError(
+      'newer',
+      `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
+    );
+  await applyPlan(repository, plan, files, store);
+  store.finish(point.position);
+  await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
+  await findWanted(wanted, files.folder, tables);
+  await restoreContent(repository, point.number, wanted, files);
+  const clusters: ClusterImage[] = [];
+  for (const image of point.clusters) {
+    if (await files.copy(repository, `${HSM_BACKUPS_FOLDER}/${image.backupId}`, image.copy))
+      clusters.push(image);
+    else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));
+  }
+  const later = at === undefined || point.isLone ? [] : await saveLaterCalls(repository, point, files.folder);
+  const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
+  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => markProof(proofRow(archive)));
+  return {
+    mark: {
+      format: 2,
+      id: randomUUID(),
+      backup: point.repository,
+      path,
+      time: point.time,
+      newestPoint: isNewest ? plan.target.hash : null,
+      clusters,
+      proofs,
+    },
+    losses,
+    lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
+  };
+}
+
+/** Writes the journal and, if there is a `store`, the rows. */
+async function applyPlan(
+  repository: Repository,
+  { snapshot, changes, target }: RestorePlan,
+  files: TargetFiles,
+  store?: StoreLoader,
+): Promise<void> {
+  for (const path of snapshot.summary.segments)
+    if (!(await files.copy(repository, path))) throw damagedFile(copyName(path));
+  for (const planned of [snapshot, ...changes]) {
+    const archive = await openArchive<Point>(repository, planned.name);
+    if (archive.hash !== planned.hash) throw damagedFile(planned.name);
+    for await (const [head, body] of readRecords(repository, archive)) {
+      if (head[0] === 'row') store?.put(rowOfRecord(head, body));
+      else if (head[0] === 'range') files.write(head[1], head[2], body);
+      else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
+        const [, id, size, mac] = head;
+        store?.addEvent({
+          id,
+          envelope: body.subarray(0, size),
+          body: body.subarray(size),
+          mac: Buffer.from(mac, 'base64'),
+        });
+      }
+    }
+  }
+  const { first } = target.summary.journal;
+  if (first === 0) return;
+  const reader = await SegmentReader.open(journalPath(files.folder), first);
+  await reader.close();
+  const kept: RetentionStart = { first, chain: reader.header.previous.toString('hex') };
+  files.write(`${JOURNAL_FOLDER}/kept.json`, 0, Buffer.from(`${JSON.stringify(kept)}\n`));
+}
+
+/** Lists the changes that a rollback undoes, if the repository has all of them. Returns the archives that it trusted. */
+async function saveLaterCalls(
+  repository: Repository,
+  point: Point,
+  data: string,
+): Promise<readonly Archive[]> {
+  const plan = await planRestore(repository);
+  if (plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
+  using files = new TargetFiles(join(data, 'later'));
+  await applyPlan(repository, plan, files);
+  async function* lines(): AsyncGenerator<string> {
+    for await (const entry of readJournalFiles(journalPath(files.folder), { from: point.journal.size })) {
+      const { readOnly, errorCode, account, time, name, resources } = parseEnvelope(entry);
+      if (!readOnly && errorCode === undefined)
+        yield `${JSON.stringify({ account, time, name, resources })}\n`;
+    }
+  }
+  await writeFile(laterCallsPath(data), lines(), { mode: 0o600 });
+  await rm(files.folder, { recursive: true });
+  return [plan.snapshot, plan.target];
+}

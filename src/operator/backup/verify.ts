@@ -1,0 +1,143 @@
+/** Checks every retained file of a repository against its hash. Only a server with the seal can check the MACs. */
+
+import { collectDamage, damagedFile, missingFile } from './errors.ts';
+import type { Archive } from './repository/archive.ts';
+import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
+import { readCopy } from './repository/copies.ts';
+import type { Point } from './repository/point.ts';
+import { staleClusterText } from './repository/point.ts';
+import type { Repository } from './repository/repository.ts';
+import {
+  copyName,
+  firstRetained,
+  IDENTITY_FILE,
+  listNumbered,
+  numberedName,
+  pointName,
+  pointNumberOf,
+  rangesName,
+  readIdentity,
+  snapshotName,
+} from './repository/repository.ts';
+
+export interface Verified {
+  readonly points: number;
+  /** The times of the oldest and the newest point, in milliseconds since the epoch. */
+  readonly from: number;
+  readonly to: number;
+  /** Each names a file. */
+  readonly damage: readonly string[];
+  /** What the server could not copy. */
+  readonly losses: readonly string[];
+  /** What it has not copied yet. */
+  readonly notices: readonly string[];
+}
+
+/** Returns a repository that reports the number of bytes read so far. */
+export function withProgress(repository: Repository, progress?: (bytes: number) => void): Repository {
+  let bytes = 0;
+  return {
+    ...repository,
+    read(name, at, size) {
+      bytes += size;
+      progress?.(bytes);
+      return repository.read(name, at, size);
+    },
+  };
+}
+
+/** A server may write meanwhile. If it prunes, the check starts again. */
+export async function verifyRepository(repository: Repository): Promise<Verified> {
+  for (;;) {
+    const first = await firstRetained(repository);
+    const checking = new Verification(repository).run(first);
+    await Promise.allSettled([checking]);
+    if (first === (await firstRetained(repository))) return checking;
+  }
+}
+
+class Verification {
+  readonly #repository: Repository;
+  readonly #damage: string[] = [];
+  readonly #notices: string[] = [];
+  readonly #collect = collectDamage(this.#damage);
+  readonly #checked = new Set<string>();
+  /** What the server had lost, by the points since the last snapshot. */
+  #lost: string[] = [];
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  async run(first: number): Promise<Verified> {
+    const repository = this.#repository;
+    const { id } = await readIdentity(repository);
+    const names = (await listNumbered(repository, 'points')).filter((name) => pointNumberOf(name) >= first);
+    const head = (await openArchive<Point>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect))
+      ?.summary;
+    if (head && head.repository !== id) this.#collect(damagedFile(IDENTITY_FILE));
+    let previous: Archive<Point> | undefined;
+    let from: number | undefined;
+    let expected = first;
+    for (const name of names) {
+      const point = await checkArchive<Point>(repository, name).catch(this.#collect);
+      if (name !== pointName(expected)) this.#collect(missingFile(pointName(expected)));
+      else if (point && previous && point.summary.previous !== previous.hash)
+        this.#damage.push(`${name} does not follow ${previous.name}`);
+      expected = pointNumberOf(name) + 1;
+      previous = point;
+      from ??= point?.summary.time;
+      if (point) await this.#checkPoint(point, first, head?.pending ?? []);
+    }
+    const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
+    return {
+      points: names.length,
+      from: from ?? 0,
+      to: head?.time ?? 0,
+      damage: [...new Set(this.#damage)],
+      losses,
+      notices: this.#notices,
+    };
+  }
+
+  async #checkPoint(point: Archive<Point>, first: number, pending: readonly string[]): Promise<void> {
+    const { summary } = point;
+    for (const { copy } of summary.clusters) await this.#checkCopy(copy);
+    await this.#checkContent(point, pending);
+    const name = snapshotName(summary);
+    // A crash can interrupt a snapshot that no point depends on. Its content index exists only if it was written.
+    const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
+    const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
+    if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;
+    const snapshot = await checkArchive<Point>(this.#repository, name).catch(this.#collect);
+    if (snapshot === undefined) return;
+    for (const path of snapshot.summary.segments) await this.#checkCopy(copyName(path));
+    this.#lost = [];
+    await this.#checkContent(snapshot, pending);
+  }
+
+  async #checkContent(
+    { name, summary: { content } }: Archive<Point>,
+    pending: readonly string[],
+  ): Promise<void> {
+    if (content === null) return;
+    if (pending.includes(name) && (await this.#repository.size(content)) === undefined) {
+      this.#notices.push(`${content} has not been written yet`);
+      return;
+    }
+    await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
+    const index = await checkArchive(this.#repository, content).catch(this.#collect);
+    if (index === undefined) return;
+    for await (const [head] of readRecords(this.#repository, index)) {
+      if (head[0] === 'file') await this.#checkCopy(copyName(head[1]));
+      if (head[0] === 'lost')
+        this.#lost.push(`${name} lacks the content of ${head[2]}, which the server no longer had`);
+    }
+  }
+
+  async #checkCopy(name: string): Promise<void> {
+    if (this.#checked.has(name)) return;
+    this.#checked.add(name);
+    await readCopy(this.#repository, name).catch(this.#collect);
+  }
+}

@@ -1,0 +1,119 @@
+/** Tracks the commits that are not in the repository yet, and holds back the responses that depend on them. */
+
+import { ServiceError } from '../../../core/errors.ts';
+import type { PipelineCall } from '../../../platform/api/call.ts';
+import type { CommitResult, RowRef, Store, StoreChange } from '../../../platform/database/contract.ts';
+import { decodeRow } from '../../../platform/database/row-content.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { withCommit } from '../../../platform/database/with-commit.ts';
+import { credentialTable, keyTable, materialTable } from '../../../services/kms/index.ts';
+import { tableNamed } from '../../tables.ts';
+import type { Point } from '../repository/point.ts';
+import type { ContinuousBackup } from './continuous.ts';
+
+interface Unsaved {
+  /** The value of `#commits` after the commit. */
+  readonly commit: number;
+  readonly isInHsm: boolean;
+}
+
+const notBackedUp = (): ServiceError =>
+  new ServiceError(
+    'KMSInternalException',
+    'New key material is refused while it cannot be backed up. Existing keys still work. The operator can find the reason with: lockholm status',
+    'server',
+  );
+
+const isSync = ({ table }: RowRef): boolean => tableNamed(table).backup === 'sync';
+const writesSync = ({ put = [], delete: deleted = [] }: StoreChange | RowsChange): boolean =>
+  put.some(isSync) || deleted.some(isSync);
+const isKeyRow = ({ table }: RowRef): boolean => table === keyTable.name || table === materialTable.name;
+
+function rowIdOfKey(arn: string): string {
+  const [, , , region, account, resource = ''] = arn.split(':');
+  return `${account}/${region}/${resource.slice('key/'.length)}`;
+}
+
+export class CommitTracker {
+  /** All commits of the server MUST go through this store. */
+  readonly store: Store;
+  /** Undefined if the server has no repository. */
+  backup: Pick<ContinuousBackup, 'save' | 'probe' | 'wake'> | undefined;
+  /** See `BackupSource.passwordChanges`. */
+  passwordChanges = 0;
+  readonly #refusesInOutage: () => boolean;
+  /** Commits to `sync` tables. The first stands for those of the last run. */
+  #commits = 1;
+  #saved = 0;
+  /** New keys and key material, by row id. */
+  readonly #unsaved = new Map<string, Unsaved>();
+
+  constructor(store: Store, refusesInOutage: () => boolean) {
+    this.store = withCommit(store, (change) =>
+      writesSync(change) ? this.#commit(store, change) : store.commit(change),
+    );
+    this.#refusesInOutage = refusesInOutage;
+  }
+
+  /** See `ContinuousParts.beforeCut`. */
+  readonly beforeCut = (): ((point: Pick<Point, 'staleClusters'>) => void) => {
+    const commits = this.#commits;
+    return ({ staleClusters }) => {
+      this.#saved = commits;
+      for (const [id, { commit, isInHsm }] of this.#unsaved) {
+        const isStale = isInHsm && staleClusters.some(({ account }) => id.startsWith(account));
+        if (commit <= commits && !isStale) this.#unsaved.delete(id);
+      }
+    };
+  };
+
+  /**
+   * Waits until what a call changed, and the key material that it used, are in the repository. In an outage it rejects
+   * only for new key material. A call without a commit of its own waits too, because it may confirm another's change.
+   */
+  readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
+    if (this.backup === undefined || (this.#saved === this.#commits && this.#unsaved.size === 0))
+      return undefined;
+    const mayHaveChanged =
+      call.change === undefined ? !call.bound.operation.readOnly : writesSync(call.change);
+    if (!mayHaveChanged && !this.#needsUnsaved(call)) return undefined;
+    return this.backup.save().then(() => {
+      if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
+    });
+  };
+
+  #needsUnsaved({ record, change, operation }: PipelineCall): boolean {
+    if (this.#unsaved.size === 0) return false;
+    const ids = [
+      ...record.uses.flatMap(({ keyArn, materialId }) => [
+        rowIdOfKey(keyArn),
+        `${rowIdOfKey(keyArn)}/${materialId}`,
+      ]),
+      // A public key encrypts without the server.
+      ...(operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : []),
+      ...(change?.put ?? []).filter((row) => isKeyRow(row) && row.read === undefined).map(({ id }) => id),
+    ];
+    return ids.some((id) => this.#unsaved.has(id));
+  }
+
+  async #commit(store: Store, change: StoreChange): Promise<CommitResult> {
+    const { backup } = this;
+    const { put = [] } = change;
+    const created = backup === undefined ? [] : put.filter((row) => isKeyRow(row) && row.version === 1);
+    if (created.length > 0 && this.#refusesInOutage() && !(await backup?.probe())) throw notBackedUp();
+    const mark = (commit: number): void => {
+      for (const row of created)
+        this.#unsaved.set(row.id, { commit, isInHsm: 'inStore' in decodeRow<object>(row).value });
+    };
+    // Other calls can read the rows before the commit returns.
+    mark(Number.POSITIVE_INFINITY);
+    try {
+      return await store.commit(change);
+    } finally {
+      if ([...put, ...(change.delete ?? [])].some(({ table }) => table === credentialTable.name))
+        this.passwordChanges += 1;
+      mark(++this.#commits);
+      backup?.wake();
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/** Copies the content that the rows of a point or a snapshot name. */
+
+import { open } from 'node:fs/promises';
+import { EngineError } from '../../../engine/protocol/messages.ts';
+import type { Row } from '../../../platform/database/contract.ts';
+import { StoreError } from '../../../platform/database/contract.ts';
+import { decodeRow } from '../../../platform/database/row-content.ts';
+import type { FileRef } from '../../../platform/database/table.ts';
+import type { RepositoryAccess } from '../repository/access.ts';
+import { ArchiveWriter } from '../repository/archive.ts';
+import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
+import { pathWithin, readUpTo } from '../repository/folder.ts';
+import type { ContentSummary } from '../repository/point.ts';
+import { isHole, offsetOf } from '../repository/point.ts';
+import { copyName, rangesName } from '../repository/repository.ts';
+import type { BackupSource } from './source.ts';
+
+/** This many references are sorted together, so that neighbouring ranges share a read. */
+const BATCH = 4096;
+const COPIES_AT_ONCE = 4;
+
+interface Named {
+  readonly path: string;
+  readonly row: string;
+}
+
+interface NamedRange extends Named {
+  readonly at: number;
+  readonly size: number;
+}
+
+export class ContentWriter {
+  readonly #repository: RepositoryAccess;
+  readonly #source: BackupSource;
+  readonly #index: ArchiveWriter;
+  readonly #archive: ArchiveWriter;
+  readonly #files: Named[] = [];
+  readonly #ranges: NamedRange[] = [];
+  #lost = 0;
+
+  constructor(repository: RepositoryAccess, source: BackupSource) {
+    this.#repository = repository;
+    this.#source = source;
+    this.#index = new ArchiveWriter(repository);
+    this.#archive = new ArchiveWriter(repository);
+  }
+
+  /** Publishes the index `name` last, so that it proves that the rest is durable. */
+  async write(name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<ContentSummary> {
+    for await (const row of rows) {
+      await this.#addRow(row);
+      if (this.#files.length + this.#ranges.length >= BATCH) await this.#flush();
+    }
+    await this.#flush();
+    const { authenticator } = this.#source;
+    // An interrupted attempt may have published the ranges already.
+    await this.#repository.remove(rangesName(name));
+    await this.#archive.publish(rangesName(name), {}, authenticator);
+    return (await this.#index.publish(name, { lost: this.#lost }, authenticator)).summary;
+  }
+
+  async #addRow(raw: Row): Promise<void> {
+    const table = this.#source.tableNamed(raw.table);
+    if (table.files === 'none') return;
+    const stored = decodeRow<object>(raw);
+    const row = `${raw.table} ${raw.id}`;
+    for (const ref of table.files.of(stored.value)) {
+      this.#addRef(ref, row);
+      if (!ref.isList) continue;
+      const listed = await this.#source.listedFiles(table, stored).catch((error: unknown) => {
+        // These failures are temporary, so the copy is retried.
+        if (error instanceof EngineError || error instanceof StoreError) throw error;
+        if ((error as NodeJS.ErrnoException).syscall !== undefined)
+          ignoreLost(error as NodeJS.ErrnoException);
+      });
+      if (listed === undefined) await this.#addLost({ path: ref.path, row });
+      else await this.#index.add(['list', ref.path, offsetOf(ref), listed]);
+      for (const each of listed ?? []) this.#addRef(each, row);
+    }
+  }
+
+  #addRef({ path, range }: FileRef, row: string): void {
+    if (range === 'whole') this.#files.push({ path, row });
+    else this.#ranges.push({ path, row, at: range.at, size: range.size });
+  }
+
+  #addLost({ path, row }: Named): Promise<void> {
+    this.#lost += 1;
+    return this.#index.add(['lost', path, row]);
+  }
+
+  async #flush(): Promise<void> {
+    for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), (range) => range.path))
+      await this.#copyRanges(
+        path,
+        ranges.sort((a, b) => a.at - b.at),
+      );
+    while (this.#files.length > 0) {
+      const files = this.#files.splice(0, COPIES_AT_ONCE);
+      const copied = await Promise.all(
+        files.map(({ path }) => this.#repository.copy(copyName(path), pathWithin(this.#source.data, path))),
+      );
+      for (const [i, file] of files.entries())
+        await (copied[i] ? this.#index.add(['file', file.path]) : this.#addLost(file));
+    }
+  }
+
+  async #copyRanges(path: string, ranges: readonly NamedRange[]): Promise<void> {
+    await using file = await open(pathWithin(this.#source.data, path), 'r').catch(ignoreLost);
+    for (const { start, end, members } of adjacentRuns(ranges)) {
+      const run = file && (await readUpTo(file, start, end - start).catch(ignoreLost));
+      for (const range of members) {
+        const bytes = run?.subarray(range.at - start, range.at - start + range.size);
+        if (bytes?.length === range.size && !isHole(bytes))
+          await this.#archive.add(['range', path, range.at], bytes);
+        else await this.#addLost(range);
+      }
+    }
+  }
+}
+
+function adjacentRuns(sorted: readonly NamedRange[]) {
+  const runs: { start: number; end: number; members: NamedRange[] }[] = [];
+  for (const range of sorted) {
+    const last = runs.at(-1);
+    if (last?.end === range.at && last.end - last.start < COPY_CHUNK) {
+      last.end += range.size;
+      last.members.push(range);
+    } else runs.push({ start: range.at, end: range.at + range.size, members: [range] });
+  }
+  return runs;
+}

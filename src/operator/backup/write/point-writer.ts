@@ -1,0 +1,309 @@
+/**
+ * Appends points to a repository. Snapshots and large content follow in the background, so that they delay no point.
+ * After any failure the writer is discarded, and the next one continues from what the repository has, as after a crash.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { canonicalJson } from '../../../core/canonical-json.ts';
+import type { Row, StoreCut } from '../../../platform/database/contract.ts';
+import { BackupError, damagedFile } from '../errors.ts';
+import type { RepositoryAccess } from '../repository/access.ts';
+import type { Archive } from '../repository/archive.ts';
+import { ArchiveWriter, openArchive, proofRow, readRecords } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import { rowOfRecord } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import { copyName, numberedName, pointName, snapshotName } from '../repository/repository.ts';
+import { ContentWriter } from './content.ts';
+import type { BackupSource, Instant } from './source.ts';
+import { closedSegments, cutInstant, writeJournal, writeRows } from './source.ts';
+
+/** How long a point waits for its content. */
+const CONTENT_WAIT_MS = 1000;
+/** If a point has more rows with files, they are read back from the repository instead of being kept in memory. */
+const MAX_KEPT_ROWS = 50_000;
+const IDLE_MS = 60_000;
+const MAX_CUTS = 5;
+
+export interface PointWriterParts {
+  readonly source: BackupSource;
+  readonly repository: RepositoryAccess;
+  readonly id: string;
+  readonly head: Archive<Point> | undefined;
+  readonly isLone: boolean;
+  /** Records what the repository is about to hold. */
+  readonly announce: (point: Point) => Promise<void>;
+  /** Called when work in the background fails. */
+  readonly failed: (error: unknown) => void;
+  /** Called when the server no longer had some content of a point. */
+  readonly lost?: () => void;
+}
+
+/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`. */
+export async function openAuthentic<Summary>(
+  repository: Repository,
+  name: string,
+  { authenticator }: BackupSource,
+): Promise<Archive<Summary>> {
+  const archive = await openArchive<Summary>(repository, name);
+  const [isValid] = await authenticator.verify([proofRow(archive)]);
+  if (isValid) return archive;
+  throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
+}
+
+export class PointWriter {
+  head: Archive<Point> | undefined;
+  readonly #parts: PointWriterParts;
+  /** See `Point.pending`. */
+  readonly #pending: Set<string>;
+  /** Work that may still read files of the data folder. */
+  readonly #work = new Set<Promise<unknown>>();
+  readonly #cuts = new Set<StoreCut>();
+
+  constructor(parts: PointWriterParts) {
+    this.#parts = parts;
+    this.head = parts.head;
+    this.#pending = new Set(parts.head?.summary.pending);
+  }
+
+  /** The number of points and snapshots whose content is still being copied. */
+  get incomplete(): number {
+    return this.#pending.size;
+  }
+
+  /** Copies the content that an earlier writer left unfinished. */
+  resume(): void {
+    const { repository, source } = this.#parts;
+    const finish = async (names: readonly string[]): Promise<void> => {
+      for (const name of names) {
+        // A snapshot may never have been published, and a point may have been pruned.
+        if ((await repository.size(name)) !== undefined)
+          await this.#copyContentOf(await openAuthentic(repository, name, source));
+        this.#pending.delete(name);
+      }
+    };
+    void this.#track(finish([...this.#pending]));
+  }
+
+  /** Resolves when everything that was cut before this call has been copied, and rejects if that fails. */
+  async copied(): Promise<void> {
+    await Promise.all(this.#work);
+  }
+
+  /** Ends all reads of the database, which would delay erasures. Work that still needs them fails. */
+  releaseDatabase(): void {
+    for (const cut of this.#cuts) void this.#release(cut);
+  }
+
+  /** Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. */
+  async write(withSnapshot: boolean): Promise<Point> {
+    // The work is registered before the cut, so that no removal after the cut can miss it.
+    const background: Promise<unknown>[] = [];
+    const written = Promise.resolve().then(() =>
+      this.#write(withSnapshot, (work) => {
+        background.push(work);
+        return this.#track(work);
+      }),
+    );
+    void this.#track(written.then(() => Promise.all(background)));
+    return written;
+  }
+
+  async #write(withSnapshot: boolean, spawn: (work: Promise<void>) => Promise<void>): Promise<Point> {
+    const { source, repository, isLone } = this.#parts;
+    const before = this.head?.summary;
+    const { point, ...instant } = await this.#cut(withSnapshot);
+    if (before && !withSnapshot && this.#isRedundant(point, before)) {
+      await this.#release(instant.cut);
+      return before;
+    }
+    await this.#parts.announce(point);
+    const archive = new ArchiveWriter(repository);
+    if (before === undefined || !point.hasChanges) {
+      const copying = spawn(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
+      await (isLone ? copying : waitBriefly(copying));
+      return (await this.#publish(archive, point)).summary;
+    }
+    const rows: Row[] = [];
+    await writeRows(
+      archive,
+      source,
+      instant.cut,
+      before.position,
+      (row) => rows.length < MAX_KEPT_ROWS && rows.push(row),
+    );
+    if (withSnapshot) this.#pending.add(snapshotName(point));
+    else await this.#release(instant.cut);
+    await writeJournal(archive, source.data, instant.extent, before.journal.last);
+    const name = pointName(point.number);
+    const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
+    if (content !== null) this.#pending.add(name);
+    if (content !== null && rows.length < MAX_KEPT_ROWS)
+      await waitBriefly(spawn(this.#copyContent(name, content, rows)));
+    const published = await this.#publish(archive, { ...point, content });
+    if (rows.length === MAX_KEPT_ROWS) void spawn(this.#copyContentOf(published));
+    if (withSnapshot)
+      void spawn(this.#writeSnapshot(point, instant).then((made) => this.#copyContentOf(made)));
+    return published.summary;
+  }
+
+  /**
+   * HSMs are backed up after the cut, so they have every key that the rows name. A password is stored before the HSMs
+   * get it, so the cut is repeated if one was stored in between.
+   */
+  async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
+    const { source, repository } = this.#parts;
+    const number = (this.head?.summary.number ?? 0) + 1;
+    let known = this.head?.summary.clusters ?? [];
+    for (let cuts = 1; ; cuts++) {
+      const passwords = source.passwordChanges();
+      const time = source.clock.now();
+      const keys = source.domain.inForce.keys;
+      const instant = await cutInstant(source);
+      this.#cuts.add(instant.cut);
+      const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
+        const copy = numberedName('clusters', number, image.backupId);
+        if (!(await repository.copy(copy, path)))
+          throw new BackupError('unavailable', `${path} cannot be read`);
+        return { ...image, copy };
+      });
+      if (
+        passwords === source.passwordChanges() ||
+        images.every((image) => known.includes(image)) ||
+        cuts === MAX_CUTS
+      ) {
+        const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
+        return {
+          ...instant,
+          point: {
+            ...this.#describe(instant),
+            number,
+            time,
+            domainKeys,
+            clusters: images,
+            staleClusters: stale,
+          },
+        };
+      }
+      known = images;
+      await this.#release(instant.cut);
+    }
+  }
+
+  #describe({ cut, extent: { closed: _, ...journal } }: Instant) {
+    const {
+      source: { node, lockholm, timeline },
+      id: repository,
+      isLone,
+    } = this.#parts;
+    const before = this.head?.summary;
+    const { schema, position } = cut;
+    const hasChanges =
+      before?.schema === schema &&
+      BigInt(before.position) >= BigInt(cut.feedStart) &&
+      before.journal.last.first >= journal.first;
+    return {
+      id: randomUUID(),
+      previous: this.head?.hash ?? '',
+      timeline: timeline(),
+      hasChanges,
+      isLone,
+      repository,
+      lockholm,
+      node,
+      schema,
+      position,
+      journal,
+      segments: [],
+      content: null,
+      pending: [],
+    };
+  }
+
+  #isRedundant(point: Point, before: Point): boolean {
+    const state = ({ position, journal, clusters, staleClusters }: Point) =>
+      canonicalJson({ position, journal, clusters, staleClusters });
+    return (
+      state(point) === state(before) &&
+      before.pending.length === this.#pending.size &&
+      Math.abs(point.time - before.time) < IDLE_MS
+    );
+  }
+
+  async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
+    const { repository, source } = this.#parts;
+    // The disk may have been exchanged, or another server may have continued and pruned the repository.
+    if (this.head && (await openArchive(repository, this.head.name)).hash !== this.head.hash)
+      throw damagedFile(this.head.name);
+    this.head = await archive.publish(
+      pointName(point.number),
+      { ...point, pending: [...this.#pending] },
+      source.authenticator,
+    );
+    return this.head;
+  }
+
+  async #writeSnapshot(point: Point, { cut, extent }: Instant): Promise<Archive<Point>> {
+    const { repository, source } = this.#parts;
+    const archive = new ArchiveWriter(repository);
+    this.#pending.add(snapshotName(point));
+    await writeRows(archive, source, cut, undefined);
+    await this.#release(cut);
+    await writeJournal(archive, source.data, extent, { first: extent.last.first, log: 0, bodies: 0 });
+    const segments = closedSegments(extent);
+    for (const path of segments)
+      if (!(await repository.copy(copyName(path), join(source.data, path))))
+        throw new BackupError('unavailable', `${path} of the server has expired or cannot be read`);
+    const content = numberedName('content', point.number, `${point.id}-all`);
+    return archive.publish(snapshotName(point), { ...point, segments, content }, source.authenticator);
+  }
+
+  async #copyContentOf(archive: Archive<Point>): Promise<void> {
+    const { repository, source } = this.#parts;
+    const { content } = archive.summary;
+    if (content === null || (await repository.size(content)) !== undefined) return;
+    // An archive's hash is checked only at its end. Until then, forged rows could name any file of the data folder.
+    async function* authentic(page: readonly Row[]): AsyncGenerator<Row> {
+      if ((await source.authenticator.verify(page)).includes(false)) throw damagedFile(archive.name);
+      yield* page;
+    }
+    async function* rows(): AsyncGenerator<Row> {
+      const page: Row[] = [];
+      for await (const [head, body] of readRecords(repository, archive)) {
+        if (head[0] !== 'row' || head[3] === 0 || source.tableNamed(head[1]).files === 'none') continue;
+        if (page.push(rowOfRecord(head, body)) === 500) yield* authentic(page.splice(0));
+      }
+      yield* authentic(page);
+    }
+    await this.#copyContent(archive.name, content, rows());
+  }
+
+  async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
+    const { lost } = await new ContentWriter(this.#parts.repository, this.#parts.source).write(name, rows);
+    this.#pending.delete(of);
+    if (lost > 0) this.#parts.lost?.();
+  }
+
+  async #release(cut: StoreCut): Promise<void> {
+    // This fails only if the store is closed, which ends the cut too.
+    if (this.#cuts.delete(cut)) await cut.close().catch(() => undefined);
+  }
+
+  /** Failed work stays registered, so that `copied` keeps rejecting. */
+  #track<T>(work: Promise<T>): Promise<T> {
+    this.#work.add(work);
+    work.then(
+      () => this.#work.delete(work),
+      (error: unknown) => {
+        this.#parts.failed(error);
+        this.releaseDatabase();
+      },
+    );
+    return work;
+  }
+}
+
+const waitBriefly = (work: Promise<void>): Promise<void> =>
+  Promise.race([work, delay(CONTENT_WAIT_MS, undefined, { ref: false })]);

@@ -1,0 +1,143 @@
+/** The use of a repository, from opening it until the first failure. */
+
+import { DAY_MS } from '../../../core/clock.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import type { ClockGuard } from '../../../platform/database/clock-guard.ts';
+import { isoTime } from '../../../platform/service/operator/shapes.ts';
+import { BackupError } from '../errors.ts';
+import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
+import type { RepositoryAccess } from '../repository/access.ts';
+import type { Archive } from '../repository/archive.ts';
+import type { Point } from '../repository/point.ts';
+import type { Repository } from '../repository/repository.ts';
+import {
+  firstRetained,
+  listNumbered,
+  newUploadName,
+  pointName,
+  pointNumberOf,
+  readIdentity,
+} from '../repository/repository.ts';
+import { openAuthentic, PointWriter } from './point-writer.ts';
+import { listSnapshots, Pruner } from './prune.ts';
+import type { BackupSource } from './source.ts';
+
+export interface SessionParts {
+  readonly source: BackupSource;
+  readonly path: string;
+  readonly days: () => number;
+  readonly guard: Pick<ClockGuard, 'check'>;
+  /** Returns the hash of the point that this server was restored from, if it was promoted as up to date. */
+  readonly continues: () => string | undefined;
+}
+
+/** A snapshot that lacks content is repeated after this time. */
+const RETRY_SNAPSHOT_MS = 3_600_000;
+
+/** Returns the id of a repository and its newest point. Writes nothing. */
+export async function readHead(repository: Repository, source: BackupSource) {
+  const { id } = await readIdentity(repository);
+  const name = (await listNumbered(repository, 'points')).at(-1);
+  if (pointNumberOf(name ?? pointName(1)) < (await firstRetained(repository)))
+    throw new BackupError('damaged', 'its points were removed: use a new repository');
+  return { id, head: name === undefined ? undefined : await openAuthentic<Point>(repository, name, source) };
+}
+
+/** Whether this server once had the state of the point. */
+async function isOwnPast(head: Archive<Point>, { source, continues }: SessionParts): Promise<boolean> {
+  const { timeline, position, journal } = head.summary;
+  if (timeline !== source.timeline()) return head.hash === continues();
+  if (BigInt(position) > BigInt(await source.store.position())) return false;
+  if (journal.size <= source.journal.first) return true;
+  // An old copy of the data folder may have grown to the same size with other events.
+  for await (const { id } of source.journal.read(journal.size - 1))
+    return journal.lastEvent === '' || id === journal.lastEvent;
+  return false;
+}
+
+/** Rejects with BackupError `behind` if the repository has a point that this server must not follow. */
+export async function openSession(
+  parts: SessionParts,
+  access: RepositoryAccess,
+  failed: (error: unknown) => void,
+) {
+  const { source, path, days, guard } = parts;
+  const pruner = new Pruner(access);
+  const { repository } = pruner;
+  const { id, head } = await readHead(repository, source);
+  if (head !== undefined && !(await isOwnPast(head, parts)))
+    throw new BackupError(
+      'behind',
+      `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
+        'Another server has replaced it, or its data folder is an old copy. Restore the repository into a new folder; ' +
+        'to keep this state instead, give it a new repository',
+    );
+  for (const name of await repository.list('partial')) await repository.remove(name);
+  const onDataDisk = await repository.isOnDiskOf(source.data);
+  let snapshots = await listSnapshots(repository, source);
+  let hasLostContent = false;
+  const announce = (point: Point) =>
+    updateBackup(source.rows, id, (known) => {
+      const { deleted: _, ...record } = known ?? { id, created: snapshots[0]?.time ?? point.time };
+      return withPoint(
+        { ...record, kind: 'repository', status: 'Complete', path, onDataDisk, days: days() },
+        point,
+      );
+    });
+  const lost = (): void => {
+    hasLostContent = true;
+  };
+  const writer = new PointWriter({ source, repository, id, head, isLone: false, announce, failed, lost });
+  writer.resume();
+
+  async function prune(kept: Point): Promise<void> {
+    await pruner.prune(kept, writer);
+    // The record changes last, so that it never claims less than the repository holds.
+    await updateBackup(source.rows, id, (known) => withoutPointsBefore(assertDefined(known, 'record'), kept));
+  }
+
+  return {
+    id,
+    writer,
+    snapshots: () => snapshots,
+
+    /** Rejects unless the repository is in place and takes a write. */
+    async probe(): Promise<void> {
+      const upload = newUploadName();
+      await repository.append(upload, 0, Buffer.alloc(4096));
+      await repository.remove(upload);
+    },
+
+    /** Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. */
+    async maintain(takeSnapshot: () => Promise<void>, now: boolean): Promise<void> {
+      await writer.copied();
+      snapshots = await listSnapshots(repository, source);
+      const time = source.clock.now();
+      const last = snapshots.at(-1);
+      const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
+      if (now || last === undefined || Math.abs(time - last.time) >= interval) {
+        hasLostContent = false;
+        await takeSnapshot();
+        await writer.copied();
+        snapshots = await listSnapshots(repository, source);
+      }
+      const newest = snapshots.at(-1);
+      if (newest?.lost !== 0 || (now && newest.id === last?.id))
+        throw new BackupError(
+          'damaged',
+          'the newest snapshot lacks content that the server has lost, so nothing is pruned: ' +
+            'lockholm backup verify names it; restore or delete it',
+        );
+      if (now) return prune(newest);
+      if ((await guard.check(time)) !== undefined) return;
+      const first = await firstRetained(repository);
+      const kept = snapshots.findLast(
+        (each) => each.lost === 0 && (each.number === first || each.time <= time - days() * DAY_MS),
+      );
+      const record = await getBackup(source.rows, id);
+      if (kept !== undefined && kept.number > (record?.value.firstPoint ?? 1)) await prune(kept);
+    },
+  };
+}
+
+export type BackupSession = Awaited<ReturnType<typeof openSession>>;

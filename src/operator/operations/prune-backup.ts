@@ -1,0 +1,23 @@
+import type { Operation } from '../../core/call.ts';
+import { messageOf, validationError } from '../../core/errors.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import type { BackupParts } from '../backup/status.ts';
+
+/** Takes a snapshot, and removes everything before it from the repository. */
+export const pruneBackup = ({ continuous, suspension }: BackupParts): Operation =>
+  operatorOperation({
+    name: 'PruneBackup',
+    input: structure({}),
+    output: structure({ OldestPoint: text }),
+    readOnly: false,
+    audit: [],
+    async run(_, call) {
+      if (continuous === undefined || suspension.isDrill())
+        throw validationError('This server writes to no repository.');
+      await continuous.maintain(true).catch((error: unknown) => {
+        throw validationError(`The repository was not pruned: ${messageOf(error)}`);
+      });
+      return { OldestPoint: isoTime(continuous.session?.snapshots().at(-1)?.time ?? call.time) };
+    },
+  });

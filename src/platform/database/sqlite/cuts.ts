@@ -1,0 +1,87 @@
+/** Read transactions on further connections, which keep seeing one instant (sqlite.org/wal.html, section 2.2). */
+
+import { DatabaseSync } from 'node:sqlite';
+import type { CutFacts, Row } from '../contract.ts';
+import { StoreError } from '../contract.ts';
+import { schemaOf } from './migrate.ts';
+import { Reads } from './reads.ts';
+
+/** A page ends at this many rows or bytes, so that commits are not kept waiting. */
+const PAGE_ROWS = 500;
+const PAGE_BYTES = 1024 * 1024;
+
+const ALL = 'SELECT tbl AS "table", id, version, content, mac FROM row ORDER BY tbl, id';
+const CHANGED = `
+  SELECT tbl AS "table", id, coalesce(version, 0) AS version, coalesce(content, x'') AS content, coalesce(mac, x'') AS mac
+  FROM (SELECT DISTINCT tbl, id FROM change WHERE position > ?) LEFT JOIN row USING (tbl, id)`;
+
+interface OpenCut {
+  readonly db: DatabaseSync;
+  readonly cursors: Map<string | undefined, Iterator<unknown>>;
+  readonly closed: PromiseWithResolvers<void>;
+}
+
+export class Cuts {
+  readonly #path: string;
+  readonly #open = new Map<number, OpenCut>();
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  open(cut: number): CutFacts & { readonly cut: number } {
+    const db = new DatabaseSync(this.#path, { readOnly: true });
+    try {
+      db.exec('PRAGMA temp_store = MEMORY; BEGIN');
+      const reads = new Reads(db);
+      const facts = {
+        position: reads.meta('position'),
+        feedStart: reads.meta('pruned'),
+        schema: schemaOf(db),
+        outbox: reads.outbox(-1),
+      };
+      this.#open.set(cut, { db, cursors: new Map(), closed: Promise.withResolvers() });
+      return { cut, ...facts };
+    } catch (error) {
+      db.close();
+      throw error;
+    }
+  }
+
+  next(cut: number, since: string | undefined): readonly Row[] {
+    const found = this.#open.get(cut);
+    if (found === undefined) throw new StoreError('unavailable', 'the read of the database was cancelled');
+    const { db, cursors } = found;
+    const cursor = cursors.getOrInsertComputed(since, () =>
+      since === undefined ? db.prepare(ALL).iterate() : db.prepare(CHANGED).iterate(BigInt(since)),
+    );
+    const page: Row[] = [];
+    for (let bytes = 0; page.length < PAGE_ROWS && bytes < PAGE_BYTES; ) {
+      const { done, value } = cursor.next();
+      if (done) {
+        // SQLite would restart a finished statement.
+        cursors.set(since, [].values());
+        break;
+      }
+      page.push(value as Row);
+      bytes += (value as Row).content.length;
+    }
+    return page;
+  }
+
+  close(cut: number): void {
+    const found = this.#open.get(cut);
+    this.#open.delete(cut);
+    found?.db.close();
+    found?.closed.resolve();
+  }
+
+  closeAll(): void {
+    for (const cut of this.#open.keys()) this.close(cut);
+  }
+
+  /** Resolves when no cut is open, including those that are opened meanwhile. */
+  async idle(): Promise<void> {
+    for (const { closed } of this.#open.values()) await closed.promise;
+  }
+}

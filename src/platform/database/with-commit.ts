@@ -1,0 +1,17 @@
+import type { Store } from './contract.ts';
+
+/** Returns a view of a store with another `commit`. */
+export const withCommit = (store: Store, commit: Store['commit']): Store => ({
+  commit,
+  get: (table, id) => store.get(table, id),
+  getTogether: (refs) => store.getTogether(refs),
+scan: (table, prefix, options) => store.scan(table, prefix, options),
+  count: (table, prefix) => store.count(table, prefix),
+  changes: (position, limit) => store.changes(position, limit),
+  position: () => store.position(),
+  outbox: (limit) => store.outbox(limit),
+  dropOutbox: (ids) => store.dropOutbox(ids),
+  erase: () => store.erase(),
+  cut: () => store.cut(),
+  close: () => store.close(),
+});

@@ -1,0 +1,32 @@
+/** One setting, with its names, default and parser. */
+import type { Parser } from './parsers.ts';
+import type { Settings } from './values.ts';
+
+export interface SettingRow {
+  readonly name: keyof Settings;
+  /** The name in YAML. `--key` is the flag. */
+  readonly key: string;
+  readonly env: string;
+  /** The placeholder for the flag's value in the help. Empty if it takes no value, absent if there is no flag. */
+  readonly takes?: string;
+  readonly description: string;
+  /** In the form that a user would write; a function of the data folder if it depends on that. */
+  readonly default: string | ((data: string) => string);
+  readonly defaultText: string;
+  readonly parse: Parser<Settings[keyof Settings]>;
+  /** Whether a running server applies a new value (reload.ts). */
+  readonly reloads: boolean;
+}
+
+type RowFacts<N extends keyof Settings> = Pick<SettingRow, 'takes' | 'default' | 'description'> & {
+  readonly defaultText?: string;
+  readonly reloads?: true;
+  readonly parse: Parser<Settings[N]>;
+};
+
+/** `drainTimeout` is `drain-timeout` in YAML, `--drain-timeout` and `LOCKHOLM_DRAIN_TIMEOUT`. */
+export function row<N extends keyof Settings>(name: N, facts: RowFacts<N>): SettingRow {
+  const key = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  const env = `LOCKHOLM_${key.toUpperCase().replaceAll('-', '_')}`;
+  return { name, key, env, defaultText: String(facts.default), reloads: false, ...facts };
+}
