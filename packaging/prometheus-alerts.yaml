@@ -127,6 +127,15 @@ groups:
           summary: The state of HSMs, key stores and backups cannot be read, so their problems may be missed.
           description: If an engine is unavailable, fix that first. Otherwise look in the log for a database error or a row that
             is not authentic, and check whether the machine is overloaded.
+      - alert: LockholmBackupFailing
+        expr: lockholm_problem{kind="BackupFailing"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The backup repository cannot be written or pruned.
+          description: Check that its disk is mounted and has space; lockholm status shows the reason. The server then catches up.
+            While it cannot be written, new key material is refused and changes are in no backup.
       - alert: LockholmBackupStale
         expr: lockholm_problem{kind="BackupStale"} == 1
         for: 30m

@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
-import { Failure } from './failure.ts';
-import { EXIT_FAILURE } from './failure.ts';
+import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';
 import { printFacts, printJson } from './output.ts';
@@ -24,7 +23,7 @@ export function registerStatus(program: Command): void {
     if (json) printJson(status);
     else printFacts([...(check ? [] : factsOf(status)), ['problems', ...problemsText(status)]]);
     if (status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
-if (check && status.Problems.length > 0)
+    if (check && status.Problems.length > 0)
       throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
   });
 }

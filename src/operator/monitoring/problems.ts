@@ -104,10 +104,11 @@ export const problemRows = {
     level: 'critical',
     minutes: 5,
     summary: 'The backup repository cannot be written or pruned.',
-advice: 'Check that its disk is mounted and has space; lockholm status shows the reason. The server then catches up. ' +
-'While it cannot be written, new key material is refused and changes are in no backup.',
-},
-BackupStale: {
+    advice:
+      'Check that its disk is mounted and has space; lockholm status shows the reason. The server then catches up. ' +
+      'While it cannot be written, new key material is refused and changes are in no backup.',
+  },
+  BackupStale: {
     level: 'warning',
     minutes: 30,
     summary: 'There is no recent backup.',

@@ -5,7 +5,7 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   commit,
   get: (table, id) => store.get(table, id),
   getTogether: (refs) => store.getTogether(refs),
-scan: (table, prefix, options) => store.scan(table, prefix, options),
+  scan: (table, prefix, options) => store.scan(table, prefix, options),
   count: (table, prefix) => store.count(table, prefix),
   changes: (position, limit) => store.changes(position, limit),
   position: () => store.position(),

@@ -3,7 +3,6 @@
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import { backupStatus } from '../../operator/backup/status.ts';
-import { journalPath } from '../../operator/data-files.ts';
 import { createBackup } from '../../operator/operations/create-backup.ts';
 import { deleteBackup } from '../../operator/operations/delete-backup.ts';
 import { describeBackup } from '../../operator/operations/describe-backup.ts';

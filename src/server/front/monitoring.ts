@@ -83,7 +83,7 @@ function detectorsOf(
     AuthenticationFailures: () => failures.problem,
     CallsThrottled: () => services.budget.problem,
     BackupFailing: () => services.backups.continuous?.problem,
-ErasureFailed: services.erasureProblem,
+    ErasureFailed: services.erasureProblem,
     JobFailing: () => listed(runner.status().failing ?? []),
     ClockInDoubt: () => {
       const jobs = runner.status();
@@ -93,10 +93,15 @@ ErasureFailed: services.erasureProblem,
 }
 
 async function readState({ unsealed, services }: Monitored): Promise<StoredState> {
-  const newest = (await listBackups(unsealed.rows)).findLast(({ value }) => value.status === 'Complete' && value.kind === undefined);
+  const newest = (await listBackups(unsealed.rows)).findLast(
+    ({ value }) => value.status === 'Complete' && value.kind === undefined,
+  );
   return {
     ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
-    backedUp: Math.max(newest?.value.created ?? 0, services.backups.continuous?.session?.writer.head?.summary.time ?? 0),
+    backedUp: Math.max(
+      newest?.value.created ?? 0,
+      services.backups.continuous?.session?.writer.head?.summary.time ?? 0,
+    ),
   };
 }
 

@@ -16,8 +16,8 @@ import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
-import { type ClusterJobs, clusterTimers } from './timers.ts';
 import { ClusterImages } from './operator/cluster-images.ts';
+import { type ClusterJobs, clusterTimers } from './timers.ts';
 
 export interface CloudHsmParts {
   readonly clock: Clock;
@@ -76,5 +76,11 @@ export async function startCloudHsm(platform: Platform) {
     keyStores,
     log: (event, facts) => log.warn(event, facts),
   });
-  return { ...cloudHsm, directory, reconciler, clusterBackups, images: new ClusterImages(cloudHsm, platform.live.current.data) };
+  return {
+    ...cloudHsm,
+    directory,
+    reconciler,
+    clusterBackups,
+    images: new ClusterImages(cloudHsm, platform.live.current.data),
+  };
 }
