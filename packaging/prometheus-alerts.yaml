@@ -134,17 +134,43 @@ groups:
           severity: critical
         annotations:
           summary: The backup repository cannot be written or pruned.
-          description: Check that its disk is mounted and has space; lockholm status shows the reason. The server then catches up.
-            While it cannot be written, new key material is refused and changes are in no backup.
+          description: Check that its disk is mounted and has space; `lockholm status` shows the reason. The server then catches
+            up. While it cannot be written, new key material is refused and changes are in no backup.
       - alert: LockholmBackupStale
         expr: lockholm_problem{kind="BackupStale"} == 1
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: There is no recent backup.
+          summary: There is no backup of the last hour, or of the last 26 hours without a repository.
           description: Set up backups as docs/backup.md describes. If they are set up, check that their target is mounted and has
             space. If this disk fails, keys created since the last backup are lost, with all data under them.
+      - alert: LockholmBackupIncomplete
+        expr: lockholm_problem{kind="BackupIncomplete"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The latest keys and users of an HSM cluster may be missing from the backup.
+          description: "`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it."
+      - alert: LockholmNotPromoted
+        expr: lockholm_problem{kind="NotPromoted"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The server was restored and not promoted, so it writes no backup and runs no HSM or timer.
+          description: If it replaces a lost server, promote it as docs/backup.md describes. If this is a drill, stop it when you
+            are done.
+      - alert: LockholmAccountsSuspended
+        expr: lockholm_problem{kind="AccountsSuspended"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Accounts are still suspended after a restore.
+          description: The restore may have brought back access that was revoked. Review and resume each account as docs/backup.md
+            describes.
       - alert: LockholmHsmUnavailable
         expr: lockholm_problem{kind="HsmUnavailable"} == 1
         for: 10m

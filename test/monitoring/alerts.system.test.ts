@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -21,7 +21,7 @@ import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { killHsm } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { endpointOf } from '../support/server.ts';
+import { endpointOf, startServer } from '../support/server.ts';
 
 await requirePrograms('prometheus', 'promtool', 'rsyslogd', 'bash');
 
@@ -303,6 +303,31 @@ test('a start with an expired certificate, and a stopped server, fire their aler
   await fires('CertificateUnusable');
   await holds(`absent(${alert('Down')})`);
   process.kill(server.pid);
-  await fires('Down');
+  await Promise.all([fires('Down'), children[0]?.exited]);
   assert.equal((await check()).code, 1);
+});
+
+test('a missing repository, and a restored server that is not promoted, fire their alerts', async (t) => {
+  const [repository, data] = [join(folder, 'repository'), join(folder, 'restored')];
+  assert.equal((await lockholm(['backup', 'init', repository])).code, 0);
+  const first = await startServer({
+    data: join(folder, 'first'),
+    args: [`--admin-listen=${admin}`, `--backup=${repository}`],
+  });
+  t.after(() => first.stop());
+  await holds('lockholm_backup_age_seconds < 3600');
+  await ends('BackupStale');
+  renameSync(repository, `${repository}.away`);
+  await rawCaller(first)('CreateKey', {});
+  await fires('BackupFailing');
+  renameSync(`${repository}.away`, repository);
+  await ends('BackupFailing');
+  await first.stop();
+
+  const seal = `--seal=${first.data}/seal`;
+  const restored = await lockholm(['backup', 'restore', repository, `--data=${data}`]);
+  assert.equal(restored.code, 0, restored.stderr);
+  const second = await startServer({ data, args: [`--admin-listen=${admin}`, seal] });
+  t.after(() => second.stop());
+  await Promise.all([fires('NotPromoted'), fires('AccountsSuspended')]);
 });

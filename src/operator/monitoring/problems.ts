@@ -105,16 +105,37 @@ export const problemRows = {
     minutes: 5,
     summary: 'The backup repository cannot be written or pruned.',
     advice:
-      'Check that its disk is mounted and has space; lockholm status shows the reason. The server then catches up. ' +
+      'Check that its disk is mounted and has space; `lockholm status` shows the reason. The server then catches up. ' +
       'While it cannot be written, new key material is refused and changes are in no backup.',
   },
   BackupStale: {
     level: 'warning',
     minutes: 30,
-    summary: 'There is no recent backup.',
+    summary: 'There is no backup of the last hour, or of the last 26 hours without a repository.',
     advice:
       'Set up backups as docs/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
       'If this disk fails, keys created since the last backup are lost, with all data under them.',
+  },
+  BackupIncomplete: {
+    level: 'warning',
+    minutes: 30,
+    summary: 'The latest keys and users of an HSM cluster may be missing from the backup.',
+    advice:
+      '`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it.',
+  },
+  NotPromoted: {
+    level: 'warning',
+    minutes: 30,
+    summary: 'The server was restored and not promoted, so it writes no backup and runs no HSM or timer.',
+    advice:
+      'If it replaces a lost server, promote it as docs/backup.md describes. If this is a drill, stop it when you are done.',
+  },
+  AccountsSuspended: {
+    level: 'warning',
+    minutes: 30,
+    summary: 'Accounts are still suspended after a restore.',
+    advice:
+      'The restore may have brought back access that was revoked. Review and resume each account as docs/backup.md describes.',
   },
   HsmUnavailable: {
     level: 'warning',

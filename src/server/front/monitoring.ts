@@ -27,8 +27,8 @@ export interface StoredState extends HsmInventory {
 }
 
 const LOW_BYTES = 50 * 1024 ** 3;
-/** A daily backup may be two hours late. */
-const STALE_BACKUP_MS = 26 * 3_600_000;
+/** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
+const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
 const CLUSTER_NOTICE_MS = 90 * DAY_MS;
 
 /** Starts watching for problems. It runs with or without `--admin-listen`. */
@@ -61,6 +61,8 @@ function detectorsOf(
   const { settings, clock, storage, unsealed, services, tls } = server;
   const { pipeline, cloudHsm, runner } = services;
   const { missingEntries } = storage.audit;
+  const { backups } = services;
+  const staleMs = backups.path === null ? STALE_MS.snapshot : STALE_MS.repository;
   return {
     Starting: () => (server.isStarting() ? 'the server is starting' : undefined),
     JournalUnwritable: () => pipeline.unready,
@@ -72,7 +74,8 @@ function detectorsOf(
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
     UploadsRefused: () => services.s3.disk.problem,
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
-    BackupStale: (stored) => (settings.dev ? undefined : stored && staleBackup(stored, clock.now())),
+    BackupStale: (stored) =>
+      settings.dev ? undefined : stored && staleBackup(stored, clock.now() - staleMs),
     HsmUnavailable: (stored) => idsWhere(stored?.hsms, ({ isFaulty }) => isFaulty),
     DiskLow: () =>
       idsWhere(measureDisks(settings.data), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
@@ -82,7 +85,14 @@ function detectorsOf(
       idsWhere(stored?.clusters, ({ expires }) => expires - clock.now() < CLUSTER_NOTICE_MS),
     AuthenticationFailures: () => failures.problem,
     CallsThrottled: () => services.budget.problem,
-    BackupFailing: () => services.backups.continuous?.problem,
+    BackupFailing: () => backups.continuous?.problem,
+    BackupIncomplete: () =>
+      listed(
+        backups.continuous?.session?.writer.head?.summary.staleClusters.map(({ clusterId }) => clusterId) ??
+          [],
+      ),
+    NotPromoted: () => (backups.suspension.isDrill() ? settings.data : undefined),
+    AccountsSuspended: () => listed(backups.suspension.accounts.map(({ id }) => id)),
     ErasureFailed: services.erasureProblem,
     JobFailing: () => listed(runner.status().failing ?? []),
     ClockInDoubt: () => {
@@ -105,11 +115,9 @@ async function readState({ unsealed, services }: Monitored): Promise<StoredState
   };
 }
 
-function staleBackup({ backedUp }: StoredState, now: number): string | undefined {
+function staleBackup({ backedUp }: StoredState, oldest: number): string | undefined {
   if (backedUp === 0) return 'no complete backup is recorded';
-  return now - backedUp > STALE_BACKUP_MS
-    ? `the newest is of ${new Date(backedUp).toISOString()}`
-    : undefined;
+  return backedUp < oldest ? `the newest is of ${new Date(backedUp).toISOString()}` : undefined;
 }
 
 /** Measures the disk under each folder that exists. */
