@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Credentials } from '../requests.ts';
@@ -29,4 +30,17 @@ export const lockholm: Contender = {
   }),
   readyPath: '/healthz',
   credentials: credentialsIn,
+};
+
+export const lockholmWithBackup: Contender = {
+  ...lockholm,
+  name: 'lockholm-backup',
+  about: 'as lockholm, with a backup repository on the same disk',
+  command(port, folder, checkout) {
+    const repository = join(folder, 'repository');
+    execFileSync(process.execPath, [join(checkout, 'src', 'main.ts'), 'backup', 'init', repository]);
+    const { program, args } = lockholm.command(port, join(folder, 'data'), checkout);
+    return { program, args: [...args, '--backup', repository] };
+  },
+  credentials: (folder) => credentialsIn(join(folder, 'data')),
 };

@@ -1,14 +1,14 @@
 import { bare } from '../contenders/bare.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { localKms } from '../contenders/local-kms.ts';
-import { lockholm } from '../contenders/lockholm.ts';
+import { lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
 import { moto } from '../contenders/moto.ts';
 import type { Workbench } from '../workbench.ts';
 import { dummyWorkload, kmsOperations, makeKey, makeWorkload } from '../workload.ts';
 import type { Group } from './group.ts';
 import { type KmsSubject, kmsTrials } from './kms-subjects.ts';
 
-const rivals: readonly Contender[] = [localKms, moto];
+const rivals: readonly Contender[] = [lockholmWithBackup, localKms, moto];
 
 const prepare = async (contender: Contender, bench: Workbench): Promise<KmsSubject> => {
   const { port, pid, folder } = await bench.start(contender);

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../src/core/ids.ts';
 import { runToEnd } from '../child.ts';
 import type { Contender } from '../contenders/contender.ts';
-import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
+import { credentialsIn, lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
 import { minio } from '../contenders/minio.ts';
 import { plainFiles, plainSynced } from '../contenders/plain-files.ts';
 import { seaweedFs } from '../contenders/seaweedfs.ts';
@@ -141,7 +141,7 @@ const trialsOf = (buckets: readonly Bucket[], size: Size, { options }: Workbench
       })),
     );
 
-const others: readonly Contender[] = [seaweedFs, minio];
+const others: readonly Contender[] = [lockholmWithBackup, seaweedFs, minio];
 
 /** How long to retry the first upload. Some servers respond before they can store anything. */
 const START_MS = 20_000;

@@ -15,3 +15,5 @@ export const restoreMarkPath = (data: string): string => join(data, 'restore.jso
 export const erasureFailedPath = (data: string): string => join(data, 'erasure-failed');
 /** After `restore --at`, the later calls that were not read-only. */
 export const laterCallsPath = (data: string): string => join(data, 'later-calls.jsonl');
+/** The new keys and key material that are not in the backup repository yet. */
+export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-keys.json');

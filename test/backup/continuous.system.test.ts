@@ -1,5 +1,6 @@
 /** The tests share one server and its repository, and run in order. */
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
@@ -23,6 +24,12 @@ const outages: Record<string, () => Promise<() => unknown>> = {
   async missing() {
     await rename(path('repo'), path('away'));
     return () => rename(path('away'), path('repo'));
+  },
+  async full() {
+    const pid = processesOf(site.server().pid, 'repository/main')[0] ?? assert.fail();
+    const limit = (bytes: string) => execFileSync('prlimit', [`--pid=${pid}`, `--fsize=${bytes}:`]);
+    limit('0');
+    return () => limit('unlimited');
   },
   async hung() {
     const pid = processesOf(site.server().pid, 'repository/main')[0] ?? assert.fail();

@@ -36,7 +36,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const { data, journalSegmentSize: segmentBytes, journalRetentionDays: retentionDays } = settings;
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
   const database = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
-  const commits = new CommitTracker(database, () => live.current.backupOutage === 'refuse');
+  const commits = new CommitTracker(database, data, () => live.current.backupOutage === 'refuse');
   const { store } = commits;
   const node = await nodeName(data);
   const opened = await openAudit({

@@ -1,12 +1,16 @@
 /** Tracks the commits that are not in the repository yet, and holds back the responses that depend on them. */
 
+import { existsSync, readFileSync } from 'node:fs';
 import { ServiceError } from '../../../core/errors.ts';
 import type { PipelineCall } from '../../../platform/api/call.ts';
+import { coalesceRuns } from '../../../platform/database/coalesce-runs.ts';
 import type { CommitResult, RowRef, Store, StoreChange } from '../../../platform/database/contract.ts';
+import { replaceFileDurably } from '../../../platform/database/durable-file.ts';
 import { decodeRow } from '../../../platform/database/row-content.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { withCommit } from '../../../platform/database/with-commit.ts';
 import { credentialTable, keyTable, materialTable } from '../../../services/kms/index.ts';
+import { unsavedKeysPath } from '../../data-files.ts';
 import { tableNamed } from '../../tables.ts';
 import type { Point } from '../repository/point.ts';
 import type { ContinuousBackup } from './continuous.ts';
@@ -47,23 +51,38 @@ export class CommitTracker {
   #saved = 0;
   /** New keys and key material, by row id. */
   readonly #unsaved = new Map<string, Unsaved>();
+  /** Writes `#unsaved` to a file, so that a restart in an outage does not put that material to use. */
+  readonly #storeUnsaved: () => Promise<void>;
 
-  constructor(store: Store, refusesInOutage: () => boolean) {
+  constructor(store: Store, data: string, refusesInOutage: () => boolean) {
     this.store = withCommit(store, (change) =>
       writesSync(change) ? this.#commit(store, change) : store.commit(change),
     );
     this.#refusesInOutage = refusesInOutage;
+    const path = unsavedKeysPath(data);
+    const stored: [string, boolean][] = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : [];
+    for (const [id, isInHsm] of stored) this.#unsaved.set(id, { commit: this.#commits, isInHsm });
+    this.#storeUnsaved = coalesceRuns(() =>
+      replaceFileDurably(
+        path,
+        JSON.stringify([...this.#unsaved].map(([id, { isInHsm }]) => [id, isInHsm])),
+        0o600,
+      ),
+    );
   }
 
   /** See `ContinuousParts.beforeCut`. */
-  readonly beforeCut = (): ((point: Pick<Point, 'staleClusters'>) => void) => {
+  readonly beforeCut = (): ((point: Pick<Point, 'staleClusters'>) => Promise<void>) => {
     const commits = this.#commits;
-    return ({ staleClusters }) => {
+    return async ({ staleClusters }) => {
+      const before = this.#unsaved.size;
       this.#saved = commits;
       for (const [id, { commit, isInHsm }] of this.#unsaved) {
         const isStale = isInHsm && staleClusters.some(({ account }) => id.startsWith(account));
         if (commit <= commits && !isStale) this.#unsaved.delete(id);
       }
+      // A stale file is safe, and a full data disk must not stop the backup.
+      if (before !== this.#unsaved.size) await this.#storeUnsaved().catch(() => undefined);
     };
   };
 
@@ -108,6 +127,7 @@ export class CommitTracker {
     // Other calls can read the rows before the commit returns.
     mark(Number.POSITIVE_INFINITY);
     try {
+      if (created.length > 0) await this.#storeUnsaved();
       return await store.commit(change);
     } finally {
       if ([...put, ...(change.delete ?? [])].some(({ table }) => table === credentialTable.name))

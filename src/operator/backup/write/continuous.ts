@@ -23,7 +23,7 @@ const POLL_MS = 250;
 export interface ContinuousParts extends SessionParts {
   readonly log: Log;
   /** Called before each cut. The function that it returns is called once the point is durable. */
-  readonly beforeCut: () => (point: Point) => void;
+  readonly beforeCut: () => (point: Point) => Promise<void>;
   readonly isDiskNearlyFull: () => boolean;
   /** Called if the server is behind its repository. It MUST stop the server. */
   readonly behind: (error: BackupError) => void;
@@ -162,7 +162,7 @@ export class ContinuousBackup {
       const withSnapshot = this.#wantsSnapshot;
       this.#wantsSnapshot = false;
       const saved = this.#parts.beforeCut();
-      saved(await writer.write(withSnapshot));
+      await saved(await writer.write(withSnapshot));
       if (signal.aborted) return;
       this.#isDown = false;
       if (this.#failure !== undefined)
