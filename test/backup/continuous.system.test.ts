@@ -8,13 +8,23 @@ import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { processesOf } from '../support/processes.ts';
+import { requirePrograms } from '../support/programs.ts';
 import { filesIn, startSite, survivesDisasters, until } from './site.ts';
 
+await requirePrograms('prlimit');
 const site = await startSite();
 const { path, call, kms, s3 } = site;
 const AccountId = '000000000000';
 const damageOf = async (name: string) => (await verifyRepository(folderRepository(path(name)))).damage;
 after(() => site[Symbol.asyncDispose]());
+
+async function newCredentials(operation: string, input: object) {
+  const { AccessKey } = await site.operator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
+    operation,
+    input,
+  );
+  return { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
+}
 
 test('keys, rotations, revocations and objects survive the loss of the data folder', () =>
   survivesDisasters(site, 2));
@@ -84,11 +94,7 @@ test('a drill changes no byte of the repository, and its promotion stops the old
   assert.deepEqual((await site.restore('drill')).losses, []);
   await site.use('drill');
   assert.equal((await s3('GET', '/files/during')).status, 403);
-  const { AccessKey } = await site.operator<{ AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string> }>(
-    'CreateAccessKey',
-    { AccountId },
-  );
-  const credentials = { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey };
+  const credentials = await newCredentials('CreateAccessKey', { AccountId });
   assert.equal((await s3('GET', '/files/during', { credentials })).text, 'hung');
   await assert.rejects(site.operator('DeleteBackup', { BackupId: 'repo' }), /until it is promoted/);
   assert.deepEqual(await filesIn(path('repo')), before);
@@ -110,21 +116,28 @@ test('after going back in time, old credentials and anonymous calls are refused 
   };
   succeeded(await s3('DELETE', '/files?publicAccessBlock'));
   succeeded(await s3('PUT', '/files?policy', { body: JSON.stringify({ Version: '2012-10-17', Statement }) }));
+  const other = { AccountId: '111122223333' };
+  const credentials = await newCredentials('CreateAccount', { ...other, Name: 'other' });
   const at = await site.saved();
   await kms('DisableKey', { KeyId });
   await site.restore('past', at);
   await initRepository(path('new'), 'new');
   await site.use('past', 'new');
   const statuses = async () =>
-    (await Promise.all([s3('GET', '/files/during'), fetch(`${site.server().endpoint}/files/during`)])).map(
-      ({ status }) => status,
-    );
+    (
+      await Promise.all([
+        s3('GET', '/files/during'),
+        s3('GET', '/files/during', { credentials }),
+        fetch(`${site.server().endpoint}/files/during`),
+      ])
+    ).map(({ status }) => status);
   await assert.rejects(site.operator('PromoteServer', { UpToDate: true }), /went back in time/);
   await site.operator('PromoteServer', { UpToDate: false });
-  assert.deepEqual(await statuses(), [403, 403]);
+  await site.operator('ResumeAccount', other);
+  assert.deepEqual(await statuses(), [403, 403, 403]);
   const { stdout } = await lockholm(['account', 'resume', AccountId, '--yes', '--data', path('past')]);
   assert.match(stdout, new RegExp(`DisableKey .*${KeyId}`));
-  assert.deepEqual(await statuses(), [200, 200]);
+  assert.deepEqual(await statuses(), [200, 200, 200]);
   assert.notEqual((await call('kms:ListKeys', {}, session)).status, 200);
   assert.match(
     (await site.operator<{ Report: string }>('ReportCustody')).Report,

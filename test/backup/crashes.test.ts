@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
 import { checkJournal } from '../../src/operator/backup/legacy/journal-files.ts';
+import { getBackup } from '../../src/operator/backup/record.ts';
 import type { RepositoryAccess } from '../../src/operator/backup/repository/access.ts';
 import { writeCopy } from '../../src/operator/backup/repository/copies.ts';
 import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
@@ -12,10 +14,11 @@ import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { CommitTracker } from '../../src/operator/backup/write/commit-tracker.ts';
 import { PointWriter } from '../../src/operator/backup/write/point-writer.ts';
 import { listSnapshots, Pruner } from '../../src/operator/backup/write/prune.ts';
-import { readHead } from '../../src/operator/backup/write/session.ts';
+import { openSession, readHead } from '../../src/operator/backup/write/session.ts';
 import type { BackupSource } from '../../src/operator/backup/write/source.ts';
 import type { PipelineCall } from '../../src/platform/api/call.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
 import { event, NODE, temporaryFolder } from '../audit/sample.ts';
@@ -44,7 +47,7 @@ async function setUp(t: TestContext) {
     domain: { inForce: { keys: [] } },
     authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
     clusters: { take: async () => ({ images: [], stale: [] }) },
-    tableNamed: () => notes,
+    tableNamed: (name: string) => (name === notes.name ? notes : untypedTable(name)),
     passwordChanges: () => 0,
     timeline: () => '',
   } as unknown as BackupSource;
@@ -160,4 +163,32 @@ test('key material that missed the repository stays unusable until a point has i
     await tracker.beforeCut()({ staleClusters: [] });
     await use(tracker, 'new');
   }
+});
+
+test('retention prunes whole days by trusted time, and the record follows', async (t) => {
+  const { change, open, check, store, source, folder } = await setUp(t);
+  const rows = await openRows(store, source.authenticator);
+  let day = 0;
+  const session = await openSession(
+    {
+      source: { ...source, rows, clock: { now: () => day * DAY_MS } },
+      path: '',
+      days: () => 2,
+      continues: () => undefined,
+      guard: { check: async (seen) => (day > 4 ? { known: 0, seen } : undefined) },
+    },
+    (await open()).pruner.repository,
+    assert.ifError,
+  );
+  const oldest: number[] = [];
+  for (day of [0, 1, 2, 3, 4, 99]) {
+    await change();
+    await session.writer.write(false);
+    await session.maintain(async () => void (await session.writer.write(true)), false);
+    const { from } = await verifyRepository(folder);
+    assert.equal((await getBackup(rows, 'repo'))?.value.created, from);
+    oldest.push(from / DAY_MS);
+  }
+  assert.deepEqual(oldest, [0, 0, 0, 1, 2, 2]);
+  await check();
 });

@@ -49,13 +49,16 @@ export class ContentWriter {
   async write(name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<ContentSummary> {
     for await (const row of rows) {
       await this.#addRow(row);
-      if (this.#files.length + this.#ranges.length >= BATCH) await this.#flush();
+      if (this.#ranges.length >= BATCH) await this.#flushRanges();
+      if (this.#files.length >= BATCH) await this.#flushFiles();
     }
-    await this.#flush();
+    await this.#flushRanges();
     const { authenticator } = this.#source;
     // An interrupted attempt may have published the ranges already.
     await this.#repository.remove(rangesName(name));
     await this.#archive.publish(rangesName(name), {}, authenticator);
+    // Small objects can be restored from here on, however long the large ones take.
+    await this.#flushFiles();
     return (await this.#index.publish(name, { lost: this.#lost }, authenticator)).summary;
   }
 
@@ -89,12 +92,15 @@ export class ContentWriter {
     return this.#index.add(['lost', path, row]);
   }
 
-  async #flush(): Promise<void> {
+  async #flushRanges(): Promise<void> {
     for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), (range) => range.path))
       await this.#copyRanges(
         path,
         ranges.sort((a, b) => a.at - b.at),
       );
+  }
+
+  async #flushFiles(): Promise<void> {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
       const copied = await Promise.all(

@@ -1,7 +1,4 @@
-/**
- * Adds HSM clusters to a backup of the server. Keys leave HSMs only in cluster backups, which only HSMs can decrypt. So
- * each cluster is backed up first, and its newest backup is copied.
- */
+/** CloudHSM backups on request of the operator, and what they lack. For backups of the server, see cluster-images.ts. */
 
 import type { AccountRegion } from '../../../core/ids.ts';
 import { accountRegionPrefix } from '../../../core/ids.ts';
@@ -33,13 +30,8 @@ export interface SavedCluster extends AccountRegion {
 }
 
 export interface MadeBackups {
-  /**
-   * The backups to copy, newest first: the newest of each cluster, those that never expire, and the source backups of
-   * clusters that have none of their own.
-   */
+  /** All backups that are ready, newest first. */
   readonly backups: readonly BackupRecord[];
-  /** The remaining backups, used as fallbacks if a cluster's newest backup is damaged. */
-  readonly older: readonly BackupRecord[];
   /** Why a cluster could not be backed up, keyed by cluster id. */
   readonly problems: ReadonlyMap<string, string>;
 }
@@ -53,12 +45,9 @@ export interface ClusterBackupsParts {
 export interface MakeOptions {
   /** The id of the only cluster to back up. Default: all active clusters. */
   readonly only?: string;
-  readonly signal?: AbortSignal;
-  /** Called before each cluster with the number of clusters done and the total. */
-  readonly progress?: (done: number, total: number) => void;
 }
 
-/** The manifest and the record of a backup must each fit into a message to the engine, which has at most 1 MiB. */
+/** Limits the key ids in the result of a backup. */
 const MAX_RECORDED = 100;
 
 /** Backs up HSM clusters, and reports which of their keys are not backed up. */
@@ -69,31 +58,16 @@ export class ClusterBackups {
   }
 
   /** Backs up the clusters one at a time. A failure is recorded in `problems` and does not stop the others. */
-  async make({ only, signal, progress }: MakeOptions = {}): Promise<MadeBackups> {
+  async make({ only }: MakeOptions = {}): Promise<MadeBackups> {
     const clusters = await this.#clusters(({ id, state, hsms }) =>
       only === undefined ? state === 'ACTIVE' && hsms.length > 0 : id === only && state !== 'DELETED',
     );
     const problems = new Map<string, string>();
-    for (const [done, cluster] of clusters.entries()) {
-      signal?.throwIfAborted();
-      progress?.(done, clusters.length);
+    for (const cluster of clusters) {
       const problem = await this.#backUp(cluster);
       if (problem !== undefined) problems.set(cluster.id, problem);
     }
-    const ready = await this.#ready();
-    const newest = newestOf(ready);
-    const wanted = new Set([...newest.values()].map(({ id }) => id));
-    // A cluster without a backup of its own can be restored from the one that it was created from.
-    for (const { id, sourceBackupId, hsms } of await this.#clusters())
-      if (!newest.has(id))
-        for (const source of [sourceBackupId, ...hsms.map(({ backupId }) => backupId)])
-          if (source !== undefined) wanted.add(source);
-    const isWanted = ({ id, neverExpires }: BackupRecord) => neverExpires || wanted.has(id);
-    return {
-      backups: ready.filter(isWanted),
-      older: ready.filter((backup) => !isWanted(backup)),
-      problems,
-    };
+    return { backups: await this.#ready(), problems };
   }
 
   /**
