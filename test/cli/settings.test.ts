@@ -97,7 +97,6 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     domainKeyRotationDays: ['1', '2', '3'],
     abandonedUploadDays: ['1', '2', '3'],
     backup: ['/a', '/b', '/c'],
-    backupOutage: ['continue', 'refuse', 'continue'],
     backupDays: ['1', '2', '3'],
     anonymousRequests: ['1', '2', '3'],
     jsonValues: ['20001', '20002', '20003'],
@@ -121,7 +120,15 @@ test('a flag overrides a variable, which overrides the file, for every setting',
   };
   // These two are valid only together.
   const partners: Readonly<Record<string, string>> = { tlsCert: 'tlsKey', tlsKey: 'tlsCert' };
-  const withTwoValues = ['tls', 's3CustomerKeys', 's3OldSignatures', 'dev', 'devOpen', 'requestQuotas'];
+  const withTwoValues = [
+    'tls',
+    's3CustomerKeys',
+    's3OldSignatures',
+    'dev',
+    'devOpen',
+    'requestQuotas',
+    'backupOutage',
+  ];
   for (const { name, key, env, takes } of settingRows.filter((row) => !withTwoValues.includes(row.name))) {
     const [inFile, inVariable, inFlag] = values[name] ?? assert.fail(`${name} is not tested`);
     const partner = partners[name] === undefined ? {} : { [partners[name]]: '/partner' };

@@ -83,13 +83,14 @@ async function makeBucket(rules: readonly Partial<LifecycleRule>[], more: object
 }
 
 const ended: Ended[] = [];
+let isSuspended = false;
 async function runAt(days: number, isTimeKnown = true, afterCommit = async () => {}): Promise<void> {
   kms.clock.time = START + days * DAY_MS;
   ended.length = 0;
   const parts: LifecycleParts = {
     s3,
     clock: kms.clock,
-    isSuspended: () => false,
+    isSuspended: () => isSuspended,
     isTimeKnown: async () => isTimeKnown,
     commit: async (_, facts, change) => {
       await s3.rows.commit(change);
@@ -110,6 +111,10 @@ test('only objects that match a rule expire, at the midnight after their last da
   await bucket.put('logs/small', { size: 5 });
   await runAt(1.4);
   assert.equal((await bucket.current()).length, 5);
+  isSuspended = true;
+  await runAt(1.5);
+  isSuspended = false;
+  assert.equal((await bucket.current()).length, 5, 'the account is suspended');
   await runAt(1.5, false);
   assert.equal((await bucket.current()).length, 5, 'the clock may be wrong');
   await runAt(1.5);

@@ -111,7 +111,7 @@ export class PointWriter {
     return written;
   }
 
-  async #write(withSnapshot: boolean, spawn: (work: Promise<void>) => Promise<void>): Promise<Point> {
+  async #write(withSnapshot: boolean, inBackground: (work: Promise<void>) => Promise<void>): Promise<Point> {
     const { source, repository, isLone } = this.#parts;
     const before = this.head?.summary;
     const { point, ...instant } = await this.#cut(withSnapshot);
@@ -122,7 +122,7 @@ export class PointWriter {
     await this.#parts.announce(point);
     const archive = new ArchiveWriter(repository);
     if (before === undefined || !point.hasChanges) {
-      const copying = spawn(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
+      const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
       await (isLone ? copying : waitBriefly(copying));
       return (await this.#publish(archive, point)).summary;
     }
@@ -141,11 +141,11 @@ export class PointWriter {
     const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
     if (content !== null) this.#pending.add(name);
     if (content !== null && rows.length < MAX_KEPT_ROWS)
-      await waitBriefly(spawn(this.#copyContent(name, content, rows)));
+      await waitBriefly(inBackground(this.#copyContent(name, content, rows)));
     const published = await this.#publish(archive, { ...point, content });
-    if (rows.length === MAX_KEPT_ROWS) void spawn(this.#copyContentOf(published));
+    if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
     if (withSnapshot)
-      void spawn(this.#writeSnapshot(point, instant).then((made) => this.#copyContentOf(made)));
+      void inBackground(this.#writeSnapshot(point, instant).then((made) => this.#copyContentOf(made)));
     return published.summary;
   }
 
