@@ -18,6 +18,8 @@ const AccountId = '000000000000';
 after(() => site[Symbol.asyncDispose]());
 
 test('content that is deleted right after a cut is still copied', async () => {
+  // The delays let the race happen; the test passes without them too.
+  await delay(500);
   await site.saved();
   const pid = processesOf(site.server().pid, 'repository/main')[0] ?? assert.fail();
   process.kill(pid, 'SIGSTOP');

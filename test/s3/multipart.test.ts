@@ -61,7 +61,7 @@ const tagOf = (...bodies: readonly Buffer[]): string => {
   for (const body of bodies) md5.update(hash('md5', body, 'buffer'));
   return `"${md5.digest('hex')}-${bodies.length}"`;
 };
-/** The files of objects and parts, without packs and the files that were set aside for older backups. */
+/** The files of objects and parts, without packs. */
 const files = () => new Set(globSync('??/*', { cwd: join(server.data, 'objects') }));
 const untilNewFiles = (count: number, earlier: ReadonlySet<string>) =>
   waitFor(`${count} new files`, async () => files().difference(earlier).size === count);

@@ -161,6 +161,7 @@ export class ContinuousBackup {
     return this.#use(async ({ writer }, signal) => {
       const withSnapshot = this.#wantsSnapshot;
       this.#wantsSnapshot = false;
+      this.#nextPoint = performance.now() + POINT_EVERY_MS;
       const saved = this.#parts.beforeCut();
       await saved(await writer.write(withSnapshot));
       if (signal.aborted) return;
