@@ -1,4 +1,4 @@
-/** The part of aws4 that the tests use. The package has no types. */
+/** The part of aws4 that is used here. The package has no types. */
 declare module 'aws4' {
   interface Aws4Request {
     service?: string;
@@ -7,7 +7,7 @@ declare module 'aws4' {
     host?: string;
     path?: string;
     headers?: Record<string, string | number>;
-    body?: string;
+    body?: string | Buffer;
     /** In the query, and not in headers. */
     signQuery?: boolean;
     extraHeadersToIgnore?: Record<string, boolean>;

@@ -1,0 +1,164 @@
+/** Sends the calls of commands to the public APIs, signed with a tenant's credentials. Calls are not retried. */
+import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
+import aws4 from 'aws4';
+import { messageOf } from '../core/errors.ts';
+import type { InputOf, Model, NameIn, OutputOf } from '../core/shapes/operation-model.ts';
+import { compileDecoder } from '../platform/api/json/decode.ts';
+import { compileEncoder } from '../platform/api/json/encode.ts';
+import { parseXml } from '../platform/api/rest-xml/xml.ts';
+import { loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
+import { Failure } from './failure.ts';
+
+const MAX_REPLY_BYTES = 256 * 1024 * 1024;
+const IDLE_MS = 300_000;
+
+/** A call that the server refused. */
+export class ApiFailure extends Failure {
+  /** AWS's error code, or the HTTP status if the response has none. */
+  readonly code: string;
+  readonly status: number;
+  constructor(status: number, code: string = String(status), message?: string) {
+    super(message ? `${code}: ${message}` : `The server answered ${code}.`);
+    this.code = code;
+    this.status = status;
+  }
+}
+
+export interface S3Request {
+  readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
+  readonly bucket: string;
+  /** Not encoded. */
+  readonly key?: string | undefined;
+  /** Parameters without a value are left out; a subresource is `{ versions: '' }`. */
+  readonly query?: Readonly<Record<string, string | undefined>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | Buffer;
+}
+
+export interface ApiReply {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
+type HttpRequest = Pick<S3Request, 'method' | 'headers' | 'body'> & { readonly path: string };
+type JsonModel = Model & {
+  readonly metadata: { readonly endpointPrefix: string };
+};
+
+/** Methods reject with ApiFailure if the server refuses the call, and with Failure if it is unreachable. */
+export class ApiClient {
+  readonly #profile: Profile;
+
+  constructor(profile: Profile) {
+    this.#profile = profile;
+  }
+
+  static async open(options: ProfileOptions): Promise<ApiClient> {
+    return new ApiClient(await loadProfile(options));
+  }
+
+  get region(): string {
+    return this.#profile.region;
+  }
+
+  get endpoint(): URL {
+    return this.#profile.endpoint;
+  }
+
+  /** Calls an AWS JSON operation. `model` is a module of `core/shapes/`. Blobs are bytes, and times are milliseconds. */
+  async call<M extends JsonModel, N extends NameIn<M>>(
+    model: M,
+    name: N,
+    input: InputOf<M, N>,
+  ): Promise<OutputOf<M, N>> {
+    const { targetPrefix, endpointPrefix } = model.metadata;
+    const signingName = endpointPrefix === 'cloudhsmv2' ? 'cloudhsm' : endpointPrefix;
+    const shapes = model.operations[name];
+    const reply = await this.#send(signingName, {
+      method: 'POST',
+      path: '/',
+      headers: { 'Content-Type': 'application/x-amz-json-1.1', 'X-Amz-Target': `${targetPrefix}.${name}` },
+      body: shapes?.input ? compileEncoder(shapes.input)(input) : '{}',
+    });
+    if (reply.status !== 200) throw jsonFailure(reply);
+    return shapes?.output ? compileDecoder(shapes.output)(JSON.parse(reply.body.toString())) : undefined;
+  }
+
+  /** Sends a path-style S3 request, and buffers the response. */
+  async s3({ bucket, key, query = {}, ...request }: S3Request): Promise<ApiReply> {
+    const parameters = Object.entries(query).flatMap(([name, value]) =>
+      value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
+    );
+    const path = s3Path(bucket, key) + (parameters.length > 0 ? `?${parameters.join('&')}` : '');
+    const reply = await this.#send('s3', { ...request, path });
+    if (reply.status >= 300) throw xmlFailure(reply) ?? new ApiFailure(reply.status);
+    // A long copy or completion can fail after its status 200 was sent.
+    const late = request.method !== 'GET' && reply.body.includes('<Error>') && xmlFailure(reply);
+    if (late) throw late;
+    return reply;
+  }
+
+  async #send(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
+    const { endpoint, region, credentials, ca } = this.#profile;
+    const signed = aws4.sign(
+      { service, region, method, host: endpoint.host, path, headers: { ...headers }, body },
+      credentials,
+    );
+    const request = endpoint.protocol === 'https:' ? httpsRequest : httpRequest;
+    try {
+      return await new Promise<ApiReply>((resolve, reject) => {
+        const call = request(endpoint, {
+          method,
+          path: signed.path,
+          headers: signed.headers,
+          ca,
+          timeout: IDLE_MS,
+        });
+        call.on('response', (reply) => readReply(reply).then(resolve, reject));
+        call.on('timeout', () => call.destroy(new Error(`no response for ${IDLE_MS / 1000} seconds`)));
+        call.on('error', reject).end(body);
+      });
+    } catch (error) {
+      throw new Failure(
+        `The call to ${endpoint.origin} failed: ${messageOf(error)}. Check that the server runs, and the profile's endpoint_url and ca_bundle.`,
+        undefined,
+        error,
+      );
+    }
+  }
+}
+
+/** Returns the encoded path of a bucket or object, which is also the form of `x-amz-copy-source`. */
+export const s3Path = (bucket: string, key?: string): string =>
+  ['', bucket, ...(key?.split('/') ?? [])].map(encodeURIComponent).join('/');
+
+async function readReply(reply: IncomingMessage): Promise<ApiReply> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of reply) {
+    size += chunk.length;
+    if (size > MAX_REPLY_BYTES) throw new Error('the response is too large');
+    chunks.push(chunk);
+  }
+  return { status: reply.statusCode ?? 0, headers: reply.headers, body: Buffer.concat(chunks) };
+}
+
+function jsonFailure({ status, body }: ApiReply): ApiFailure {
+  try {
+    const { __type, message, Message } = JSON.parse(body.toString());
+    return new ApiFailure(status, __type.split('#').at(-1), message ?? Message);
+  } catch {
+    return new ApiFailure(status);
+  }
+}
+
+function xmlFailure({ status, body }: ApiReply): ApiFailure | undefined {
+  try {
+    const error = parseXml(body, 'Error');
+    return new ApiFailure(status, error.one('Code')?.text, error.one('Message')?.text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Finds the endpoint and credentials for calls to the public APIs (AWS SDKs and Tools reference guide, "Shared config
+ * and credentials files"). There is no default endpoint, so a call never goes to AWS by accident.
+ */
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import type { Command } from 'commander';
+import { readFileIfExists } from '../platform/database/durable-file.ts';
+import { Failure } from './failure.ts';
+
+export interface ProfileOptions {
+  readonly data: string;
+  readonly profile?: string | undefined;
+  readonly endpointUrl?: string | undefined;
+  readonly region?: string | undefined;
+}
+
+export interface Profile {
+  readonly endpoint: URL;
+  readonly region: string;
+  readonly credentials: {
+    readonly accessKeyId: string;
+    readonly secretAccessKey: string;
+    readonly sessionToken?: string;
+  };
+  /** The certificates to trust instead of the system's, in PEM. */
+  readonly ca: string | undefined;
+}
+
+type Settings = Readonly<Record<string, string | undefined>>;
+
+/** Adds the options of `ProfileOptions`, except `--data`. */
+export const addProfileOptions = (command: Command): Command =>
+  command
+    .option('--profile <name>', 'call the server with this profile of the AWS config and credentials files')
+    .option('--endpoint-url <url>', "the server's address (default: the profile's endpoint_url)")
+    .option('--region <name>', "the region (default: the profile's)");
+
+/**
+ * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the user's
+ * default profile. If they come without an endpoint, the data folder's is used. Rejects with a Failure if one is missing.
+ */
+export async function loadProfile(options: ProfileOptions, env: Settings = process.env): Promise<Profile> {
+  const settings = await selectProfile(options, env);
+  const local = settings.endpoint_url ? {} : await readSection(join(options.data, 'config'), 'default');
+  const url = options.endpointUrl || env.AWS_ENDPOINT_URL || settings.endpoint_url || local.endpoint_url;
+  const endpoint = URL.parse(url ?? '');
+  if (endpoint === null || !['http:', 'https:'].includes(endpoint.protocol)) {
+    throw new Failure(
+      "The server's address is missing or is not an HTTP URL. Set endpoint_url in the profile, or use --endpoint-url.",
+    );
+  }
+  const region =
+    options.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || settings.region || local.region;
+  if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
+  const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
+  const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
+  return { endpoint, region, credentials: credentialsOf(settings, options.profile), ca };
+}
+
+async function selectProfile({ data, profile }: ProfileOptions, env: Settings): Promise<Settings> {
+  const name = profile ?? (env.AWS_PROFILE || 'default');
+  const own = await readProfile(
+    name,
+    env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config'),
+    env.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'),
+  );
+  if (profile === undefined && env.AWS_ACCESS_KEY_ID) {
+    return {
+      ...own,
+      role_arn: undefined,
+      aws_access_key_id: env.AWS_ACCESS_KEY_ID,
+      aws_secret_access_key: env.AWS_SECRET_ACCESS_KEY,
+      aws_session_token: env.AWS_SESSION_TOKEN,
+    };
+  }
+  const isChosen = Boolean(profile || env.AWS_PROFILE || env.AWS_SHARED_CREDENTIALS_FILE);
+  if (isChosen && Object.keys(own).length > 0) return own;
+  const local = await readProfile(name, join(data, 'config'), join(data, 'credentials'));
+  return local.aws_access_key_id ? local : own;
+}
+
+function credentialsOf(settings: Settings, profile: string | undefined): Profile['credentials'] {
+  const {
+    aws_access_key_id: accessKeyId,
+    aws_secret_access_key: secretAccessKey,
+    aws_session_token: sessionToken,
+  } = settings;
+  if (settings.role_arn || (!accessKeyId && settings.credential_process)) {
+    throw new Failure(
+      'Profiles with role_arn or credential_process are not supported. Put their credentials in the environment: ' +
+        'aws configure export-credentials --format env',
+    );
+  }
+  if (accessKeyId && secretAccessKey)
+    return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+  throw new Failure(
+    profile === undefined
+      ? 'No credentials were found. Name a profile with --profile, or the data folder with --data.'
+      : `The profile ${profile} has no access key. Add one: aws configure --profile ${profile}`,
+  );
+}
+
+const readProfile = async (name: string, config: string, credentials: string): Promise<Settings> => ({
+  ...(await readSection(config, name === 'default' ? name : `profile ${name}`)),
+  ...(await readSection(credentials, name)),
+});
+
+/** Returns the settings of a section. Those nested under another, such as `s3 =`, are skipped. */
+async function readSection(file: string, section: string): Promise<Settings> {
+  const settings = new Map<string, string>();
+  let current: string | undefined;
+  let depth = Infinity;
+  for (const line of ((await readFileIfExists(file)) ?? '').split('\n')) {
+    const text = line.trim();
+    const [equals, indent] = [text.indexOf('='), line.length - line.trimStart().length];
+    if (text.startsWith('[')) [current, depth] = [text.slice(1, text.indexOf(']')).trim(), Infinity];
+    else if (current === section && equals > 0 && indent <= depth && !/^[#;]/.test(text)) {
+      depth = indent;
+      settings.set(text.slice(0, equals).trim().toLowerCase(), text.slice(equals + 1).trim());
+    }
+  }
+  return Object.fromEntries(settings);
+}
