@@ -15,11 +15,7 @@ interface Options {
 const POLL_MS = 500;
 
 export function registerCheck(storage: Command): void {
-  const command = storage
-    .command('check')
-    .description(
-      'check the objects that are stored in S3, and put back what is missing if the server still has it',
-    );
+  const command = storage.command('check').description('check the objects that are stored in S3 for damage');
   addServerOptions(command).action(async ({ data, json }: Options) => {
     await callOperator(data, 'StartStorageCheck', {}).catch((error: unknown) => {
       if (!(error instanceof OperatorFailure && error.code === 'CheckInProgressException')) throw error;
@@ -64,9 +60,7 @@ function show({ Done, Unread, Damaged, Problems }: StorageCheckDescription): voi
     print('No damage was found.');
     return;
   }
-  print(
-    `${Damaged} are damaged. Put their files back from a copy of objects/ (docs/backup.md), or delete them:`,
-  );
+  print(`${Damaged} are damaged. Copy them from a restored backup (docs/backup.md), or delete them:`);
   printLines(Problems.map((problem) => `  ${problem.Object}: ${problem.What}`));
   if (Problems.length < Damaged) print(`  and ${Damaged - Problems.length} more`);
 }

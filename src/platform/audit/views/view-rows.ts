@@ -1,6 +1,6 @@
 /**
  * The table `last-usage` stores data derived from the journal, so that startup need not read all of it. The rows have
- * no MAC, because no decision depends on them and they can be rebuilt from the journal.
+ * no MAC, and can be rebuilt from the journal. One condition key depends on them: see SECURITY.md.
  */
 
 import type { Json, JsonObject } from '../../../core/json.ts';

@@ -13,7 +13,7 @@ export class MissingObject extends Error {
 /** Creates a MissingObject error with advice for the operator. */
 export const missing = (generation: Uint8Array, cause?: unknown): MissingObject =>
   new MissingObject(
-    `the content of an object is not in the data folder (generation ${Buffer.from(generation).toString('hex')}): put it back from a copy of objects/`,
+    `the content of an object is not in the data folder (generation ${Buffer.from(generation).toString('hex')}): copy the object from a restored backup`,
     cause === undefined ? undefined : { cause },
   );
 
