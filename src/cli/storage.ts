@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { registerCheck } from './storage/check.ts';
+import { registerErase } from './storage/erase.ts';
 import { registerLimit } from './storage/limit.ts';
 import { registerUsage } from './storage/usage.ts';
 
@@ -10,4 +11,5 @@ export function registerStorage(program: Command): void {
   registerUsage(storage);
   registerLimit(storage);
   registerCheck(storage);
+  registerErase(storage);
 }

@@ -8,6 +8,29 @@ export const DERIVED_SIZE = 32;
 /** The size in bytes of the counter field and of the length field. */
 const NUMBER_SIZE = 4;
 
+/** The purposes for which keys are derived. Each needs an entry in custody/inventory.ts. */
+export type KdfPurpose =
+  | 'domain-state'
+  | 'hsm-backup'
+  | 'hsm-code-proof'
+  | 'hsm-host'
+  | 'hsm-host-secret'
+  | 'hsm-log'
+  | 'hsm-message'
+  | 'hsm-superblock'
+  | 'hsm-unlock'
+  | 'hsm-unlock-code'
+  | 'object-head'
+  | 'object-key'
+  | 'object-manifest'
+  | 'object-part'
+  | 'object-parts'
+  | 'object-stream'
+  | 'object-sums'
+  | 's3-root'
+  | 'symmetric-default';
+export type KdfLabel = `lockholm/${KdfPurpose}/1`;
+
 export interface Label {
   /** The length of the context that `derive` requires. */
   readonly contextSize: number;
@@ -20,7 +43,7 @@ export interface Label {
  * Precomputes the HMAC input for a label, so that a derivation only fills in the context. `blocks` is the number of
  * 32-byte blocks to derive.
  */
-export function kdfLabel(label: string, contextSize: number, blocks = 1): Label {
+export function kdfLabel(label: KdfLabel, contextSize: number, blocks = 1): Label {
   const contextAt = NUMBER_SIZE + label.length + 1;
   const input = Buffer.alloc(contextAt + contextSize + NUMBER_SIZE);
   input.writeUInt32BE(1, 0);
@@ -37,7 +60,7 @@ export function derive(key: KeyObject, label: Label, context: Uint8Array): Buffe
 }
 
 /** Returns `blocks` times 32 bytes, which the caller erases. */
-export function deriveBlocks(key: Uint8Array, label: string, context: Uint8Array, blocks: number): Buffer {
+export function deriveBlocks(key: Uint8Array, label: KdfLabel, context: Uint8Array, blocks: number): Buffer {
   const { input, contextAt } = kdfLabel(label, context.length, blocks);
   input.set(context, contextAt);
   const out = Buffer.allocUnsafe(blocks * DERIVED_SIZE);

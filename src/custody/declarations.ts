@@ -37,6 +37,7 @@ export interface DeclaredSince extends Declaration {
 export const declarationTable = defineTable<DeclaredSince>({
   name: 'declaration',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

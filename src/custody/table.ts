@@ -2,11 +2,12 @@
 
 import { type Actor, actorsOf } from './actors.ts';
 import { isUnknown, type Need, type Verdict, type Way } from './answers.ts';
+import { OBJECT_KEY } from './collect/names.ts';
 import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import type { FactOf, Facts } from './facts.ts';
-import { exposuresToFormerParties } from './former-parties.ts';
+import { keptSecrets } from './former-parties.ts';
 import { goal, type Judged, judge, materialsOf, type Question, type Subject } from './judge.ts';
 import { type Clause, has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
@@ -70,21 +71,20 @@ function verdictsFrom(
   { clauses, ways: all }: Solution,
 ): (actor: Actor, question: Question) => Verdict {
   const seen = createDetection(judged, clauses);
-  const former = exposuresToFormerParties((name) => judged.world.each(name)).filter(({ material }) =>
-    judged.materials.includes(material),
-  );
   const gone = judged.materials.every((material) =>
     isDestroyedEverywhere(judged.world, material, all.has(has(material))),
   );
   return (actor, question) => {
     if (judged.materials.length === 0) return { answer: 'not known' };
     const needed = partiesNeededBy(judged, all, actor, question);
-    if (needed.length === 0 || (question === 'M' && gone)) return { answer: 'nobody on record' };
+    if (needed.length === 0 || (question === 'M' && gone))
+      return {
+        answer: keptSecrets(judged, actor, question).includes(OBJECT_KEY) ? 'not known' : 'nobody on record',
+      };
     const coalition = judged.classes.of(actor.parties);
     const ways = needed.map(toWay(judged, actor, coalition, question, seen));
     if (ways.every(isUnknown)) return { answer: 'not known' };
-    const mayHaveCopy = former.some(({ party }) => actor.parties.includes(party));
-    if (question !== 'P' && mayHaveCopy && !ways.some(({ needs }) => needs.length === 0))
+    if (!ways.some(({ needs }) => needs.length === 0) && keptSecrets(judged, actor, question).length > 0)
       return { answer: 'not known' };
     return { answer: ways.some(({ needs }) => needs.length === 0) ? 'alone' : 'needs', ways };
   };

@@ -19,7 +19,9 @@ export function verdictGroupOf(facts: readonly Fact[], subject: Subject): string
     hash.update(JSON.stringify(fact, (key, value) => (key === 'entry' ? '' : (names.get(value) ?? value))));
   }
   const former = exposuresToFormerParties((name) => factsOfKind(facts, name));
-  for (const name of new Set(former.map(({ party, material }) => `${party} ${names.get(material)}`)))
+  for (const name of new Set(
+    former.map(({ party, material }) => `${party} ${names.get(material) ?? material}`),
+  ))
     hash.update(name);
   return hash.digest('hex').slice(0, DIGITS);
 }

@@ -14,7 +14,7 @@ import { backupTable } from './backup/record.ts';
 
 /** The tables that belong to no service. The first two are written without `Rows`. */
 export const serverTables: readonly Table<object>[] = [
-  untypedTable('domain'),
+  { ...untypedTable('domain'), secret: 'domain-state' },
   { ...untypedTable('last-usage'), backup: 'async' },
   settingTable,
   accountTable,

@@ -49,6 +49,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     declarationsEntries: () => [],
     backups: async () => given.backups ?? [],
     domainKeys: async () => [1],
+    sessionKeysSince: () => 0,
     isDevFolder: () => false,
     erasurePending: async () => false,
     isBucketKeyOpen: () => false,

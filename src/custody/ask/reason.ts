@@ -1,8 +1,10 @@
 /** Explains an answer in one short sentence. */
+
 import type { Actor } from '../actors.ts';
+import { OBJECT_KEY } from '../collect/names.ts';
 import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
-import { exposuresToFormerParties } from '../former-parties.ts';
+import { keptSecrets } from '../former-parties.ts';
 import type { Judged } from '../judge.ts';
 import { partyWords } from '../report/party-names.ts';
 import type { ReadAccess } from '../report/read-access.ts';
@@ -15,8 +17,12 @@ export function reasonSentence(judged: Judged, actor: Actor, access: ReadAccess)
     return 'No backup is on record; backups made by other means are not tracked.';
   if (access.ability === 'no')
     return 'It has nothing that would help: neither the key, nor what opens it, nor a way to have it used.';
-  const former = exposuresToFormerParties((name) => judged.world.each(name));
-  if (access.ability === 'not known' && former.some(({ party }) => actor.parties.includes(party)))
+  const kept = access.ability === 'not known' ? keptSecrets(judged, actor, access.by) : [];
+  if (kept.includes(OBJECT_KEY))
+    return 'It may have an object’s own key: the object was only rewrapped, or its earlier keys are not on record.';
+  if (kept.length > 0 && !kept.some((secret) => judged.materials.includes(secret)))
+    return `It could have copied secrets that still work while it had access to the server: ${[...new Set(kept)].join(', ')}.`;
+  if (kept.length > 0)
     return 'It could have copied the key while it had access to the server, and the key is still in use.';
   if (access.ability === 'not known')
     return 'The key came from outside, and there is no record of who had it before.';

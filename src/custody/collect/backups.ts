@@ -5,10 +5,10 @@
 
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis } from '../facts.ts';
-import type { Account } from './credentials.ts';
 import type { KeyHistory, StoragePeriod } from './key-history.ts';
-import { backupName, COMMAND, credentialName, domainKeyName, FRONT, SEAL } from './names.ts';
+import { backupName, COMMAND, domainKeyName, FRONT } from './names.ts';
 import type { People } from './people.ts';
+import { type StoredSecret, storedIn } from './secrets.ts';
 import type { KnownBackup, Machine } from './sources.ts';
 
 /** Whether the storage period overlaps the writing of the backup. An unknown completion time counts as unbounded. */
@@ -18,27 +18,26 @@ const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: K
 export interface BackupGroup {
   readonly place: string;
   readonly backups: readonly KnownBackup[];
-  readonly secrets: readonly string[];
+  readonly secrets: readonly StoredSecret[];
 }
 
 /**
- * Groups the existing backups by content and location. A backup that a declaration names gets its own group. `more`
- * lists further stored secrets, each with the time since which it has been stored.
+ * Groups the existing backups by content and location. A backup that a declaration names gets its own group.
  */
 export function groupBackups(
   backups: readonly KnownBackup[],
-  keys: readonly KeyHistory[],
-  accounts: readonly Account[],
+  secrets: readonly StoredSecret[],
   people: People,
-  more: readonly { readonly secret: string; readonly since: number }[],
 ): readonly BackupGroup[] {
   const declared = new Set([
     ...people.each('place').map(({ place }) => place),
     ...people.each('reader').map(({ place }) => place),
   ]);
+  const heldBy = (backup: KnownBackup) =>
+    secrets.filter(({ periods }) => periods.some((period) => overlapsBackup(period, backup)));
   const groups = Map.groupBy(backups.filter(backupExists), (backup) => {
     const apart = declared.has(backupName(backup.id)) ? backup.id : '';
-    return JSON.stringify([secretsIn(backup, keys, accounts, more), backup.domainKeys, backup.where, apart]);
+    return JSON.stringify([heldBy(backup).map(({ name }) => name), backup.domainKeys, backup.where, apart]);
   });
   return [...groups.values()].flatMap((alike, index) => {
     const [first] = alike;
@@ -46,7 +45,7 @@ export function groupBackups(
     const isDeclared = declared.has(backupName(first.id));
     // The name has no backup id, so that keys of different ages, which are in different backups, get equal facts.
     const place = isDeclared ? backupName(first.id) : `${placeNames[first.where]} (${index + 1})`;
-    return [{ place, backups: alike, secrets: secretsIn(first, keys, accounts, more) }];
+    return [{ place, backups: alike, secrets: heldBy(first) }];
   });
 }
 
@@ -59,25 +58,6 @@ const placeNames: Readonly<Record<KnownBackup['where'], string>> = {
 /** Whether a backup counts as existing. One that was declared gone still does if it is found at its original path. */
 export const backupExists = ({ deleted, where }: KnownBackup): boolean =>
   deleted === undefined || (deleted.how === 'declared' && where !== 'moved');
-
-function secretsIn(
-  backup: KnownBackup,
-  keys: readonly KeyHistory[],
-  accounts: readonly Account[],
-  more: readonly { readonly secret: string; readonly since: number }[],
-): readonly string[] {
-  const end = backup.completed ?? Number.POSITIVE_INFINITY;
-  return [
-    ...keys
-      .flatMap(({ materials }) => materials)
-      .filter(({ storagePeriods }) => storagePeriods.some((period) => overlapsBackup(period, backup)))
-      .map(({ id }) => id),
-    ...accounts
-      .filter(({ credentials }) => credentials.some(({ created }) => created <= end))
-      .map(({ id }) => credentialName(id)),
-    ...more.filter(({ since }) => since <= end).map(({ secret }) => secret),
-  ];
-}
 
 /** Returns the location, the readers and the contents of each group of backups. */
 export const backupFacts = (
@@ -109,19 +89,9 @@ function placeFacts(
 }
 
 function contents({ place, backups: [first], secrets }: BackupGroup): readonly Fact[] {
-  if (first === undefined) return [];
-  const keys = first.domainKeys.map(domainKeyName);
-  const stored = (secret: string, under: string): FactWithoutBasis => ({
-    fact: 'stored',
-    secret,
-    place,
-    under,
-  });
-  return withBasis(
-    recorded('journal'),
-    ...keys.map((key) => stored(key, SEAL)),
-    ...secrets.flatMap((secret) => keys.map((key) => stored(secret, key))),
-  );
+  const ids = first?.domainKeys ?? [];
+  const all = [...ids.map((id) => ({ kind: 'domain-key', name: domainKeyName(id) }) as const), ...secrets];
+  return withBasis(recorded('journal'), ...all.flatMap((secret) => storedIn(place, ids, secret)));
 }
 
 /**
@@ -136,7 +106,9 @@ export function restoringFacts(
 ): readonly Fact[] {
   if (!seal.isThere) return [];
   const found = new Set(
-    groups.flatMap(({ backups: [first], secrets }) => (first?.where === 'moved' ? [] : secrets)),
+    groups.flatMap(({ backups: [first], secrets }) =>
+      first?.where === 'moved' ? [] : secrets.map(({ name }) => name),
+    ),
   );
   const restorable = keys.filter(({ materials }) => materials.some(({ id }) => found.has(id)));
   return withBasis(

@@ -26,8 +26,9 @@ import {
 import { type Account, activeCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
 import { dataKeyFacts } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
+import { type EarlierMaterial, objectKeyFacts, withEarlierMaterials } from './earlier-keys.ts';
 import { type AccessPeriod, accessPeriodsOf, formerFacts } from './exposures.ts';
-import { type ClusterWithMaterial, hsmFacts, kmsUser, mayHaveUnknownExports } from './hsm.ts';
+import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from './key-history.ts';
 import { isUsable, useFacts } from './key-use.ts';
@@ -36,6 +37,7 @@ import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
 import { ANYBODY, bucketName } from './names.ts';
 import { People, peopleFacts } from './people.ts';
+import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 
 /** The subject to judge, with its keys. */
@@ -44,6 +46,8 @@ export interface Question {
   readonly keys: readonly KeyHistory[];
   /** The materials that protect a bucket or object. Absent for a key, which is evaluated with all its materials. */
   readonly materials?: readonly string[];
+  /** The other materials that its objects were under before. */
+  readonly earlier?: readonly EarlierMaterial[];
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
 }
@@ -148,7 +152,13 @@ export class Collector {
     return this.#common.warnings;
   }
 
-  async collect({ subject, keys: own, materials = [], bucketKeys = [] }: Question): Promise<Collected> {
+  async collect(question: Question): Promise<Collected> {
+    const {
+      subject,
+      keys: own,
+      materials = [],
+      bucketKeys = [],
+    } = withEarlierMaterials(question, this.backups);
     const { people, declared, machine, domainKeys, backups, erasurePending, accessPeriods } = this.#common;
     const now = this.#sources.now();
     const copies = await copiesOf(this.#sources.rows, own);
@@ -157,7 +167,6 @@ export class Collector {
     ];
     const accounts = [...new Set(keys.map(({ account }) => account))].map((id) => this.#account(id));
     const { holdings, known, hsmExports } = await this.#holdings(keys);
-    const groups = groupBackups(backups, keys, accounts, people, passwords(holdings));
     const held = new Set(keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)));
     const context = {
       people,
@@ -177,10 +186,19 @@ export class Collector {
       await Promise.all(keys.map(async (key) => [key.record, await this.#accessTo(key, readers)] as const)),
     );
     const others = new Set([...access.values()].flatMap((each) => each.others));
+    const secrets = findSecrets({
+      keys,
+      accounts: [...accounts, ...[...others].map((id) => this.#otherAccount(id))],
+      holdings,
+      domainKeys,
+      sessionKeysSince: this.#sources.sessionKeysSince(),
+    });
+    const groups = groupBackups(backups, secrets, people);
     const facts = [
       ...declared,
       ...peopleFacts(people, machine, [...new Set(accounts.map(({ tenant }) => tenant))]),
-      ...machineFacts(people, machine, domainKeys),
+      ...machineFacts(people, machine),
+      ...secretFacts(context, secrets),
       ...accounts.flatMap((account) => credentialFacts(people, machine, domainKeys, account)),
       ...[...others].flatMap((id) => otherAccountFacts(people, machine, domainKeys, this.#otherAccount(id))),
       ...[...keys, ...relatedAsOwn(own, keys)].flatMap((key) => [
@@ -202,7 +220,12 @@ export class Collector {
       ...copyFacts(subject, materials, copies),
       ...dataKeyFacts(keyOutputs),
     ];
-    const all = [...facts, ...formerFacts(accessPeriods, facts)];
+    const all = [
+      ...facts,
+      ...sessionKeyFacts(machine, facts),
+      ...objectKeyFacts(question, this.#common, facts),
+      ...formerFacts(accessPeriods, facts),
+    ];
     const found = { holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
     return { facts: { at: toIsoTime(now), facts: distinct(all) }, ...found };
   }
@@ -301,12 +324,6 @@ const relatedAsOwn = (own: readonly KeyHistory[], keys: readonly KeyHistory[]): 
     keys
       .filter((key) => name !== undefined && key.name?.id === name.id && key.account === account)
       .flatMap((key) => (key.nameInFacts === nameInFacts ? [] : [{ ...key, nameInFacts }])),
-  );
-
-/** Returns the passwords of custom key stores, whose tokens are in server backups too. */
-const passwords = (holdings: readonly ClusterWithMaterial[]) =>
-  holdings.flatMap(({ cluster }) =>
-    kmsUser(cluster).map((secret) => ({ secret, since: cluster.store?.passwordSince ?? 0 })),
   );
 
 /** Removes duplicates, which arise when several keys share an account, a cluster or a material. */

@@ -10,8 +10,6 @@ import type { HsmBackup, HsmCluster, HsmMember } from './hsm-facts.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import {
-  DATA_FOLDER,
-  domainKeyName,
   FRONT,
   hsmBackupName,
   hsmName,
@@ -44,11 +42,10 @@ interface HsmContext {
   readonly accessPeriods: readonly AccessPeriod[];
   readonly people: People;
   readonly machine: Machine;
-  readonly domainKeys: readonly number[];
   readonly tenant: string;
 }
 
-/** Returns the facts about a material in one cluster: users, members, backups, key store password and past exposure. */
+/** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
 export function hsmFacts(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { cluster } = holding;
   return [
@@ -61,7 +58,6 @@ export function hsmFacts(context: HsmContext, holding: ClusterWithMaterial): rea
     }),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
-    ...passwordFacts(context, holding),
     ...openedFacts(context, holding),
   ];
 }
@@ -224,23 +220,3 @@ function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readon
  */
 export const kmsUser = ({ store }: HsmCluster): readonly string[] =>
   store === undefined || (!store.isConnected && store.passwordDiscarded) ? [] : [kmsUserName(store.id)];
-
-function passwordFacts(
-  { domainKeys, machine }: HsmContext,
-  { cluster }: ClusterWithMaterial,
-): readonly Fact[] {
-  return kmsUser(cluster).flatMap((secret) => [
-    ...withBasis(enforced('the front', machine.host), { fact: 'mem', process: FRONT, secret }),
-    ...withBasis(
-      recorded('store'),
-      ...domainKeys.map(
-        (key): FactWithoutBasis => ({
-          fact: 'stored',
-          secret,
-          place: DATA_FOLDER,
-          under: domainKeyName(key),
-        }),
-      ),
-    ),
-  ]);
-}

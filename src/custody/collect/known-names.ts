@@ -11,6 +11,7 @@ import {
   FRONT,
   SEAL,
   SEAL_FILE,
+  SESSION_KEY,
   s3RootName,
 } from './names.ts';
 import type { KnownBackup, Machine } from './sources.ts';
@@ -36,6 +37,7 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
     places: [DATA_FOLDER, SEAL_FILE, ...backups.map(({ id }) => backupName(id)), ...hsms.places],
     secrets: [
       SEAL,
+      SESSION_KEY,
       COMMAND,
       ...domainKeys.map(domainKeyName),
       ...accounts.flatMap((id) => [credentialName(id), s3RootName(id)]),

@@ -1,34 +1,17 @@
-/** Processes, folders, the seal and the domain keys of the running server. */
+/** Processes, folders and the seal of the running server. */
 
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
-import { DATA_FOLDER, domainKeyName, ENGINE, FRONT, SEAL, SEAL_FILE } from './names.ts';
+import { DATA_FOLDER, ENGINE, FRONT, SEAL, SEAL_FILE } from './names.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
 
 /** Returns the facts about the server itself, which are the same for every subject. */
-export function machineFacts(
-  people: People,
-  machine: Machine,
-  domainKeys: readonly number[],
-): readonly Fact[] {
+export function machineFacts(people: People, machine: Machine): readonly Fact[] {
   return [
     ...processes(machine),
     ...buildFacts(people, machine.host, [FRONT, ENGINE]),
     ...folders(people, machine),
-    ...domainKeys.flatMap((id) => [
-      ...withBasis(recorded('store'), {
-        fact: 'stored',
-        secret: domainKeyName(id),
-        place: DATA_FOLDER,
-        under: SEAL,
-      }),
-      ...withBasis(enforced('the engine', machine.host), {
-        fact: 'mem',
-        process: ENGINE,
-        secret: domainKeyName(id),
-      }),
-    ]),
   ];
 }
 

@@ -1,11 +1,13 @@
 /** Facts about the origin of key material, and where it is or was stored. */
+
 import type { LineageRecord } from '../../services/kms/index.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactOf, FactWithoutBasis } from '../facts.ts';
 import type { HsmExport } from './copies.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
-import { DATA_FOLDER, domainKeyName, ENGINE, FRONT } from './names.ts';
+import { DATA_FOLDER, ENGINE, FRONT } from './names.ts';
+import { storedIn } from './secrets.ts';
 import type { Machine } from './sources.ts';
 
 export interface MaterialContext {
@@ -72,14 +74,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   const { id, storagePeriods } = material;
   const last = storagePeriods.at(-1);
   if (last === undefined) return [];
-  const stored = domainKeys.map(
-    (domainKey): FactWithoutBasis => ({
-      fact: 'stored',
-      secret: id,
-      place: DATA_FOLDER,
-      under: domainKeyName(domainKey),
-    }),
-  );
+  const stored = storedIn(DATA_FOLDER, domainKeys, { kind: 'key-material', name: id });
   const noMessage = enforced('the engine, which never returns material in clear', machine.host);
   const extractable = (process: string): FactWithoutBasis => ({
     fact: 'extractable',

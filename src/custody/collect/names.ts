@@ -10,6 +10,10 @@ export const sealAtName = (host: string): string => `seal:${host}`;
 /** The place where the seal of a remote HSM host is stored. */
 export const sealPlaceAt = (host: string): string => `${sealAtName(host)} file`;
 export const domainKeyName = (id: number): string => `domain-key:${id}`;
+/** The keys from which the secrets of all STS sessions are derived. */
+export const SESSION_KEY = 'session-key';
+/** The key of one of the subject's objects, which opens it without any key material. */
+export const OBJECT_KEY = 'object-key';
 /** The command `lockholm`, run as the server's user. */
 export const COMMAND = 'command';
 /** Any access key of the account that is active. */

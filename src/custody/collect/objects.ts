@@ -7,6 +7,8 @@ import { lineageOf } from '../../services/kms/index.ts';
 import {
   bucketTable,
   contentTables,
+  type EarlierKey,
+  earlierKeysOf,
   getBucket,
   getObject,
   isMarker,
@@ -14,9 +16,12 @@ import {
   type StoredVersion,
   versionsOf,
   versionTable,
+  worstOf,
 } from '../../services/s3/index.ts';
+import { lastStored, listErasures } from '../erasures.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
-import type { KeyName } from './key-history.ts';
+import type { EarlierMaterial } from './earlier-keys.ts';
+import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';
 
 export interface ObjectsUnder {
@@ -30,6 +35,7 @@ export interface Contents {
   readonly account: AccountId;
   readonly bucketKey: BucketKeyOf;
   readonly under: readonly ObjectsUnder[];
+  readonly earlier: readonly EarlierMaterial[];
 }
 
 /**
@@ -42,8 +48,35 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
   const { account } = found.value;
   const bucketKey = bucketKeyOf(found);
   const versions = object === undefined ? versionsIn(rows, bucket) : versionsNamed(rows, bucket, object);
-  const under = await countVersions(rows, versions, bucket, account);
-  return object !== undefined && under.length === 0 ? undefined : { account, bucketKey, under };
+  const history = new Map<string, EarlierKey>();
+  const under = await countVersions(rows, versions, bucket, account, (row) => {
+    for (const key of earlierKeysOf(row, Infinity)) {
+      const name = `${key.bucket} ${key.material}`;
+      history.set(name, worstOf(key, history.get(name) ?? key));
+    }
+  });
+  if (object !== undefined && under.length === 0) return undefined;
+  const erasures = await listErasures(rows);
+  const earlier = [...history.values()].map(async (key) => ({
+    under: await findEarlier(rows, key, account),
+    lastStored: lastStored(key, erasures),
+    isRewrapped: key.isRewrapped,
+  }));
+  return { account, bucketKey, under, earlier: await Promise.all(earlier) };
+}
+
+async function findEarlier(
+  rows: Rows,
+  { bucket, material }: EarlierKey,
+  account: AccountId,
+): Promise<EarlierMaterial['under']> {
+  const [by, name = '', id] = material.split(' ');
+  const [keyName, owner] = [keyNameOf(name), parseAccountId(name)];
+  const stored = keyName ? await kmsKeyHistory(rows, keyName) : owner && (await s3RootHistory(rows, owner));
+  const key = by === 'customer' ? customerKeyHistory(bucket, account) : stored;
+  // Only keys with a single material are recorded without its id.
+  const found = id || key?.materials[0]?.id;
+  return key && found ? { key, material: found } : undefined;
 }
 
 async function* versionsIn(rows: Rows, bucket: string): AsyncGenerator<StoredVersion> {
@@ -61,10 +94,12 @@ async function countVersions(
   versions: AsyncIterable<StoredVersion>,
   bucket: string,
   account: AccountId,
+  visit?: (row: ObjectRow) => void,
 ): Promise<readonly ObjectsUnder[]> {
   const counted = new Map<string, ObjectsUnder>();
   for await (const { value } of versions) {
     if (isMarker(value)) continue;
+    visit?.(value);
     const under = protectionOf(value, bucket, account);
     const objects = (counted.get(under.material)?.objects ?? 0) + 1;
     counted.set(under.material, { ...under, objects });

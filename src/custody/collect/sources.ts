@@ -66,6 +66,8 @@ export interface Sources {
   readonly backups: () => Promise<readonly KnownBackup[]>;
   /** Returns the ids of the keys in the domain state. */
   readonly domainKeys: () => Promise<readonly number[]>;
+  /** Returns when the oldest session key that is still accepted was created. */
+  readonly sessionKeysSince: () => number;
   /** Whether the data folder was created with `--dev`. */
   readonly isDevFolder: () => boolean;
   /** Whether rows that were deleted are still to be erased from the store's files. */

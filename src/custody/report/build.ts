@@ -105,7 +105,7 @@ async function lineages(
   const inUse = new Set(factsOfKind(facts.facts, 'mem').map(({ secret }) => secret));
   const holding = (id: string) =>
     backups
-      .filter(({ secrets }) => secrets.includes(id))
+      .filter(({ secrets }) => secrets.some(({ name }) => name === id))
       .flatMap((group) => group.backups.map((backup) => backup.id));
   return Promise.all(
     wanted.map(async ({ key, material }) => {

@@ -5,6 +5,7 @@ import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts'
 import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
+import { backupsWith } from '../collect/earlier-keys.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { MaterialHistory } from '../collect/key-history.ts';
 import { credentialName, sseS3Name } from '../collect/names.ts';
@@ -40,6 +41,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         .map((left) => untracedExportNote(left, material)),
     ]),
   ),
+  ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
   ...(isLockedHere(collected)
     ? [
@@ -147,4 +149,21 @@ function backupNotes(
         );
       return notes;
     });
+}
+
+/** Names the earlier keys of a bucket or object that still count, and where the copies under them are. */
+export function earlierKeyNotes(
+  { earlier = [], materials = [] }: FoundSubject,
+  collected: Collected,
+): readonly string[] {
+  const backups = collected.backups.flatMap((group) => group.backups);
+  return earlier.flatMap((each) => {
+    const places = [
+      ...(each.lastStored === undefined ? ['the data folder'] : []),
+      ...backupsWith(each, backups).map(({ id }) => `backup ${id}`),
+    ];
+    if (places.length === 0 || materials.includes(each.under?.material ?? '')) return [];
+    const key = each.under?.key.nameInFacts ?? 'a key that is not on record';
+    return [`It also counts as being under ${key}, because an earlier copy may be in ${places.join(', ')}.`];
+  });
 }

@@ -144,7 +144,7 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
         ? `there is no key and no bucket ${text}.${await suggestNames(rows, text)} Name a key by id, ARN or alias, a bucket by its name, an object by s3://BUCKET/KEY`
         : `there is no object ${object} in a bucket ${bucket}`,
     );
-  const { account, under, bucketKey } = contents;
+  const { account, under, earlier, bucketKey } = contents;
   if (under.length === 0)
     throw new SubjectError(
       `bucket ${bucket} holds no object: there is nothing in it that anybody could read`,
@@ -165,6 +165,7 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
     keys: distinctKeys(keys.filter((key) => key !== undefined)),
     materials: under.map(({ material }) => material),
     under,
+    earlier,
     bucketKeys: [bucketKey],
   };
 }

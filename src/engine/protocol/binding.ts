@@ -2,6 +2,7 @@
  * A binding is the purpose of a token, and the associated data of its encryption. Encoded as u8 version, then each
  * field in this order as u8 length and UTF-8 bytes. See docs/formats/token.md.
  */
+import type { DomainState } from '../domain-state.ts';
 import { FrameError } from './codec.ts';
 
 export const tokenKinds = [
@@ -12,6 +13,9 @@ export const tokenKinds = [
   'store-credential',
 ] as const;
 export type TokenKind = (typeof tokenKinds)[number];
+
+/** The members of the domain state that are keys. Like token kinds, each needs an entry in custody/inventory.ts. */
+export type DomainSecret = Exclude<keyof DomainState, 'epoch' | 'isDev'>;
 
 export interface Binding {
   readonly kind: TokenKind;

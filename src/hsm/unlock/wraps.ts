@@ -10,7 +10,7 @@ import {
   randomBytes,
 } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../core/gcm.ts';
-import { derive, kdfLabel } from '../../core/kdf.ts';
+import { derive, type KdfLabel, kdfLabel } from '../../core/kdf.ts';
 
 export const wrapKinds = ['unlock-code', 'host-secret'] as const;
 export interface Wrap {
@@ -28,7 +28,9 @@ const hostLabel = kdfLabel('lockholm/hsm-host/1', 0);
 
 /** Derives an X25519 key from the 16 bytes of an unlock code. They are random, so no password hash is needed. */
 export function unlockKeyOf(code: Buffer): KeyObject {
-  const scalar = Buffer.from(hkdfSync('sha256', code, NOTHING, 'lockholm/hsm-unlock-code/1', X25519_SIZE));
+  const scalar = Buffer.from(
+    hkdfSync('sha256', code, NOTHING, 'lockholm/hsm-unlock-code/1' satisfies KdfLabel, X25519_SIZE),
+  );
   const der = Buffer.concat([PKCS8_PREFIX, scalar]);
   const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
   scalar.fill(0);
@@ -93,7 +95,7 @@ export function openFromHost(hostSecret: KeyObject, sealed: Uint8Array): Buffer 
 /** RFC 5869. Both public keys are included, so that a wrap is valid for one unlock key only. */
 function wrapKey(shared: Buffer, ephemeral: Uint8Array, unlockKey: Uint8Array): KeyObject {
   const salt = Buffer.concat([ephemeral, unlockKey]);
-  const raw = Buffer.from(hkdfSync('sha256', shared, salt, 'lockholm/hsm-unlock/1', 32));
+  const raw = Buffer.from(hkdfSync('sha256', shared, salt, 'lockholm/hsm-unlock/1' satisfies KdfLabel, 32));
   shared.fill(0);
   const key = createSecretKey(raw);
   raw.fill(0);

@@ -56,6 +56,7 @@ export interface Deletion {
 export const backupTable = defineTable<BackupRecord>({
   name: 'backup',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

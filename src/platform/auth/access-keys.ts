@@ -33,6 +33,7 @@ export interface AccessKey {
 export const accessKeyTable = defineTable<AccessKey>({
   name: 'access-key',
   sinceSchema: 1,
+  secret: 'access-key-secret',
   backup: 'sync',
   // The credentials file has a root access key of the first account.
   onReset: { keeps: ({ value }) => value.type === 'Root' && value.account === FIRST_ACCOUNT },

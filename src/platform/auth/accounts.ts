@@ -25,6 +25,7 @@ export interface Account {
 export const accountTable = defineTable<Account>({
   name: 'account',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   // The credentials file has a root access key of the first account.
   onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },

@@ -30,6 +30,7 @@ export interface JobRecord extends JobRequest {
 export const jobTable = defineTable<JobRecord>({
   name: 'job',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'async',
   onReset: 'keep',
   token: 'none',

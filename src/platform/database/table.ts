@@ -4,7 +4,7 @@
  */
 
 import type { MaybePromise } from '../../core/maybe-promise.ts';
-import type { Binding } from '../../engine/protocol/binding.ts';
+import type { Binding, TokenKind } from '../../engine/protocol/binding.ts';
 import type { IdRange, TableName } from './contract.ts';
 import type { Rows, RowsChange, Stored } from './rows-contract.ts';
 
@@ -34,11 +34,16 @@ export interface Index<Row> extends Table<Row> {
   deleteWith(owner: RowsChange, ...ids: readonly string[]): RowsChange;
 }
 
+/** The kinds of secret that a row can have, always encrypted. */
+export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key';
+
 /** No member is optional, so that a table cannot be left out of backups, resets or rotations by accident. */
 export interface TableDefinition<Row> {
   readonly name: TableName;
   /** The first schema version that has the table. A Lockholm that knows only older ones refuses the database. */
   readonly sinceSchema: number;
+  /** The entry of custody/inventory.ts for the secret in each row. An encrypted value has a `data-key`. */
+  readonly secret: RowSecret | 'none';
   /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
   readonly backup: 'sync' | 'async' | 'never';
   /** What the reset of a `--dev` server does with the rows. */
@@ -88,7 +93,15 @@ export const defineIndex = <Row extends object>(definition: TableDefinition<Row>
 
 /** Returns a table for code that does not interpret its rows. It has the properties of the server's own records. */
 export const untypedTable = (name: TableName): Table<object> =>
-  defineTable({ name, sinceSchema: 1, backup: 'sync', onReset: 'keep', token: 'none', files: 'none' });
+  defineTable({
+    name,
+    sinceSchema: 1,
+    secret: 'none',
+    backup: 'sync',
+    onReset: 'keep',
+    token: 'none',
+    files: 'none',
+  });
 
 /** Single records of the server, each with an id and a row type of its own. */
 export const settingTable = untypedTable('setting');

@@ -59,6 +59,7 @@ function custodyReporter(
     declarationsEntries: () => unsealed.declarations.all,
     backups: () => knownBackups(rows, data),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
+    sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
     erasurePending: () => erasurePending(rows, clock.now()),
     isBucketKeyOpen,

@@ -7,6 +7,7 @@ import { createBackup } from '../../operator/operations/create-backup.ts';
 import { deleteBackup } from '../../operator/operations/delete-backup.ts';
 import { describeBackup } from '../../operator/operations/describe-backup.ts';
 import { describeDomain } from '../../operator/operations/describe-domain.ts';
+import { eraseStorage } from '../../operator/operations/erase-storage.ts';
 import { listBackups } from '../../operator/operations/list-backups.ts';
 import { promoteServer } from '../../operator/operations/promote-server.ts';
 import { pruneBackup } from '../../operator/operations/prune-backup.ts';
@@ -205,6 +206,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     promoteServer(backups),
     resumeAccount(backups),
 
+    eraseStorage(rows, services.erase, () => events.clock.now()),
     reloadSettings(() => live.reload()),
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
     ...custodyOperations(bound, server),

@@ -148,7 +148,7 @@ export async function startServices(
   else await goLive();
   removals.resolve(backup.mayRemove);
   const backups = { ...backup, goLive };
-  return { host, pipeline, budget, kms, cloudHsm, s3, backups, guard, runner, erasureProblem };
+  return { host, pipeline, budget, kms, cloudHsm, s3, backups, guard, runner, erase, erasureProblem };
 }
 
 export type Services = Awaited<ReturnType<typeof startServices>>;

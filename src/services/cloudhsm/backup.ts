@@ -48,6 +48,7 @@ export interface BackupRecord extends AccountRegion {
 export const hsmBackupTable = defineTable<BackupRecord>({
   name: 'hsm-backup',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

@@ -91,6 +91,7 @@ export interface ClusterRecord extends AccountRegion {
 export const clusterTable = defineTable<ClusterRecord>({
   name: 'hsm-cluster',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',
@@ -102,6 +103,7 @@ export type StoredCluster = Stored<ClusterRecord>;
 export const hsmsByAddress = defineIndex<{ readonly hsmId: string }>({
   name: 'hsm-address',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

@@ -14,6 +14,7 @@ import { resourceNotFound } from './errors.ts';
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

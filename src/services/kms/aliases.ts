@@ -21,6 +21,7 @@ export interface AliasRecord {
 export const aliasTable = defineTable<AliasRecord>({
   name: 'alias',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',
@@ -40,6 +41,7 @@ type NamedAlias = Pick<AliasRecord, 'name'>;
 export const aliasesByKey = defineIndex<NamedAlias>({
   name: 'alias-by-key',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

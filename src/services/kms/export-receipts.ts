@@ -32,6 +32,7 @@ export interface ExportReceipt {
 export const exportReceiptTable = defineTable<ExportReceipt>({
   name: 'export-receipt',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

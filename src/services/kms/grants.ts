@@ -45,6 +45,7 @@ export interface GrantRecord {
 export const grantTable = defineTable<GrantRecord>({
   name: 'grant',
   sinceSchema: 4,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',
@@ -60,6 +61,7 @@ interface GranteeRecord {
 export const granteeTable = defineTable<GranteeRecord>({
   name: 'grant-by-grantee',
   sinceSchema: 4,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',
@@ -82,6 +84,7 @@ const granteeRowId = (key: KeyRecord, grantee: string): string => keyPrefix(key,
 export const grantsByRetirer = defineIndex<Record<string, never>>({
   name: 'grant-by-retirer',
   sinceSchema: 4,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

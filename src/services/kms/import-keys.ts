@@ -31,6 +31,7 @@ export interface ImportKeyRow extends Wrapping {
 export const importKeyTable = defineTable<ImportKeyRow>({
   name: 'import-key',
   sinceSchema: 1,
+  secret: 'import-key',
   backup: 'never',
   onReset: 'clear',
   token: {

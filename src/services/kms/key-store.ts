@@ -65,6 +65,7 @@ export interface KeyStoreRecord extends AccountRegion {
 export const keyStoreTable = defineTable<KeyStoreRecord>({
   name: 'key-store',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',
@@ -101,6 +102,7 @@ export interface CredentialRow {
 export const credentialTable = defineTable<CredentialRow>({
   name: 'store-credential',
   sinceSchema: 1,
+  secret: 'store-credential',
   backup: 'sync',
   onReset: 'keep',
   token: {

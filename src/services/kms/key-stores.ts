@@ -14,6 +14,7 @@ import { type KeyStoreRecord, keyStoreRowId, keyStoreTable, type StoredKeyStore 
 export const storeLimitTable = defineTable<Record<string, never>>({
   name: 'key-store-limit',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'keep',
   token: 'none',

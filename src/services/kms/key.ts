@@ -118,6 +118,7 @@ export type KeyRecord = KeyFacts & KeyKind;
 export const keyTable = defineTable<KeyRecord>({
   name: 'key',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

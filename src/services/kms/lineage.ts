@@ -79,6 +79,7 @@ export interface LineageRecord {
 export const lineageTable = defineTable<LineageRecord>({
   name: 'lineage',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

@@ -24,6 +24,7 @@ export interface MaterialRow {
 export const materialTable = defineTable<MaterialRow>({
   name: 'material',
   sinceSchema: 1,
+  secret: 'key-material',
   backup: 'sync',
   onReset: 'clear',
   token: {

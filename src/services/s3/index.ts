@@ -56,6 +56,13 @@ export const s3Service = defineService({
 
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
+export {
+  type EarlierKey,
+  earlierKeysOf,
+  materialOf,
+  UNKNOWN_MATERIAL,
+  worstOf,
+} from './model/earlier-keys.ts';
 export { isBucketName, isKey, objectArn } from './model/names.ts';
 export {
   bucketsByAccount,

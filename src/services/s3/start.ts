@@ -132,6 +132,7 @@ export async function startS3(platform: Platform) {
     reclaimer,
     limits: new StorageLimits(rows),
     disk: new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall)),
+    clock,
     trustedTime,
     scheme,
   };

@@ -20,6 +20,7 @@ interface NameRecord {
 export const nameTable = defineTable<NameRecord>({
   name: 'iam-name',
   sinceSchema: 3,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

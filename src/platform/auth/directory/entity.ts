@@ -105,6 +105,7 @@ export const entityTable = <Kind extends EntityKind>(_kind: Kind): Table<Entitie
 export const iamTable = defineTable<object>({
   name: 'iam',
   sinceSchema: 3,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

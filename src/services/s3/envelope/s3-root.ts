@@ -21,6 +21,7 @@ export interface S3Root {
 export const s3RootTable = defineTable<S3Root>({
   name: 's3-root',
   sinceSchema: 1,
+  secret: 's3-root',
   backup: 'sync',
   // Data keys that are encrypted under a root may still be in memory.
   onReset: 'keep',

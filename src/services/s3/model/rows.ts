@@ -10,6 +10,7 @@ import type { PackLocation } from '../envelope/pack-location.ts';
 import type { Ownership } from './buckets/acl.ts';
 import type { CorsRule } from './buckets/cors.ts';
 import type { PublicAccessBlock } from './buckets/public-access.ts';
+import type { EarlierKey } from './earlier-keys.ts';
 import type { Lifecycle } from './lifecycle/lifecycle.ts';
 import type { BucketLock, ObjectLock } from './lock.ts';
 import type { Tags } from './tags.ts';
@@ -56,6 +57,7 @@ export interface BucketRow {
 export const bucketTable = defineTable<BucketRow>({
   name: 'bucket',
   sinceSchema: 1,
+  secret: 'bucket-key',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',
@@ -76,6 +78,8 @@ export interface ObjectRow {
   readonly size: number;
   readonly modified: number;
   readonly wrap: Wrap;
+  /** Absent, and unknown, in rows of earlier releases. */
+  readonly earlier?: readonly EarlierKey[];
   readonly head: string;
   /** Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its binding. */
   readonly headId?: string;
@@ -94,6 +98,7 @@ export interface ObjectRow {
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
   sinceSchema: 1,
+  secret: 'data-key',
   backup: 'async',
   onReset: 'clear',
   token: 'none',
@@ -107,6 +112,7 @@ export type StoredObject = Stored<ObjectRow>;
 export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
   name: 'bucket-by-account',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

@@ -1,6 +1,7 @@
 /** The call, the target and the dependencies that an S3 operation receives. */
 
 import type { Call } from '../../../core/call.ts';
+import type { Clock } from '../../../core/clock.ts';
 import type { ServiceError } from '../../../core/errors.ts';
 import type { LruCache } from '../../../core/lru-cache.ts';
 import type { Authorizer } from '../../../platform/auth/authorizer.ts';
@@ -42,6 +43,7 @@ export interface S3 {
   readonly limits: StorageLimits;
   /** Present in the copy that one call receives. */
   readonly objectReads?: ObjectReads;
+  readonly clock: Pick<Clock, 'now'>;
   readonly disk: DiskReserve;
   /**
    * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be

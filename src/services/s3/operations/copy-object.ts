@@ -16,6 +16,7 @@ import {
 } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
 import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../model/lock.ts';
+import { objectRowId } from '../model/rows.ts';
 import type { S3Target } from '../model/s3.ts';
 import { etagOf, writeObject } from '../model/storage/write.ts';
 import type { ObjectWithHead } from '../model/stored-object.ts';
@@ -27,6 +28,7 @@ import {
   type CopySource,
   copySource,
   copySourceHeaders,
+  keysOfSource,
   openSource,
   sourceVersionReply,
 } from './shared/copy-source.ts';
@@ -159,7 +161,9 @@ export const copyObject = operation<Input>('CopyObject', {
         ...(asked.context && { context: asked.context }),
         ...(tags && { tags }),
       };
-      const row = await putRow({ written, head, conditions, existed, lock }, target, call, s3);
+      const earlier = keysOfSource(input.source, source.row.value, target, call.time);
+      const self = source.row.id === objectRowId(target.name, target.key) ? source.row.value : undefined;
+      const row = await putRow({ written, self, earlier, head, conditions, existed, lock }, target, call, s3);
       const sum = written.manifest.checksum;
       return {
         headers: [...(await replyFor(row.wrap)), ...putVersionReply(row)],

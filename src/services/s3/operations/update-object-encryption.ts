@@ -3,6 +3,7 @@ import { assertDefined, parseKmsArn } from '../../../core/ids.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied, invalidRequest } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
+import { inheritKeys } from '../model/earlier-keys.ts';
 import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
 import type { S3 } from '../model/s3.ts';
@@ -56,7 +57,12 @@ export const updateObjectEncryption = operation<Input>('UpdateObjectEncryption',
         const { generation, parts } = object.value;
         const { context } = described.head;
         const to = { kmsKey: keyArn, bucketKey, context, generation: parts?.upload ?? generation };
-        return { ...object.value, wrap: await wrapUnderKms(objectKey, to, bucket, key, call, s3) };
+        const wrap = await wrapUnderKms(objectKey, to, bucket, key, call, s3);
+        return {
+          ...object.value,
+          wrap,
+          earlier: inheritKeys('rewrap', object.value, bucket, s3.clock.now()),
+        };
       } finally {
         objectKey.erase();
       }

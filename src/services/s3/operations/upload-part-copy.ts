@@ -12,6 +12,7 @@ import {
   type CopySource,
   copySource,
   copySourceHeaders,
+  keysOfSource,
   openSource,
   sourceVersionReply,
 } from './shared/copy-source.ts';
@@ -72,7 +73,8 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
           ...sourceVersionReply(target.from, source.row.value),
         ];
         target.early?.offer([...headers, ...customerKeyReply(call)]);
-        const part = { upload, number, payload, checks: {} };
+        const earlier = keysOfSource(from, source.row.value, target, call.time);
+        const part = { upload, earlier, number, payload, checks: {} };
         const { etag, checksum } = await putPart(part, objectKey, target, call, s3);
         const LastModified = xmlTime(call.time);
         const { ChecksumType: _, ...sum } = checksum ? checksumXml(checksum) : {};

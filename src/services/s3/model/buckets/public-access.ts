@@ -62,6 +62,7 @@ export interface AccountBlock {
 export const accountBlockTable = defineTable<AccountBlock>({
   name: 'public-access-block',
   sinceSchema: 1,
+  secret: 'none',
   backup: 'sync',
   onReset: 'clear',
   token: 'none',

@@ -23,7 +23,7 @@ import {
   uploadTable,
 } from './uploads.ts';
 
-export interface PartToPut {
+export interface PartToPut extends Pick<PartRow, 'earlier'> {
   readonly upload: StoredUpload;
   readonly number: number;
   readonly payload: Body;
@@ -32,7 +32,7 @@ export interface PartToPut {
 
 /** Resolves with the ETag and checksum for the response once the part is durable. The caller erases `objectKey`. */
 export async function putPart(
-  { upload, number, payload, checks }: PartToPut,
+  { upload, number, payload, checks, earlier }: PartToPut,
   objectKey: ObjectKey,
   { name, key, bucket }: S3Target,
   call: S3Call,
@@ -56,6 +56,7 @@ export async function putPart(
     ? await ownHeadKey(assertDefined(bucket, 'bucket'), key, upload, s3)
     : objectKey;
   const value: PartRow = {
+    ...(earlier && { earlier }),
     generation,
     head: sealPartHead(headKey, binding, withChecksum(kept)),
     modified: call.time,

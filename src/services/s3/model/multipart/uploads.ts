@@ -11,6 +11,7 @@ import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
+import type { EarlierKey } from '../earlier-keys.ts';
 import type { ObjectLock } from '../lock.ts';
 import { bindingOf, contentFile, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
@@ -39,6 +40,7 @@ export interface UploadRow {
 export const uploadTable = defineTable<UploadRow>({
   name: 'upload',
   sinceSchema: 5,
+  secret: 'data-key',
   backup: 'async',
   onReset: 'clear',
   token: 'none',
@@ -47,6 +49,8 @@ export const uploadTable = defineTable<UploadRow>({
 export type StoredUpload = Stored<UploadRow>;
 
 export interface PartRow {
+  /** Present if the part was copied from an object. */
+  readonly earlier?: readonly EarlierKey[];
   readonly generation: string;
   readonly size: number;
   readonly modified: number;
@@ -57,6 +61,7 @@ export interface PartRow {
 export const partTable = defineTable<PartRow>({
   name: 'upload-part',
   sinceSchema: 5,
+  secret: 'none',
   backup: 'async',
   onReset: 'clear',
   token: 'none',

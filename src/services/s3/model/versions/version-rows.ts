@@ -22,6 +22,7 @@ export type VersionRow = ObjectRow | MarkerRow;
 export const versionTable = defineTable<VersionRow>({
   name: 'object-version',
   sinceSchema: 6,
+  secret: 'data-key',
   backup: 'async',
   onReset: 'clear',
   token: 'none',

@@ -1,12 +1,15 @@
 /** The source object of CopyObject and UploadPartCopy, and the conditions on it. */
+
 import type { HttpHead } from '../../../../core/http-head.ts';
+import { assertDefined } from '../../../../core/ids.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import { accessDenied, invalidArgument, notImplemented, preconditionFailed } from '../../errors.ts';
 import { notModified } from '../../model/conditions.ts';
 import { sourceCustomerKeyHeaders } from '../../model/customer-key.ts';
+import { type EarlierKey, inheritKeys } from '../../model/earlier-keys.ts';
 import { decodePath, isBucketName, isKey } from '../../model/names.ts';
 import type { ObjectRow, StoredBucket } from '../../model/rows.ts';
-import type { S3, S3Call, SupportedHeaders } from '../../model/s3.ts';
+import type { S3, S3Call, S3Target, SupportedHeaders } from '../../model/s3.ts';
 import type { Body } from '../../model/storage/write.ts';
 import { type ObjectWithHead, openObject, useObject } from '../../model/stored-object.ts';
 import { versionIdOf } from '../../model/versions/version-rows.ts';
@@ -98,3 +101,14 @@ export const bodyOf = (content: Content, range: Range): Body => ({
 /** Returns the header with the source's version id, if its bucket is versioned. */
 export const sourceVersionReply = (from: StoredBucket | undefined, row: ObjectRow): readonly string[] =>
   from?.value.versioning === undefined ? [] : [`${COPY_SOURCE}-version-id`, versionIdOf(row)];
+
+/** Returns the earlier keys that a copy inherits from the row of its source. */
+export function keysOfSource(
+  { bucket, key }: CopySource,
+  row: ObjectRow,
+  target: S3Target,
+  time: number,
+): readonly EarlierKey[] {
+  const how = bucket === target.name && key === target.key ? 'overwrite' : 'copy';
+  return inheritKeys(how, row, assertDefined(target.from, 'source bucket'), time);
+}

@@ -1,0 +1,15 @@
+import type { Command } from 'commander';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+
+export function registerErase(storage: Command): void {
+  const command = storage
+    .command('erase')
+    .description('erase the keys of deleted and replaced objects from the database; writes wait meanwhile');
+  addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
+    await callOperator(data, 'EraseStorage', {});
+    if (json) printJson({});
+    else print('The keys of deleted and replaced objects are erased. Earlier backups still have them.');
+  });
+}
