@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import * as x509 from '@peculiar/asn1-x509';
@@ -14,6 +15,8 @@ import { toCloudTrail } from '../../src/platform/audit/cloudtrail.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import type { Settings } from '../../src/server/settings/settings.ts';
+import { openTls } from '../../src/server/tls/tls.ts';
 import { Validity } from '../../src/server/tls/validity.ts';
 import { collect, NODE, temporaryFolder } from '../audit/sample.ts';
 
@@ -123,4 +126,21 @@ test('a short-lived certificate is reported only when its renewal is overdue', (
     [isReported(-4, 2), isReported(-5, 1), isReported(-300, 15), isReported(-300, 13)],
     [false, true, false, true],
   );
+});
+
+test('a certificate is not loaded with an empty key file, or with a key of another algorithm', async (t) => {
+  const folder = await temporaryFolder(t);
+  const settings = { tlsCert: `${folder}/cert`, tlsKey: `${folder}/key` };
+  writeFileSync(settings.tlsCert, certificate({}));
+  const outcomes = [];
+  for (const key of [privateKey, undefined, generateKeyPairSync('ed25519').privateKey]) {
+    writeFileSync(settings.tlsKey, key?.export({ type: 'pkcs8', format: 'pem' }) ?? '');
+    outcomes.push(
+      await openTls(settings as Settings, log).then(
+        () => 'loaded',
+        ({ name }: Error) => name,
+      ),
+    );
+  }
+  assert.deepEqual(outcomes, ['loaded', 'TlsError', 'TlsError']);
 });

@@ -1,4 +1,5 @@
 /** The TLS certificate of the API, and its renewal while the server runs. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { DAY_MS } from '../../core/clock.ts';
@@ -71,6 +72,9 @@ async function fromFiles(certPath: string, keyPath: string, log: Log): Promise<T
       const certificate = { cert: cert ?? '', key: key ?? '' };
       // Throws if one of them is not PEM, or the key belongs to another certificate.
       createSecureContext(certificate);
+      // That check accepts an empty key, and one of another algorithm. Both occur midway through a renewal.
+      if (!key || !new X509Certificate(certificate.cert).checkPrivateKey(createPrivateKey(key)))
+        throw new Error('the key file does not contain the key of the certificate');
       return withValidity(certificate);
     } catch (error) {
       const { message } = error as Error;
