@@ -219,13 +219,13 @@ export class HsmStateMachine {
   }
 
   /** Erases all keys, here and in the files. `why` goes into the audit log. */
-  zeroize(why: string): void {
+  zeroize(why: string, { isTampered = false } = {}): void {
     const { store, audit } = this.#lifecycle.requireParts();
     audit.note('ZEROIZE', { details: { why } });
     if (this.state === 'active' && this.#lifecycle.open !== undefined)
       this.exports.keep(this.#lifecycle.open);
     this.#lifecycle.forgetKeys();
-    store.zeroize();
+    store.zeroize(isTampered);
     this.#lifecycle.close('zeroized', `erased ${why}`);
   }
 
@@ -263,7 +263,8 @@ export class HsmStateMachine {
       if (start.mark.records === 0) this.#bootstrap(start, store);
       else this.#tampered('the superblock');
     } else if (facts.zeroized) {
-      this.#lifecycle.close('zeroized', 'erased at an earlier time');
+      const why = facts.tamperAnswer === 0 ? '' : `, because a file ${tamperPhrases.altered}`;
+      this.#lifecycle.close('zeroized', `erased at an earlier time${why}`);
     } else if (facts.hsmId !== start.hsmId || facts.clusterId !== start.clusterId) {
       this.#halt(`${tamperPhrases.replaced} ${facts.hsmId} of cluster ${facts.clusterId}. ${HOW_TO_RECOVER}`);
     } else {
@@ -376,7 +377,7 @@ export class HsmStateMachine {
     const hasReplica = this.hasReplica || peers.live.length > 0;
     const { answer, zeroize } = tamperAnswerFor(store, hasReplica);
     audit.note('TAMPERED', { details: { what, answer, heldElsewhere: hasReplica } });
-    if (zeroize) this.zeroize(`because ${what} ${tamperPhrases.altered}`);
+    if (zeroize) this.zeroize(`because ${what} ${tamperPhrases.altered}`, { isTampered: true });
     else this.#halt(`${what} ${tamperPhrases.altered}. ${HOW_TO_RECOVER}`);
     return new HsmError('tampered', `${what} was altered`);
   }

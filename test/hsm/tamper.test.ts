@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { cpSync, readFileSync, renameSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
+import { tamperingIn } from '../../src/hsm/protocol/tampering.ts';
 import { refusal, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
 import { seeded } from '../support/random.ts';
@@ -95,7 +96,7 @@ test('a running HSM detects a changed byte at the next use, and forgets all keys
   }
 });
 
-test('no change is acknowledged after the log was altered', async () => {
+test('no change is acknowledged after the log was altered, and a restart keeps the reason for erasing', async () => {
   const { cluster, hsm } = await withKeys(1);
   const other = await cluster.join(hsm, 'hsm-second23456', { mode: 'unattended' });
   const alice = await cluster.login(other);
@@ -106,6 +107,9 @@ test('no change is acknowledged after the log was altered', async () => {
   assert.equal(await refusal(alice.call('generateKey', made)), 'members-down');
   await cluster.reaches(hsm, 'zeroized');
   assert.equal((await other.describe()).keys, 2);
+  await hsm.stop();
+  await hsm.start();
+  assert.equal(tamperingIn((await hsm.describe()).reason), 'altered');
 });
 
 test('rewriting a file with the same bytes is accepted, and replacing the file is not', async () => {

@@ -176,8 +176,8 @@ export class Store {
     return refs;
   }
 
-  /** Erases the log and both slots, then writes a superblock that marks the HSM as zeroized. */
-  zeroize(): void {
+  /** Erases the log and both slots, then writes a superblock that marks the HSM as zeroized, and why. */
+  zeroize(isTampered: boolean): void {
     const { clusterId = '', hsmId = '' } = this.#block ?? {};
     this.close();
     for (const file of this.files) file.erase();
@@ -189,7 +189,8 @@ export class Store {
       clusterCertificate: '',
       trustAnchor: '',
     };
-    const facts = { clusterId, hsmId, mode: 0, tamperAnswer: 0, zeroized: true, wraps: [], ...rest };
+    const tamperAnswer = Number(isTampered);
+    const facts = { clusterId, hsmId, mode: 0, tamperAnswer, zeroized: true, wraps: [], ...rest };
     const block = { ...facts, version: SUPERBLOCK_VERSION, generation: 1, log: gone, audit: this.#audit() };
     for (const slot of this.#slots) this.#block = slot.write(block, undefined);
   }

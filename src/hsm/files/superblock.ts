@@ -22,6 +22,7 @@ const superblock = struct({
   clusterId: text,
   hsmId: text,
   mode: u8,
+  /** Indexes tamperAnswers. Once the HSM is zeroized: 1 if that was its answer to tampering, otherwise 0. */
   tamperAnswer: u8,
   zeroized: flag,
   /** Private key of the certificate that a locked HSM uses, encrypted under the host secret. */

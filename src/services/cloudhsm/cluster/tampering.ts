@@ -2,7 +2,7 @@ import { type Tampering, tamperingIn } from '../../../hsm/protocol/tampering.ts'
 import type { HostClient } from '../../../hsm-host/client.ts';
 import type { HsmRecord } from '../cluster.ts';
 
-/** An HSM forgets the reason when it restarts, so its row keeps it until the HSM has verified its files again. */
+/** A halted HSM forgets the reason when it restarts, so its row keeps it until the HSM has verified its files. */
 export function tamperingOf({ id, tampering }: HsmRecord, host: HostClient): Tampering | null {
   const state = host.state(id);
   if (state === 'active' || state === 'initialized' || state === 'uninitialized') return null;
