@@ -129,3 +129,51 @@ test('policy decide agrees with the server where policies do not decide', async 
     assert.deepEqual([action, status === 200, decision === 'allowed'], [action, isAllowed, isAllowed]);
   }
 });
+
+test('policy decide agrees with the server on what roots, sessions and federated users cannot call', async () => {
+  const Policy = policyOf(ALL);
+  const RoleArn = `${IAM}:role/app`;
+  const assume = { RoleArn, RoleSessionName: 'app' };
+  succeeded(await putInline({}));
+  succeeded(await trust.put({}));
+  succeeded(await call('iam:PutRolePolicy', { RoleName, PolicyName: 'p', PolicyDocument: Policy }));
+  for (const session of [
+    succeeded(await call('sts:AssumeRole', assume, { credentials })),
+    succeeded(await call('sts:GetFederationToken', { Name: 'app', Policy }, { credentials })),
+    undefined,
+  ])
+    for (const [action, resource, input] of [
+      ['sts:GetCallerIdentity', '*', {}],
+      ['sts:GetSessionToken', '*', {}],
+      ['sts:GetFederationToken', '*', { Name: 'app' }],
+      ['sts:AssumeRole', RoleArn, assume],
+      ['iam:ListUsers', '*', {}],
+      ['s3:ListAllMyBuckets', '*', undefined],
+    ] as const) {
+      const options = session === undefined ? {} : { credentials: credentialsIn(session) };
+      const principal = session === undefined ? `${IAM}:root` : element(session, 'Arn');
+      const { status } = await (input ? call(action, input, options) : s3('GET', '/', options));
+      const { decision } = decideCase({
+        request: { principal, action, resource },
+        policies: {
+          identity: [{ Statement: ALL }],
+          session: [{ Statement: ALL }],
+          ...(resource === RoleArn && { resource: { Statement: TRUST } }),
+        },
+      });
+      assert.equal(decision === 'allowed', status === 200, `${principal} ${action}`);
+    }
+});
+
+test('a returned policy can be put again, even if it needs escapes', async () => {
+  const Condition = { StringNotEquals: { 'aws:PrincipalTag/city': 'CITY' } };
+  for (const [{ get }, action, member, input, statement] of [
+    [key, 'kms:PutKeyPolicy', 'Policy', { KeyId }, { ...ALL, ...TRUST }],
+    [trust, 'iam:UpdateAssumeRolePolicy', 'PolicyDocument', { RoleName }, TRUST],
+  ] as const) {
+    const put = async (text: string) => succeeded(await call(action, { ...input, [member]: text }));
+    await put(policyOf({ ...statement, Condition }).replace('CITY', '\\u6771\\u4eac'));
+    await put(await get());
+    assert.match(JSON.stringify(JSON.parse(await get())), /東京/);
+  }
+});

@@ -22,6 +22,7 @@ import {
 } from '../../platform/auth/directory/entity.ts';
 import { loadPolicy } from '../../platform/auth/directory/policy-reference.ts';
 import { toPrincipalArns } from '../../platform/auth/directory/principal-ids.ts';
+import { escapeWideCharacters } from '../../platform/auth/policy/normalise.ts';
 import type { Iam } from './iam.ts';
 
 /** Percent-encodes as in RFC 3986, including the five reserved characters that `encodeURIComponent` skips. */
@@ -61,7 +62,9 @@ export async function showRole(directory: Directory, role: Role): Promise<ShownR
     RoleId: role.id,
     Arn: entityArn('role', role),
     CreateDate: role.created,
-    AssumeRolePolicyDocument: encodeDocument(await toPrincipalArns(directory, role.trust)),
+    AssumeRolePolicyDocument: encodeDocument(
+      escapeWideCharacters(await toPrincipalArns(directory, role.trust)),
+    ),
     Description: role.description === '' ? undefined : role.description,
     MaxSessionDuration: role.maxSession,
     PermissionsBoundary: await showBoundary(directory, role.boundary),

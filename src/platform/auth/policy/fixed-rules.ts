@@ -35,6 +35,12 @@ const rules: readonly FixedRule[] = [
     reason: 'GetSessionToken needs no permission.',
   },
   {
+    action: /^sts:assumerole$/,
+    caller: /:[0-9]{12}:(?:root$|federated-user\/)/,
+    isAllowed: false,
+    reason: 'Roots and federated users cannot assume roles.',
+  },
+  {
     action: /^iam:/,
     caller: /:federated-user\//,
     isAllowed: false,

@@ -33,3 +33,7 @@ function mapValues(value: unknown, map: (text: string) => string): unknown {
   const values = [value].flat().map((each) => (typeof each === 'object' ? each : map(String(each))));
   return values.length === 1 ? values[0] : values;
 }
+
+/** Escapes the characters above U+00FF in a policy's JSON, because KMS and IAM accept them only in that form. */
+export const escapeWideCharacters = (json: string): string =>
+  json.replaceAll(/[\u0100-\uffff]/g, (each) => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`);

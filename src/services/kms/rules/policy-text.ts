@@ -1,10 +1,12 @@
+import { escapeWideCharacters } from '../../../platform/auth/policy/normalise.ts';
+
 /**
  * Formats a key policy for GetKeyPolicy, regardless of its original layout: statements as a list, two spaces per level,
  * lists on one line, ` : ` after names. Recorded from AWS.
  */
 export function policyText(policy: string): string {
   const { Statement: statements, ...rest } = JSON.parse(policy);
-  return layOut({ ...rest, Statement: Array.isArray(statements) ? statements : [statements] }, '');
+  return escapeWideCharacters(layOut({ ...rest, Statement: [statements].flat() }, ''));
 }
 
 function layOut(value: unknown, indent: string): string {
