@@ -339,7 +339,6 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](decisions/signature-version-2.md)).
 - Storage classes that need no restore are stored and returned as labels. All objects are stored in the same way.
 - \`public-read\` is accepted, and not stored, for an object that the bucket policy already makes public.
-- The \`Initiator\` of a multipart upload is always the bucket's account.
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them
   (\`BucketOwnerPreferred\`, \`ObjectWriter\`), other ACLs are refused, and so are uploads that the bucket's account would
   not own. Use bucket policies instead.

@@ -4,6 +4,7 @@ import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
 import { readCredentials } from '../clients/environment.ts';
+import { anyCaller, credentialsIn, element, policyOf } from '../support/any-service.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { expectPut, expectRefusal, type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -39,6 +40,29 @@ test('a plus in a query is signed as the space that the operation reads', async 
   assert.match(await (await fetch(url.replace('%20', '+'))).text(), /<Key>my table</);
   const plus = await presign('GET', '/bucket?prefix=my%2Btable');
   assert.deepEqual([(await fetch(plus)).status, (await fetch(plus.replace('%2B', '+'))).status], [200, 403]);
+});
+
+test('a signed header keeps its meaning if it is split into two lines at a comma', async () => {
+  await expectPut(s3, '/bucket/report', 'secret');
+  await expectPut(s3, '/bucket/report%2Cpublic', 'public');
+  await s3('PUT', '/bucket/split', {
+    headers: { 'x-amz-copy-source': '/bucket/report,public' },
+    alter: ({ headers }) => Object.assign(headers, { 'x-amz-copy-source': ['/bucket/report', 'public'] }),
+  });
+  assert.equal(await textOf('/bucket/split'), 'public');
+});
+
+test('the initiator of an upload is its ARN, or the account for a root', async () => {
+  const Policy = policyOf({ Effect: 'Allow', Action: 's3:*', Resource: '*' });
+  const { text } = await anyCaller(server)('sts:GetFederationToken', { Name: 'app', Policy });
+  for (const [key, options, id] of [
+    ['by-root', {}, '000000000000'],
+    ['by-app', { credentials: credentialsIn(text) }, element(text, 'Arn')],
+  ] as const) {
+    const upload = element((await s3('POST', `/bucket/${key}?uploads`, options)).text, 'UploadId');
+    for (const path of [`/bucket/${key}?uploadId=${upload}`, `/bucket?uploads&prefix=${key}`])
+      assert.equal(element(await textOf(path), 'Initiator'), `<ID>${id}</ID>`);
+  }
 });
 
 test('aws4fetch does not sign Content-Type, and Vault signs for / but posts to //', async () => {

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { temporaryFolder } from '../audit/sample.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { type AnyCredentials, credentialsIn, query } from '../clients/query.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
-import { expectPut, type S3Call, s3Caller } from './s3-raw.ts';
+import { expectPut, type S3Call, s3Caller, send } from './s3-raw.ts';
 
 let server: TestServer;
 let s3: S3Call;
@@ -96,9 +97,56 @@ test('unsigned parameters cannot select or change an operation', async () => {
 });
 
 test('a signed parameter cannot be hidden in the value of another', async () => {
-  const url = presign(`${KEY}?response-content-type=a&versionId=null`);
+  const url = presign(`${KEY}?response-content-language=a&response-content-type=b`);
   assert.equal(await outcome(url), 200);
-  assert.equal(await outcome(url.replace('&versionId', '%26versionId')), 'InvalidRequest');
+  assert.equal(await outcome(url.replace('&response', '%26response')), 'InvalidRequest');
+});
+
+test('a file name that a program signs cannot select another version', async () => {
+  const fileName = 'a&versionId=null';
+  const url = presign(`${KEY}?response-content-disposition=${fileName}`);
+  assert.equal(await outcome(url), 'InvalidRequest');
+  assert.equal(await outcome(presign(`${KEY}?versionId=null`)), 200);
+});
+
+test('a content type that a program signs cannot select another object and expiry', async () => {
+  const contentType = `\n${FAR}\n${KEY}?uploads=`;
+  const intended = '\n1\n/bucket/avatar?uploads';
+  const parameters = new URLSearchParams({
+    uploads: intended,
+    AWSAccessKeyId: root.accessKeyId,
+    Expires: FAR,
+    Signature: sign(`POST\n\n${contentType}${intended}`, root),
+  });
+  assert.equal(await outcome(`${KEY}?${parameters}`, { method: 'POST' }), 'InvalidRequest');
+});
+
+test('the signature of a URL cannot sign a form, even if the key is an encoded policy', async () => {
+  const conditions = [{ bucket: 'bucket' }, { key: 'posted' }];
+  const key = btoa(JSON.stringify({ expiration: '2099-01-01T00:00:00Z', conditions }));
+  for (const method of ['GET', 'HEAD', 'PUT', 'POST', 'DELETE']) {
+    // FormData would rewrite other line breaks. Base64 decoding skips both kinds.
+    const policy = [method, '', '', FAR, `/bucket/${key}`].join('\r\n');
+    assert.equal(await post({ policy, signature: sign(policy, root) }), 'InvalidPolicyDocument');
+  }
+});
+
+test('a second line cannot be added to a signed header, or to Host', async () => {
+  const { hostname, port, host } = new URL(server.endpoint);
+  const path = presign('/bucket/b', { method: 'PUT', headers: { 'x-amz-meta-a': 'b' } });
+  const lines = ['host', host, 'content-length', '0', 'x-amz-meta-a', 'b'];
+  const putWith = (...more: string[]) =>
+    send({ hostname, port, method: 'PUT', path, headers: [...lines, ...more] }, '');
+  assert.equal((await putWith()).status, 200);
+  assert.equal((await putWith('host', 'other')).code, MISMATCH);
+  assert.equal((await putWith('x-amz-meta-a', 'c')).code, MISMATCH);
+});
+
+test('malformed credentials are errors of the client', async () => {
+  for (const text of ['\0', '\u{10ffff}', 'A'.repeat(15_000)]) {
+    assert.deepEqual(await useBoth({ ...root, accessKeyId: text }), twice('InvalidAccessKeyId'));
+    assert.equal(await post({ signature: text }), MISMATCH);
+  }
 });
 
 test('objects under KMS keys need version 4', async () => {
@@ -170,3 +218,25 @@ test('--s3-old-signatures off refuses URLs and forms', async (t) => {
     twice('InvalidRequest'),
   );
 });
+
+test('--dev accepts any signature, but not an expired URL or a request from a web site', async (t) => {
+  const dev = await startServer({ args: ['--dev'] });
+  t.after(() => dev.stop());
+  const by = { accessKeyId: 'test', secretAccessKey: 'any' };
+  await s3Caller(dev)('PUT', '/bucket', { credentials: by });
+  const url = presign('/bucket/posted', { by });
+  assert.deepEqual([await post({}, by, dev), await outcome(url, {}, dev)], [204, 200]);
+  assert.equal(await outcome(url.replace(FAR, '1'), {}, dev), 'AccessDenied');
+  assert.equal(await outcome(url, { headers: { origin: 'https://example.com' } }, dev), 'AccessDenied');
+});
+
+for (const args of [[], ['--dev']])
+  test(['a bucket in a Region that is no longer served is refused', ...args].join(' with '), async (t) => {
+    const data = await temporaryFolder(t);
+    const first = await startServer({ data, args });
+    const by = readCredentials(first.credentialsFile);
+    await s3Caller(first)('PUT', '/bucket', { region: 'eu-west-1' }).finally(() => first.stop());
+    const second = await startServer({ data, args: [...args, '--regions', 'us-east-1'] });
+    const outcomes = Promise.all([outcome(presign(KEY, { by }), {}, second), post({}, by, second)]);
+    assert.deepEqual(await outcomes.finally(() => second.stop()), twice('AuthorizationHeaderMalformed'));
+  });

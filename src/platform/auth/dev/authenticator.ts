@@ -6,7 +6,7 @@
 import type { Caller, Signature } from '../../../core/call.ts';
 import type { Clock } from '../../../core/clock.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
-import { type AccountId, FIRST_ACCOUNT, parseAccountId, rootArn } from '../../../core/ids.ts';
+import { type AccountId, FIRST_ACCOUNT, parseAccountId, type Region, rootArn } from '../../../core/ids.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { accessKeyTable, callerOf } from '../access-keys.ts';
 import type {
@@ -89,8 +89,9 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     return { caller: await this.#callerOf(credential.accessKeyId, form.token), region, signature };
   }
 
-  async authenticateV2(head: HttpHead, { accessKeyId, token }: SignedV2): Promise<Caller> {
+  async authenticateV2(head: HttpHead, { accessKeyId, token }: SignedV2, region: Region): Promise<Caller> {
     refuseCrossSiteRequest(head, this.#parts.domain);
+    if (this.#parts.regions?.has(region) === false) throw new UnservedRegion(region);
     return this.#callerOf(accessKeyId, token);
   }
 

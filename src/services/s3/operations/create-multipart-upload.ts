@@ -76,11 +76,13 @@ export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
     const { objectKey, wrap } = createObjectKey(how, key, id, bucket, call, s3);
     const head = { etag: '', ...kept, ...(context && { context }) };
     const bucketKey = await bucketKeyOf(bucket, s3);
+    const { type, account, arn } = call.caller;
     const value: UploadRow = {
       ...(checksum && { checksum }),
       created: call.time,
       ...((await getObject(s3.rows, name, key)) && { existed: true }),
       head: bucketKey.sealHead(bindingOf(name, key, id), head).toString('base64'),
+      ...(type !== 'Anonymous' && { initiator: type === 'Root' ? account : arn }),
       ...(lock && { lock }),
       wrap: await wrap.finally(() => objectKey.erase()),
     };

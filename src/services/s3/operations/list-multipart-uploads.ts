@@ -52,7 +52,7 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
       Upload.push({
         Key: encode(key),
         UploadId: id,
-        Initiator: owner,
+        Initiator: { ID: row.value.initiator ?? owner.ID },
         Owner: owner,
         StorageClass: storageClassOf(await uploadHead(stored, key, row, s3)),
         Initiated: xmlTime(created),

@@ -79,7 +79,7 @@ export const listParts = operation<Input>('ListParts', {
                 ...sum,
               };
             }),
-            Initiator: owner,
+            Initiator: { ID: upload.value.initiator ?? owner.ID },
             Owner: owner,
             StorageClass: storageClassOf(await uploadHead(bucket, key, upload, s3)),
             ...(checksum && checksumKindXml(checksum)),

@@ -49,7 +49,6 @@ export function parsePresignedV2(
   // These are the headers as the operation reads them, including those from the query.
   const { head } = createRequest(sent, target, {});
   const names = head.names.filter((name) => name.startsWith('x-amz-')).sort();
-  if (names.some((name) => head.repeats(name))) throw needsVersion4('repeated headers');
   const lines = [
     head.method,
     head.get('content-md5') ?? '',
@@ -74,14 +73,17 @@ function checkCovered(
   const isUnsigned = (each = '') => query.has(each) && each !== '' && !signedParameters.includes(each);
   if (on !== 'object' || [marker?.[0], requires, ...read].some(isUnsigned))
     throw needsVersion4(`this ${name} request`);
+  // Programs often sign untrusted file names, and one that ends in `&versionId=...` has the same signature.
+  if (query.has('versionId') && overrideParameters.some((each) => query.has(each)))
+    throw needsVersion4('versionId together with response-... parameters');
 }
 
 function signedQuery({ query }: RequestTarget): string {
   const pairs = signedParameters.flatMap((name) => {
     const value = query.get(name);
     if (value === undefined) return [];
-    // Values are signed unescaped, so the holder of a URL could hide one parameter in the value of another.
-    if (signedParameters.some((other) => value.includes(`&${other}`)))
+    // Values are signed unescaped, so the holder of a URL could hide another parameter in one, or whole signed lines.
+    if (value.includes('\n') || signedParameters.some((other) => value.includes(`&${other}`)))
       throw needsVersion4(`this value of ${name}`);
     return value === '' ? name : `${name}=${value}`;
   });

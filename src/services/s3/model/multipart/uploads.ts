@@ -28,6 +28,8 @@ export interface UploadRow {
   readonly created: number;
   /** Set if an object with this key existed when the upload began. */
   readonly existed?: true;
+  /** The ARN of the caller that began the upload, or the account of a root. Absent if anonymous, and in rows of 0.2. */
+  readonly initiator?: string;
   readonly wrap: Wrap;
   readonly head: string;
   /** The checksum algorithm and type for the parts and the object, if the client specified them. */

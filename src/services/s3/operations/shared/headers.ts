@@ -72,14 +72,13 @@ const withoutChunked = (encoding: string): string =>
     : encoding;
 const CHUNKED = /\baws-chunked\b/i;
 
-/** Repeated headers are joined with commas, as in HTTP. */
 function metadataOf(head: HttpHead): Record<string, string> {
   const metadata: Record<string, string> = {};
   let size = 0;
   for (const [i, name] of head.names.entries()) {
     if (!name.startsWith(META)) continue;
     const [own, value] = [name.slice(META.length), decodeWords(head.values[i] ?? '')];
-    metadata[own] = Object.hasOwn(metadata, own) ? `${metadata[own]},${value}` : value;
+    metadata[own] = value;
     size += own.length + value.length;
   }
   if (size > METADATA_BYTES) throw metadataTooLarge();

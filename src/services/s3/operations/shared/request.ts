@@ -68,11 +68,22 @@ export const createRequest = (
   { body = Buffer.alloc(0), payload }: { readonly body?: Buffer; readonly payload?: Payload },
 ): S3Request => ({
   ...named,
-  head: withQueryHeaders(head, named.query),
+  head: withQueryHeaders(joinRepeatedHeaders(head), named.query),
   key: decodeKey(named.encodedKey),
   body,
   payload,
 });
+
+/**
+ * Joins the lines of each header with commas, as signatures do. If operations read only the first line, the holder of a
+ * signed request could cut a value at a comma.
+ */
+function joinRepeatedHeaders(head: HttpHead): HttpHead {
+  const names = new Set(head.names);
+  if (names.size === head.names.length) return head;
+  const lines = [...names].flatMap((name) => [name, head.all(name).join(',')]);
+  return new HttpHead(head.method, `${head.path}?${head.query}`, lines, head.sourceIp, head.tlsVersion);
+}
 
 /** These parameters are ignored: SDKs presign URLs with the checksum of an empty body, whatever is uploaded later. */
 const EMPTY_BODY_CHECKSUM = /^x-amz-(?:checksum-(?!(?:mode|algorithm|type)$)|sdk-checksum-algorithm$)/;
