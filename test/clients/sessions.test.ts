@@ -45,6 +45,38 @@ test('a presigned URL cannot drop parts of its session token by writing them as 
   assert.match(await identify(session.sessionToken?.replace(group, wide)), /InvalidClientTokenId/);
 });
 
+test('a session cannot become a root by keeping only chosen characters of its token', async () => {
+  const { sessionToken: ofRoot = '' } = credentialsIn(await query(server, root, 'sts', 'GetSessionToken'));
+  const { type, account, source, issued, expires, key } = JSON.parse(
+    Buffer.from(ofRoot.slice(5), 'base64url').toString(),
+  );
+  const accessKeyId = 'ASIA0000000000000000';
+  const claims = JSON.stringify({ accessKeyId, type, account, source, issued, expires, key });
+  const wanted = [...Buffer.from(claims).toString('base64url')];
+  // At any offset, the base64 of three equal bytes contains the digit for their low six bits.
+  const bytesFor = (digit: string) => String.fromCharCode(0x40 | atob(`AAA${digit}`).charCodeAt(2)).repeat(3);
+  const Condition = { StringEquals: { 'aws:userid': wanted.map(bytesFor).join('') } };
+  const Policy = JSON.stringify({ Statement: { Effect: 'Deny', Action: '*', Resource: '*', Condition } });
+  const session = credentialsIn(
+    await query(server, root, 'sts', 'GetFederationToken', { Name: 'app', Policy }),
+  );
+  const sessionToken = (session.sessionToken ?? '').replaceAll(/(?<=.{5})./g, (each) =>
+    each === wanted[0] ? (wanted.shift() ?? '') : String.fromCharCode(0x100 + each.charCodeAt(0)),
+  );
+  assert.deepEqual(wanted, []);
+  const client = new AwsClient({
+    ...session,
+    accessKeyId,
+    sessionToken,
+    service: 'sts',
+    region: 'us-east-1',
+  });
+  const response = await client.fetch(`${server.endpoint}/?Action=GetCallerIdentity`, {
+    aws: { signQuery: true },
+  });
+  assert.match(await response.text(), /InvalidClientTokenId/);
+});
+
 test('a cached session ends when its role is deleted, even if the name is used again', async () => {
   const { Arn: AWS } = await iam('CreateUser', { UserName: 'app' });
   const user = credentialsIn(await iam('CreateAccessKey', { UserName: 'app' }));

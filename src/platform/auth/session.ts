@@ -57,7 +57,7 @@ export const claimsBytes = (token: string): Uint8Array => Buffer.from(token, 'la
 export function decodeSession(token: string): SessionClaims | undefined {
   if (!token.startsWith(PREFIX) || token.length > MAX_TOKEN) return undefined;
   // URLs and forms can carry characters above U+00FF. Base64 decoding skips them, but `claimsBytes` keeps their low
-  // byte, so a client could delete claims without changing its secret.
+  // byte, so a client could rewrite its claims without changing its secret.
   if (/[^!-~]/.test(token)) return undefined;
   try {
     const claims: unknown = JSON.parse(Buffer.from(token.slice(PREFIX.length), 'base64url').toString());
