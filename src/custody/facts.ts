@@ -24,6 +24,10 @@ export const vocabulary = {
   /** A sudo rule lets the party run only the `lockholm` command as the server's user. */
   confined: { party: 'text' },
   net: { party: 'text', process: 'text' },
+  /** Every party can connect to the process. */
+  reachable: { process: 'text' },
+  /** It cannot be shown that the party is unable to read. `because` continues a sentence that begins with its name. */
+  unproven: { party: 'text', because: 'text' },
   keeper: { party: 'text', secret: 'text' },
   share: { party: 'text', secret: 'text' },
   quorum: { secret: 'text', k: 'count' },

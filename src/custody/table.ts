@@ -11,7 +11,7 @@ import { keptSecrets } from './former-parties.ts';
 import { goal, type Judged, judge, materialsOf, type Question, type Subject } from './judge.ts';
 import { type Clause, has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
-import { isDestroyedEverywhere } from './rules/unknown.ts';
+import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
 import { findNeededParties, type NeededParties } from './rules/verdict.ts';
 
 export interface Cell {
@@ -77,6 +77,9 @@ function verdictsFrom(
   return (actor, question) => {
     if (judged.materials.length === 0) return { answer: 'not known' };
     const needed = partiesNeededBy(judged, all, actor, question);
+    const needsHelp = needed.every(({ others }) => others.some((count) => count > 0));
+    if (question === 'U' && needsHelp && doubtAbout(judged.world, actor.parties))
+      return { answer: 'not known' };
     if (needed.length === 0 || (question === 'M' && gone))
       return {
         answer: keptSecrets(judged, actor, question).includes(OBJECT_KEY) ? 'not known' : 'nobody on record',

@@ -10,10 +10,10 @@ import {
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import type { ListedAccess } from '../../src/operator/operations/list-access.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
-import type { ListedKeyAccess } from '../../src/services/kms/operator/list-key-access.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -83,7 +83,7 @@ test('an operator lists who can use a key, and resets a policy that locks everyo
   const made = await kms.send(new CreateKeyCommand({ Policy: sealed, BypassPolicyLockoutSafetyCheck: true }));
   const KeyId = made.KeyMetadata?.Arn ?? '';
   const can = async (Action: string, Key = KeyId) =>
-    (await callOperator<ListedKeyAccess>(server.data, 'ListKeyAccess', { Action, Key })).Access.find(
+    (await callOperator<ListedAccess>(server.data, 'ListAccess', { Action, Subject: Key })).Access.find(
       ({ Principal }) => Principal === root,
     )?.Conditions;
   assert.deepEqual(await can('kms:DescribeKey'), []);

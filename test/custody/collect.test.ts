@@ -76,8 +76,8 @@ test('an external seal, a moved folder and a public listener each change the exp
   const plain = await cells(arn, { backups });
   const seal = { path: '/stick/seal', isThere: true, inDataFolder: false, onDataDisk: false };
   const apart = await cells(arn, { backups, machine: { seal } });
-  // It has a credential, and staff a way to the front.
-  assert.deepEqual(apart, plain.with(3, both(needs('seal keeper'))));
+  // It has a credential, and a proxy on the machine may lead to the front.
+  assert.deepEqual(apart, plain.with(3, { material: needs('seal keeper'), use: alone }));
   const sameDisk = await cells(arn, { backups, machine: { seal: { ...seal, onDataDisk: true } } });
   assert.deepEqual(sameDisk, plain);
   // A thief of the disk finds a credential, and makes calls.

@@ -54,6 +54,8 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     erasurePending: async () => false,
     isBucketKeyOpen: () => false,
     keyOutputs: async () => ({ ciphertexts: 0, dataKeys: new Map(), plaintexts: new Map() }),
+    receipts: async () => [],
+    checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,
     journal: { size: 0, read: async function* () {} },
     ...given.sources,

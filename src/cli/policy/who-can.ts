@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { ListedKeyAccess } from '../../services/kms/operator/list-key-access.ts';
+import type { ListedAccess } from '../../operator/operations/list-access.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -7,18 +7,22 @@ import { addServerOptions } from '../program.ts';
 export function registerWhoCan(policy: Command): void {
   const command = policy
     .command('who-can')
-    .description('list who could do something with a key, and the conditions that remain')
-    .argument('<action>', 'such as kms:Decrypt')
-    .argument('<key>', 'its ARN, id or alias');
+    .description('list who could do something with a key or bucket, or give themselves permission to')
+    .argument('<action>', 'such as kms:Decrypt or s3:GetObject')
+    .argument('<subject>', 'a key by ARN, id or alias; a bucket; or s3://BUCKET/KEY');
   addServerOptions(command).action(
-    async (Action: string, Key: string, { data, json }: { data: string; json?: boolean }) => {
-      const listed = await callOperator<ListedKeyAccess>(data, 'ListKeyAccess', { Action, Key });
+    async (Action: string, Subject: string, { data, json }: { data: string; json?: boolean }) => {
+      const listed = await callOperator<ListedAccess>(data, 'ListAccess', { Action, Subject });
       if (json) printJson(listed);
-      else if (listed.Access.length === 0) print(`No principal can perform ${Action} on ${listed.KeyArn}.`);
+      else if (listed.Access.length === 0) print(`No principal can perform ${Action} on ${listed.Arn}.`);
       else
         printTable(
-          ['PRINCIPAL', 'CONDITIONS'],
-          listed.Access.map(({ Principal, Conditions }) => [Principal, Conditions.join('; ') || 'none']),
+          ['PRINCIPAL', 'HOW', 'CONDITIONS'],
+          listed.Access.map(({ Principal, Through, Conditions }) => [
+            Principal,
+            Through.join(', then ') || 'directly',
+            Conditions.join('; ') || 'none',
+          ]),
         );
     },
   );

@@ -1,10 +1,12 @@
 /** One question, answered in four short sentences: can they read it, why, who would notice, what would stop it. */
+import type { AccessPath } from '../collect/access-path.ts';
 import type { Facts } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import { detectionSentences } from '../report/headline.ts';
 import { capitalize, partyWords } from '../report/party-names.ts';
 import { type Ability, abilities, type ReadAccess } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
+import { explainByPath, limitsOfNo } from './by-path.ts';
 import { findActors } from './find-actors.ts';
 import { reasonSentence } from './reason.ts';
 import { readAccessOfActor, remedySentence } from './remedies.ts';
@@ -15,6 +17,8 @@ export interface Answer {
   readonly ability: Ability;
   readonly answer: string;
   readonly because: string;
+  /** The calls by which the actor would read it, if its own credentials are enough. */
+  readonly path?: AccessPath;
   readonly noticed: string;
   readonly stops: string;
   /** The assumptions behind the answer. */
@@ -25,7 +29,13 @@ export interface Answer {
  * Answers for the most capable actor that `who` names. `what` is the subject's display name. Throws SubjectError if no
  * actor matches.
  */
-export function ask(facts: Facts, subject: Subject, who: string, what: string): Answer {
+export function ask(
+  facts: Facts,
+  subject: Subject,
+  who: string,
+  what: string,
+  paths: readonly AccessPath[] = [],
+): Answer {
   const asked = findActors(facts, subject, who);
   const { judged } = asked;
   const able = asked.actors
@@ -42,7 +52,10 @@ export function ask(facts: Facts, subject: Subject, who: string, what: string): 
   return {
     actor: actor.id,
     ability: access.ability,
-    answer: answerOf(partyWords(actor.id), access, what),
+    answer:
+      actor.kind === 'authority' && access.ability === 'no'
+        ? `No, not by an order of its own: ${partyWords(actor.id)} cannot read ${what}.`
+        : answerOf(partyWords(actor.id), access, what),
     because: unsure ?? reasonSentence(judged, actor, access),
     noticed:
       detectionSentences(access)[0] ??
@@ -50,7 +63,8 @@ export function ask(facts: Facts, subject: Subject, who: string, what: string): 
     stops: canNow
       ? remedySentence(asked.facts, subject, actor)
       : safeguardSentence(access, unsure !== undefined),
-    notes: asked.notes,
+    notes: [...asked.notes, ...(access.ability === 'no' ? limitsOfNo(actor) : [])],
+    ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
   };
 }
 

@@ -7,11 +7,13 @@
 import { nearest } from '../../core/did-you-mean.ts';
 import { type Actor, actorsOf, UNDECLARED_LAW } from '../actors.ts';
 import { assumed, withBasis } from '../basis.ts';
+import { ANYBODY } from '../collect/names.ts';
 import { type Facts, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import { type Judged, judge, type Subject } from '../judge.ts';
 import { SubjectError } from '../report/found-subject.ts';
 import { actorWords, capitalize, joinWords, partyNames } from '../report/party-names.ts';
 import { declaredLaws, partiesUnderLaw } from '../rules/authority.ts';
+import { areSeparate } from './jurisdictions.ts';
 
 export interface FoundActors {
   readonly facts: Facts;
@@ -35,13 +37,34 @@ export function findActors(facts: Facts, subject: Subject, who: string): FoundAc
   const law = found.length === 0 ? lawIn(name) : undefined;
   if (law !== undefined) return { facts, judged, ...authority(judged, all, law) };
   const supposed = supposition(found.length === 0 ? kinds : found.map(({ kind }) => kind), found, facts);
-  if (supposed === undefined && found.length === 0) throw unknownActor(who, all);
+  if (supposed === undefined && found.length === 0) {
+    if (name === ANYBODY) return { facts, judged, actors: [outsider(ANYBODY)], notes: [] };
+    if (kinds.includes('host-provider')) return { facts, judged, ...declaredProviders(judged, all) };
+    throw unknownActor(who, all);
+  }
   if (supposed === undefined) return { facts, judged, actors: found, notes: [] };
   const more = [...facts.facts, ...withBasis(assumed('the question'), ...supposed.facts)];
   const again = judge({ at: facts.at, facts: more }, subject);
   const ids = [...found.map(({ id }) => id), ...supposed.parties];
   const actors = actorsOf(again).filter(({ id }) => ids.includes(id));
   return { facts: { at: facts.at, facts: more }, judged: again, actors, notes: [supposed.note] };
+}
+
+/** An actor that has only what anybody has. */
+const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperators: false });
+
+/** Returns the providers of the machines. If those are the administrators themselves, there is no hosting company. */
+function declaredProviders(
+  { world, parties }: Judged,
+  all: readonly Actor[],
+): Omit<FoundActors, 'facts' | 'judged'> {
+  const others = world.each('provider').filter(({ party }) => parties.kind(party) !== 'root');
+  const actors = all.filter(({ id }) => others.some(({ party }) => party === id));
+  if (actors.length > 0) return { actors, notes: [] };
+  return {
+    actors: [outsider('host-provider')],
+    notes: ['The machine is declared to have no hosting company.'],
+  };
 }
 
 /** Normalises a name for comparison: ignores case, hyphens and a leading article. */
@@ -91,7 +114,7 @@ function authority(
   const known = declared.find((law) => normalizeName(law) === asked);
   const law = known ?? (asked.length <= 3 ? asked.toUpperCase() : capitalize(asked));
   const actor = authorityUnder(judged, law);
-  const isUnsure = known === undefined && declared.length > 0;
+  const isUnsure = known === undefined && !declared.every((other) => areSeparate(asked, other));
   const none = `Nobody is declared to be under ${law} law; the declared jurisdictions are ${joinWords(declared)}.`;
   return { actors: [actor], notes: counted, ...(isUnsure && { unsure: none }) };
 }

@@ -6,12 +6,15 @@ import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
 import { keptSecrets } from '../former-parties.ts';
 import type { Judged } from '../judge.ts';
-import { partyWords } from '../report/party-names.ts';
+import { capitalize, partyWords } from '../report/party-names.ts';
 import type { ReadAccess } from '../report/read-access.ts';
 import { ruleNumbers } from '../rules/clause.ts';
+import { doubtAbout } from '../rules/unknown.ts';
 
 /** Returns why the actor can or cannot read the data, based on the most informative step of the derivation. */
 export function reasonSentence(judged: Judged, actor: Actor, access: ReadAccess): string {
+  const doubt = access.ability === 'not known' ? doubtAbout(judged.world, actor.parties) : undefined;
+  if (doubt !== undefined) return `${capitalize(doubt.party)} ${doubt.because}.`;
   if (actor.kind === 'tenant') return 'The key is yours.';
   if (access.ability === 'no' && needsBackup(actor) && !hasBackup(judged))
     return 'No backup is on record; backups made by other means are not tracked.';

@@ -3,16 +3,15 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
-import { Directory } from '../../platform/auth/directory/directory.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
-import { type AccountsWithAccess, accountsWithAccess, Grants } from '../../services/kms/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import type { DeclaredSince } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';
 import type { Subject } from '../judge.ts';
+import type { AccessPath, Cuts } from './access-path.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
 import { type BucketKeyOf, bucketKeyFacts } from './bucket-keys.ts';
-import { bucketReaders } from './bucket-readers.ts';
+import { type AccountsWithAccess, Callers } from './callers.ts';
 import {
   arrivedIn,
   copiesOf,
@@ -35,8 +34,9 @@ import { isUsable, useFacts } from './key-use.ts';
 import { collectKnownNames } from './known-names.ts';
 import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
-import { ANYBODY, bucketName } from './names.ts';
+import { ANY_ACCOUNT } from './names.ts';
 import { People, peopleFacts } from './people.ts';
+import { Reach } from './reach.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 
@@ -54,6 +54,8 @@ export interface Question {
 
 export interface Collected {
   readonly facts: Facts;
+  /** How each party that can read the subject through the API would do so. */
+  readonly paths: readonly AccessPath[];
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
@@ -63,8 +65,7 @@ export interface Collected {
 }
 
 interface Common {
-  /** Whether policies bind the root users of accounts. */
-  readonly policiesBindRoot: boolean;
+  readonly callers: Callers;
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
@@ -80,10 +81,10 @@ interface Common {
   readonly silent: UnreachableClusters;
 }
 
-const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [] };
+const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [], paths: [] };
 const DEV_FOLDER =
   'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
-  'could read and change everything. The answers here do not count that.';
+  'could read and change everything. The answers count that only while it runs with --dev.';
 
 /** Collects the facts for one page of a report. Data that all subjects share is read once, by `open`. */
 export class Collector {
@@ -132,7 +133,13 @@ export class Collector {
       accessPeriods,
       history,
       silent,
-      policiesBindRoot: (await openEnforcement(rows)).isOn,
+      callers: new Callers({
+        sources,
+        people,
+        accountNames,
+        reach: await Reach.open(sources),
+        policiesBindRoot: (await openEnforcement(rows)).isOn,
+      }),
     };
     return new Collector(sources, { ...read, accountNames });
   }
@@ -152,7 +159,8 @@ export class Collector {
     return this.#common.warnings;
   }
 
-  async collect(question: Question): Promise<Collected> {
+  /** With `cuts`, it returns what would be true without those permits. */
+  async collect(question: Question, cuts: Cuts = []): Promise<Collected> {
     const {
       subject,
       keys: own,
@@ -181,9 +189,11 @@ export class Collector {
         exportsOfMaterial(hsmExports, material).find(({ arrivedIn }) => arrivedIn.length === 0),
     };
     const keyOutputs = await this.#keyOutputs(own);
-    const readers = await this.#readersOf(subject, bucketKeys);
+    const { callers } = this.#common;
     const access = new Map(
-      await Promise.all(keys.map(async (key) => [key.record, await this.#accessTo(key, readers)] as const)),
+      await Promise.all(
+        keys.map(async (key) => [key.record, await callers.accessTo(key, question, cuts)] as const),
+      ),
     );
     const others = new Set([...access.values()].flatMap((each) => each.others));
     const secrets = findSecrets({
@@ -219,14 +229,19 @@ export class Collector {
         : []),
       ...copyFacts(subject, materials, copies),
       ...dataKeyFacts(keyOutputs),
+      ...callers.keeperFacts([...accounts.map(({ id }) => id), ...others]),
+      ...(await callers.receivedFacts(question, keys)),
     ];
     const all = [
       ...facts,
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),
+      ...callers.untiedFacts(facts),
     ];
-    const found = { holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
+    const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
+    const paths = usable.flatMap(({ record }) => access.get(record)?.paths ?? []);
+    const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
     return { facts: { at: toIsoTime(now), facts: distinct(all) }, ...found };
   }
 
@@ -242,37 +257,15 @@ export class Collector {
     return isUsable(key, now, inHsms) ? useFacts(machine, people, key, access) : [];
   }
 
-  /** Finds the readers of buckets whose objects are under no KMS key. */
-  async #readersOf(subject: Subject, bucketKeys: readonly BucketKeyOf[]): Promise<readonly string[]> {
-    const { rows } = this.#sources;
-    const directory = new Directory(rows);
-    const readers = bucketKeys.map(({ bucket }) => {
-      const prefix = `${bucketName(bucket.id)}/`;
-      const isOne = 'object' in subject && subject.object.startsWith(prefix);
-      const object = isOne ? subject.object.slice(prefix.length) : undefined;
-      return bucketReaders(bucket, object, rows, directory);
-    });
-    return [...new Set((await Promise.all(readers)).flat())];
-  }
-
-  /** Returns the accounts that can use a key. An S3 root has no policy, so the buckets' readers count instead. */
-  async #accessTo({ record }: KeyHistory, readers: readonly string[]): Promise<AccountsWithAccess> {
-    if (record === undefined) return { own: true, others: readers };
-    const { rows } = this.#sources;
-    const access = await accountsWithAccess(record, {
-      grants: new Grants(rows),
-      directory: new Directory(rows),
-    });
-    return this.#common.policiesBindRoot ? access : { ...access, own: true };
-  }
-
   /** Describes another account. Its owner has a name only if a party with its id or name is declared. */
   #otherAccount(id: string): Account {
-    const { people, credentials, accountNames } = this.#common;
-    const names = [id, accountNames.get(id)];
-    const declared = people.each('party').find(({ party }) => names.includes(party));
-    const tenant = declared?.party ?? (id === ANYBODY ? id : id === '*' ? 'any account' : `account ${id}`);
-    return { id, tenant, credentials: credentials.filter(({ account }) => id === '*' || account === id) };
+    const { callers, credentials } = this.#common;
+    const tenant = callers.partyOf(id);
+    return {
+      id,
+      tenant,
+      credentials: credentials.filter(({ account }) => id === ANY_ACCOUNT || account === id),
+    };
   }
 
   #account(id: AccountId): Account {

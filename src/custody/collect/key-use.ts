@@ -4,10 +4,10 @@
  * is disabled or pending deletion counts as usable, because such a credential can re-enable it.
  */
 import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
-import type { AccountsWithAccess } from '../../services/kms/index.ts';
 import { isPermanent, isToBeDeleted, isUsableMaterial } from '../../services/kms/index.ts';
 import { enforced, withBasis } from '../basis.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind } from '../facts.ts';
+import type { AccountsWithAccess } from './callers.ts';
 import type { ClusterWithMaterial } from './hsm.ts';
 import { isPresent, type KeyHistory } from './key-history.ts';
 import { COMMAND, credentialName, FRONT, hsmName } from './names.ts';

@@ -20,6 +20,8 @@ export const COMMAND = 'command';
 export const credentialName = (account: string): string => `credential:${account}`;
 /** Used instead of an account id to mean all callers, including anonymous ones. */
 export const ANYBODY = 'anybody';
+/** Used instead of an account id to mean every account of the server. */
+export const ANY_ACCOUNT = '*';
 export const s3RootName = (account: string): string => `s3-root:${account}`;
 /** Keys that clients send with their requests for objects of a bucket. */
 export const customerKeysName = (bucket: string): string => `customer-keys:${bucket}`;

@@ -91,7 +91,10 @@ export function peopleFacts(people: People, machine: Machine, tenants: readonly 
     ...roots(people, machine),
     ...keepers(people),
     ...thieves(machine),
-    ...network(people, machine, tenants),
+    ...withBasis(assumed('a proxy or a tunnel may lead to it, whatever address it listens on'), {
+      fact: 'reachable',
+      process: FRONT,
+    }),
   ];
 }
 
@@ -170,19 +173,3 @@ const thieves = ({ host }: Machine): readonly Fact[] =>
     party('thief-of-running-machine', 'nobody'),
     { fact: 'root', party: 'thief-of-running-machine', host },
   );
-
-/**
- * The parties who can reach the front: those on its machine and clients. If it listens beyond its machine, also
- * thieves.
- */
-function network(
-  people: People,
-  { host, listensBeyondHost }: Machine,
-  tenants: readonly string[],
-): readonly Fact[] {
-  const near = [...people.of('staff'), ...people.of('service-account'), ...tenants];
-  const far = listensBeyondHost ? ['thief-of-disk', 'thief-of-backup'] : [];
-  return [...near, ...far].flatMap((name) =>
-    withBasis(enforced('the listener', host), { fact: 'net', party: name, process: FRONT }),
-  );
-}

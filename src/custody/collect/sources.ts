@@ -3,6 +3,7 @@
 import type { AccountId } from '../../core/ids.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
+import type { Receipt } from '../../platform/audit/views/receipts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Declared, DeclaredSince } from '../declarations.ts';
 import type { HsmFacts } from './hsm-facts.ts';
@@ -75,5 +76,8 @@ export interface Sources {
   /** Whether the front has cached a bucket key. `wrapped` is the wrapped key in base64. */
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
+  readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
+  /** Whether the server is running with `--dev`. */
+  readonly checksNoSignatures: () => boolean;
   readonly hsm: HsmFacts;
 }

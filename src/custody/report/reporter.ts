@@ -13,6 +13,7 @@ import { type Collected, Collector } from '../collect/collector.ts';
 import { declaredFacts } from '../collect/declared.ts';
 import { countObjects } from '../collect/objects.ts';
 import type { KnownBackup, Sources } from '../collect/sources.ts';
+import { type Permitted, whoCan } from '../collect/who-can.ts';
 import { allPrices, classicCosts } from '../cost/cost.ts';
 import { missingDeclarations } from '../declarations.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
@@ -210,9 +211,14 @@ export class Reporter {
   async ask(who: string, name: string): Promise<Answer & { readonly subject: string }> {
     const collector = await Collector.open(this.#parts);
     const found = await findSubject(this.#parts.rows, name);
-    const { facts } = await this.#collecting(collector)(found);
-    const answer = ask(facts, found.subject, who, shortName(found));
+    const { facts, paths } = await this.#collecting(collector)(found);
+    const answer = ask(facts, found.subject, who, shortName(found), paths);
     return { subject: found.name, ...answer, notes: [...collector.warnings, ...answer.notes] };
+  }
+
+  /** Lists who can perform an action on a key, bucket or object, or give itself permission to. */
+  whoCan(action: string, name: string): Promise<Permitted> {
+    return whoCan(this.#parts, action, name);
   }
 
   #missing({ history }: Collector): readonly Omitted[] {

@@ -1,13 +1,14 @@
 /** Rules 7 to 12: who has a secret. */
+import { ANYBODY } from '../collect/names.ts';
 import { CLEAR, type FactOf } from '../facts.ts';
 import { has, inside, joined, member, type Rule, reach, reads, ruleNumbers, type World } from './clause.ts';
 
-/** 7 has(C,X) :- keeper(P,X), P in C. */
+/** 7 has(C,X) :- keeper(P,X), P in C. Every coalition includes anybody (rule 25). */
 export const keeperHasSecret: Rule = (world) =>
   world.each('keeper').map((keeper) => ({
     rule: ruleNumbers.keeperHasSecret,
     head: has(keeper.secret),
-    body: [member(keeper.party)],
+    body: keeper.party === ANYBODY ? [] : [member(keeper.party)],
     facts: [keeper],
   }));
 

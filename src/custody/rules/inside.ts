@@ -48,8 +48,9 @@ export const accountControlsProcess: Rule = (world) =>
     }),
   );
 
-/** reach(C,Pr) :- net(P,Pr), P in C; or inside(C,Pr). */
+/** reach(C,Pr) :- net(P,Pr), P in C; or reachable(Pr); or inside(C,Pr). */
 export const networkReachesProcess: Rule = (world) => [
+  ...world.each('reachable').map((fact) => ({ rule: 0, head: reach(fact.process), body: [], facts: [fact] })),
   ...world
     .each('net')
     .map((net) => ({ rule: 0, head: reach(net.process), body: [member(net.party)], facts: [net] })),

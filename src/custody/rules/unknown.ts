@@ -1,4 +1,6 @@
 /** Rules 20 and 21: material that somebody unknown may hold, and material that nobody holds. */
+import { ANYBODY } from '../collect/names.ts';
+import type { FactOf } from '../facts.ts';
 import { has, member, type Rule, ruleNumbers, type World } from './clause.ts';
 
 /** The party that may hold material of unknown origin. */
@@ -24,3 +26,7 @@ export const unknownPartyHasMaterial: Rule = (world) =>
       body: [member(UNKNOWN_PARTY)],
       facts: [came],
     }));
+
+/** 26 unproven(P) makes U at best `not known` for every coalition with P. Returns the first such fact. */
+export const doubtAbout = (world: World, parties: readonly string[]): FactOf<'unproven'> | undefined =>
+  world.each('unproven').find(({ party }) => party === ANYBODY || parties.includes(party));

@@ -3,6 +3,7 @@
  * the domain state is loaded, so that rows can be checked, `begin` finishes the work of the last run. Only then may
  * events be appended.
  */
+
 import { systemClock } from '../../core/clock.ts';
 import type { Store } from '../database/contract.ts';
 import type { RowAuthenticator } from '../database/rows-contract.ts';
@@ -16,6 +17,7 @@ import type { AccessKeyUse } from './views/access-key-uses.ts';
 import { CounterSessions } from './views/counter-sessions.ts';
 import { type LastUsage, openJournalViews } from './views/journal-views.ts';
 import type { KeyOutputs } from './views/key-outputs.ts';
+import type { Receipt } from './views/receipts.ts';
 import { Refusals } from './views/refusals.ts';
 
 export interface AuditOptions extends JournalOptions {
@@ -44,6 +46,8 @@ export interface Audit {
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   /** The last request that an access key signed. */
   readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
+  /** Returns who was issued credentials, or who received plaintext of a key or bucket. */
+  readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
   readonly refusals: Refusals;
   /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
   readonly lastTimeFound: number;
@@ -81,6 +85,7 @@ export async function openAudit(options: AuditOptions): Promise<Audit> {
       lastUsage,
       keyOutputs: views.keyOutputs,
       accessKeyUse: views.accessKeyUse,
+      receipts: views.receipts,
       refusals: new Refusals(journal),
       lastTimeFound,
       missingEntries,

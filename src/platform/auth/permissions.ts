@@ -26,7 +26,7 @@ import { defaultDocument } from './directory/policy-reference.ts';
 import { type CompiledPolicy, compilePolicy } from './policy/compile.ts';
 import { compiledSize } from './policy/compiled-size.ts';
 import type { Policies } from './policy/decide.ts';
-import { type Attachment, parsePolicy } from './policy/document.ts';
+import { type Attachment, PolicyError, parsePolicy } from './policy/document.ts';
 
 export interface Permissions extends Pick<Policies, 'identity' | 'boundary' | 'session'> {
   /** The tags of the user or role, overridden by session tags, by lower-case key. */
@@ -216,3 +216,13 @@ export const compile = (
   name: string,
   attachment: Attachment = 'identity',
 ): CompiledPolicy => ({ ...compilePolicy(parsePolicy(document, attachment), name), text: document });
+
+/** Compiles the policy of a resource for analysis. A malformed one, which an early version may have stored, allows nothing. */
+export function compileStored(document: string, attachment: Attachment): CompiledPolicy {
+  try {
+    return compile(document, '', attachment);
+  } catch (error) {
+    if (!(error instanceof PolicyError)) throw error;
+    return { name: '', allow: [], deny: [] };
+  }
+}

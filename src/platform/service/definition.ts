@@ -2,6 +2,7 @@
  * What a service declares about itself. No member is optional, so an omission is a type error. A definition is static,
  * because the generators and the commands read it without a server. See "Adding a service" in CONTRIBUTING.md.
  */
+
 import type { FaultNames, Operation, Service } from '../../core/call.ts';
 import type { ServiceError } from '../../core/errors.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
@@ -13,6 +14,7 @@ import type { SigV4Policy } from '../auth/sigv4/verifier.ts';
 import type { JobHandler } from '../database/job-runner.ts';
 import type { Stored } from '../database/rows-contract.ts';
 import type { FileRef, Table } from '../database/table.ts';
+import type { Effects } from './effects.ts';
 import type { InitSection } from './init/section.ts';
 import type { OperationRow } from './operation.ts';
 import type { Platform } from './platform.ts';
@@ -37,6 +39,8 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly resources: readonly ResourceType<object>[];
   /** The other operations of the model fail as unsupported. */
   readonly operations: readonly OperationRow<Deps>[];
+  /** What each action gives its caller. The custody report counts an omitted action as control of the account. */
+  readonly effects: Effects;
   /** Required if a table has `files`. */
   readonly content: ServiceContent<Started> | 'none';
   /** Loads the service's sections of init files. Import them dynamically, because their schemas are slow to load. */

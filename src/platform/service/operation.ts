@@ -15,6 +15,8 @@ export interface OperationRow<Deps, Member extends string = string> {
   readonly accepts: readonly Member[] | 'all';
   /** The input members that the journal shows. A sensitive one stops the server from starting. */
   readonly audit: readonly Member[];
+  /** The actions that it needs, if they are not named after it. */
+  readonly actions?: readonly string[];
   bind(deps: Deps, action: string): Behaviour;
 }
 

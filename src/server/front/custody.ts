@@ -9,6 +9,7 @@ import { modes } from '../../hsm/protocol/values.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from '../../operator/custody-sources.ts';
 import { askCustody } from '../../operator/operations/ask-custody.ts';
 import { explainCustody } from '../../operator/operations/explain-custody.ts';
+import { listAccess } from '../../operator/operations/list-access.ts';
 import { reportCustody } from '../../operator/operations/report-custody.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
@@ -34,7 +35,7 @@ export interface CustodyParts {
 /** Returns the operator's custody operations, which share one reporter. */
 export function custodyOperations(...of: Parameters<typeof custodyReporter>): readonly Operation[] {
   const reporter = custodyReporter(...of);
-  return [reportCustody(reporter), explainCustody(reporter), askCustody(reporter)];
+  return [reportCustody(reporter), explainCustody(reporter), askCustody(reporter), listAccess(reporter)];
 }
 
 function custodyReporter(
@@ -64,6 +65,8 @@ function custodyReporter(
     erasurePending: () => erasurePending(rows, clock.now()),
     isBucketKeyOpen,
     keyOutputs: audit.keyOutputs,
+    receipts: audit.receipts,
+    checksNoSignatures: () => settings.dev,
     hsm: new Clusters({
       rows,
       now,

@@ -5,6 +5,7 @@ import { defineService } from '../../platform/service/definition.ts';
 import { hsmBackupTable } from './backup.ts';
 import { clusterTable, hsmsByAddress } from './cluster.ts';
 import { hsmLimitTable } from './clusters.ts';
+import { effects } from './effects.ts';
 import { notSupported } from './errors.ts';
 import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
@@ -29,6 +30,7 @@ export const cloudHsmService = defineService({
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
   // The file of a backup names no others, and a reset keeps it.
+  effects,
   content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
   jobs: (started) => cloudHsmJobs(started),

@@ -7,6 +7,7 @@ import { Directory } from '../../platform/auth/directory/directory.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { operations } from './behaviour.ts';
+import { effects } from './effects.ts';
 import type { Iam } from './iam.ts';
 
 export const iamService = defineService({
@@ -29,6 +30,7 @@ export const iamService = defineService({
   tables: [],
   resources: [],
   operations,
+  effects,
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),
@@ -39,5 +41,4 @@ export const iamService = defineService({
 
 export { globalTagKey } from './conditions.ts';
 export { providerArn } from './operations/oidc-providers.ts';
-export { policiesOf } from './operations/simulation.ts';
 export { requireValidSids, requireValidTags } from './rules.ts';

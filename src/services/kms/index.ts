@@ -3,6 +3,7 @@
 import * as model from '../../core/shapes/kms.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import { aliasesByKey, aliasTable } from './aliases.ts';
+import { effects } from './effects.ts';
 import { unsupported } from './errors.ts';
 import { exportReceiptTable } from './export-receipts.ts';
 import { granteeTable, grantsByRetirer, grantTable } from './grants.ts';
@@ -16,7 +17,6 @@ import { materialTable } from './materials.ts';
 import * as operations from './operations/index.ts';
 import { enforcePolicies } from './operator/enforce-policies.ts';
 import { findAliases } from './operator/find-aliases.ts';
-import { listKeyAccess } from './operator/list-key-access.ts';
 import { resetKeyPolicy } from './operator/reset-key-policy.ts';
 import { keyResource } from './resources.ts';
 import { kmsJobs, startKms } from './start.ts';
@@ -51,20 +51,15 @@ export const kmsService = defineService({
   ],
   resources: [keyResource],
   operations: Object.values(operations),
+  effects,
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),
-  operatorOperations: (kms) => [
-    enforcePolicies(kms),
-    resetKeyPolicy(kms),
-    listKeyAccess(kms),
-    findAliases(kms),
-  ],
+  operatorOperations: (kms) => [enforcePolicies(kms), resetKeyPolicy(kms), findAliases(kms)],
 });
 
 // What other folders may use.
 
-export { type AccountsWithAccess, accountsWithAccess } from './accounts-with-access.ts';
 export { aliasesByKey, aliasTable } from './aliases.ts';
 export type { BackendName } from './backend.ts';
 export {
@@ -78,7 +73,7 @@ export {
   recordExportReceipt,
   recordUnwrapped,
 } from './export-receipts.ts';
-export { Grants } from './grants.ts';
+export { type GrantRecord, Grants } from './grants.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {
   credentialTable,
@@ -98,6 +93,8 @@ export {
   sameMaterial,
 } from './lineage.ts';
 export { materialTable } from './materials.ts';
+export { findNamedKey } from './operator/find-key.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
+export { fixedKeyValues } from './rules/condition-values.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';

@@ -52,6 +52,7 @@ export const model: Model = {
 export const toOperationRow = (row: S3Operation): OperationRow<{ readonly s3: S3 }> => ({
   name: row.name,
   readOnly: row.readOnly,
+  actions: [row.action, row.versionAction ?? row.action],
   accepts: 'all',
   audit: [],
   bind: ({ s3 }) => behaviourOf(row, s3),

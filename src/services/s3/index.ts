@@ -4,6 +4,7 @@ import { HOME_REGION } from '../../core/ids.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import { model, toOperationRow } from './behaviour.ts';
+import { effects } from './effects.ts';
 import { s3RootTable } from './envelope/s3-root.ts';
 import { notImplemented } from './errors.ts';
 import { accountBlockTable } from './model/buckets/public-access.ts';
@@ -41,6 +42,7 @@ export const s3Service = defineService({
   ],
   resources: [bucketResource],
   operations: operationTable.map(toOperationRow),
+  effects,
   content,
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),
@@ -63,7 +65,7 @@ export {
   UNKNOWN_MATERIAL,
   worstOf,
 } from './model/earlier-keys.ts';
-export { isBucketName, isKey, objectArn } from './model/names.ts';
+export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export {
   bucketsByAccount,
   bucketTable,

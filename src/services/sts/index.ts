@@ -10,6 +10,7 @@ import { Directory } from '../../platform/auth/directory/directory.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Behaviour, OperationRow } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
+import { effects } from './effects.ts';
 import * as operations from './operations/index.ts';
 import type { Sts } from './sts.ts';
 import { unsignedOperations } from './unsigned-operations.ts';
@@ -29,6 +30,7 @@ export const stsService = defineService({
   tables: [],
   resources: [],
   operations: Object.values(operations).map(recordingSessions),
+  effects,
   content: 'none',
   init: 'none',
   jobs: () => ({}),

@@ -5,6 +5,7 @@ import * as model from '../../core/shapes/resourcegroupstaggingapi.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { distinctTagsCache } from './distinct-tags.ts';
+import { effects } from './effects.ts';
 import { invalidParameter } from './errors.ts';
 import * as operations from './operations/index.ts';
 import { resourceSources } from './sources.ts';
@@ -31,6 +32,7 @@ export const taggingService = defineService({
   tables: [],
   resources: [],
   operations: Object.values(operations),
+  effects,
   content: 'none',
   init: 'none',
   jobs: () => ({}),

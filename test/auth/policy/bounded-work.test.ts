@@ -5,13 +5,14 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { assertDefined } from '../../../src/core/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../../src/core/step-budget.ts';
+import { anonymousCallers } from '../../../src/platform/auth/caller-sets.ts';
+import { bounds } from '../../../src/platform/auth/policy/bounds.ts';
 import { callerByArn } from '../../../src/platform/auth/policy/caller.ts';
 import { compilePolicy } from '../../../src/platform/auth/policy/compile.ts';
 import { decide } from '../../../src/platform/auth/policy/decide.ts';
 import { readPolicy } from '../../../src/platform/auth/policy/document.ts';
 import { operatorNamed } from '../../../src/platform/auth/policy/operators.ts';
 import { variablesIn } from '../../../src/platform/auth/policy/pattern.ts';
-import { possibleAccess } from '../../../src/platform/auth/policy/possible-access.ts';
 
 const caller = assertDefined(callerByArn('arn:aws:iam::111122223333:user/alice'), 'caller');
 const subject = { resourceAccount: caller.principal.account, policyIsRequired: false };
@@ -32,8 +33,11 @@ test('a Deny that is too expensive to evaluate refuses the request', () => {
 
 test('an Allow that is too expensive to analyse counts as possible access', () => {
   const resource = readPolicy({ Statement: statement('Allow', slow) }, 'resource');
-  const access = possibleAccess({ ...asked, caller, subject }, { resource });
-  assert.match(String(access?.conditions), /too complex/);
+  const access = bounds({ ...asked, callers: anonymousCallers }, subject, {
+    resource: compilePolicy(resource, ''),
+  });
+  assert.equal(access.allowed, 'maybe');
+  assert.match(String(access.conditions), /too complex/);
 });
 
 test('the largest set of ordinary policies that a user can have fits the budget', () => {

@@ -3,6 +3,7 @@
  * that were handed out under it, and the open counters. Rows store the data up to a position, so that a start reads
  * only later entries. If the rows are lost, it reads the whole journal.
  */
+
 import { type Clock, systemClock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { Store } from '../../database/contract.ts';
@@ -13,6 +14,7 @@ import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { CountersView, parseOpenSessions } from './counters.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
 import { type KeyUsage, LastUsageView } from './last-usage.ts';
+import { type Receipt, ReceiptsView } from './receipts.ts';
 import { readViewRow, type ViewRowChange, writeViewRows } from './view-rows.ts';
 
 export interface JournalViewsParts {
@@ -73,6 +75,8 @@ export class JournalViews {
   readonly lastUsage: LastUsage;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
+  /** Returns who was issued credentials, or who received plaintext of a key or bucket. */
+  readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
   /** The last request that an access key signed. */
   readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
   /**
@@ -84,6 +88,7 @@ export class JournalViews {
   readonly #lastUsage: LastUsageView;
   readonly #keyOutputs: KeyOutputsView;
   readonly #accessKeys: AccessKeyUsesView;
+  readonly #receipts: ReceiptsView;
   #applied: number;
   /** The position of the rows; -1 until this process has written them. */
   #written = -1;
@@ -98,6 +103,8 @@ export class JournalViews {
     this.counters = new CountersView(node);
     this.#keyOutputs = new KeyOutputsView(node);
     this.#accessKeys = new AccessKeyUsesView(node);
+    this.#receipts = new ReceiptsView(node);
+    this.receipts = (topic) => this.#receipts.get(parts.store, topic);
     this.accessKeyUse = (accessKeyId) => this.#accessKeys.get(parts.store, accessKeyId);
     this.keyOutputs = (keyArn) => this.#keyOutputs.get(parts.store, keyArn);
     this.lastUsage = {
@@ -114,12 +121,24 @@ export class JournalViews {
     const { journal, store } = this.#parts;
     for (const session of parseOpenSessions(row)) this.counters.begin(session);
     await this.counters.load(store);
+    await this.#readEarlierReceipts(row.hasReceipts === true ? this.#applied : 0);
     if (this.#applied < journal.size) await this.#keyOutputs.load(store);
     while (this.#applied < journal.size) {
       for await (const entry of journal.read(this.#applied)) this.#apply(entry);
     }
     this.#keyOutputs.loaded();
     this.#unsubscribe = journal.subscribe((entry) => this.#apply(entry));
+  }
+
+  /** Rows from earlier versions have no receipts, so those are read from what is left of the journal. */
+  async #readEarlierReceipts(from: number): Promise<void> {
+    const { journal } = this.#parts;
+    if (from < journal.first) this.#receipts.recordGap(await firstTime(this.#parts));
+    if (from === this.#applied) return;
+    for await (const entry of journal.read(journal.first)) {
+      const facts = entryFacts(entry);
+      if (!isOwnerCopy(facts)) this.#receipts.apply(entry, facts);
+    }
   }
 
   /** Writes the rows. Never rejects. */
@@ -143,10 +162,16 @@ export class JournalViews {
       this.#lastUsage.apply(facts);
       this.#accessKeys.apply(facts);
       this.#keyOutputs.apply(entry, facts);
+      this.#receipts.apply(entry, facts);
       this.counters.apply(facts);
     }
     this.#applied = entry.index + 1;
-    const keys = Math.max(this.#lastUsage.size, this.#keyOutputs.size, this.#accessKeys.size);
+    const keys = Math.max(
+      this.#lastUsage.size,
+      this.#keyOutputs.size,
+      this.#accessKeys.size,
+      this.#receipts.size,
+    );
     const due = this.#applied - this.#written >= WRITE_ENTRIES || keys >= WRITE_KEYS;
     if (due && this.#writing === undefined) void this.write();
   }
@@ -158,23 +183,26 @@ export class JournalViews {
     if (index === this.#written) return;
     const position: ViewRowChange = [
       positionId(node),
-      { index, since: this.lastUsage.trackingStart, open: this.counters.toJson() },
+      { index, since: this.lastUsage.trackingStart, open: this.counters.toJson(), hasReceipts: true },
     ];
     const usage = [...this.#lastUsage.beginFlush(), ...this.#accessKeys.beginFlush()];
     const flushing = this.#keyOutputs.beginFlush(store);
     try {
       const keyOutputs = await flushing;
       const counters = await this.counters.beginFlush(store);
-      await writeViewRows(store, [...usage, ...keyOutputs, ...counters, position]);
+      const receipts = await this.#receipts.beginFlush(store);
+      await writeViewRows(store, [...usage, ...receipts, ...keyOutputs, ...counters, position]);
       this.#lastUsage.commitFlush();
       this.#accessKeys.commitFlush();
       this.#keyOutputs.commitFlush();
+      this.#receipts.commitFlush();
       this.counters.commitFlush();
       this.#written = index;
     } catch (error) {
       this.#lastUsage.abortFlush();
       this.#accessKeys.abortFlush();
       this.#keyOutputs.abortFlush();
+      this.#receipts.abortFlush();
       this.counters.abortFlush();
       report(new Error(`the journal views could not be stored: ${String(error)}`, { cause: error }));
     }

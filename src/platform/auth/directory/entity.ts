@@ -117,7 +117,7 @@ export const managedPolicyTable = entityTable('policy');
 export const userOrRoleTable = iamTable.as<User | Role>();
 
 /** IAM user guide, "Unique identifiers". */
-const idPrefixes: Readonly<Record<EntityKind, string>> = {
+export const idPrefixes: Readonly<Record<EntityKind, string>> = {
   user: 'AIDA',
   group: 'AGPA',
   role: 'AROA',

@@ -36,6 +36,10 @@ export interface CompiledStatement {
   readonly id: string;
   /** The zero-based position in the policy. */
   readonly position: number;
+  readonly source: Statement;
+  /** Whether the version of its policy has variables. */
+  readonly variables: boolean;
+  readonly coversAction: (action: string, budget: StepBudget) => boolean;
   /** Whether action, resource and conditions match. */
   readonly covers: (request: AccessRequest) => boolean;
   /** The conditions that do not hold. Undefined if action or resource does not match. */
@@ -85,6 +89,9 @@ function compileStatement(
   const conditions = statement.conditions.map((each) => compileCondition(each, effect, variables));
   return {
     id,
+    source: statement,
+    variables,
+    coversAction,
     principal: principal && compilePrincipals(principal, effect),
     covers: (request) => {
       if (!coversAction(request.action, request.budget) || !coversResource(request)) return false;
@@ -112,7 +119,7 @@ export function compileActions({ not, values }: Values): (action: string, budget
  * A pattern with an unresolved variable matches nothing. Under NotResource that would widen an Allow, so in that case
  * the statement applies only if it is a Deny.
  */
-function compileResources(
+export function compileResources(
   resource: Values | undefined,
   effect: Statement['effect'],
   variables: boolean,
@@ -154,7 +161,7 @@ const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
 /** Whether a condition of a statement holds. All of them must. */
 type ConditionTest = (evaluation: Evaluation) => boolean;
 
-function compileCondition(
+export function compileCondition(
   { operator: name, key: keyName, values }: Condition,
   effect: Statement['effect'],
   variables: boolean,

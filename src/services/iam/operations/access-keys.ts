@@ -80,7 +80,9 @@ export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, CreateAcce
         ? await newRootAccessKey(engine, clock, call.account)
         : await newUserAccessKey(engine, clock, user.value, chosenId);
     const { accessKeyId, secret, value, change } = made;
-    call.record.responseElements = { accessKey: { accessKeyId, status: 'Active' } };
+    call.record.responseElements = {
+      accessKey: { accessKeyId, status: 'Active', ...(user && { userId: user.id }) },
+    };
     const listed = user
       ? await directory.change('user', user, { accessKeys: [...user.value.accessKeys, accessKeyId] })
       : touched;

@@ -221,10 +221,7 @@ async function requireSource(
 }
 
 /** Returns an entity's identity-based policies: attached, inline, and inherited from a user's groups. */
-export async function policiesOf(
-  directory: Directory,
-  entity: User | Group | Role,
-): Promise<readonly Source[]> {
+async function policiesOf(directory: Directory, entity: User | Group | Role): Promise<readonly Source[]> {
   const attached = await Promise.all(entity.attached.map((reference) => loadPolicy(directory, reference)));
   const inline = Object.entries(entity.inline).map(([name, document]) => ({ name, document }));
   const groups =

@@ -4,7 +4,7 @@ import { scanAll } from '../../../platform/database/scan-all.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { arnOf, keyTable } from '../key.ts';
-import { rootAccess } from '../key-access.ts';
+import { alwaysAllows } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
 
 export type EnforcedPolicies = ValueOf<typeof output>;
@@ -32,7 +32,8 @@ export const enforcePolicies = ({ rows }: Kms): Operation =>
       const { isOn: WereEnforced } = await openEnforcement(rows);
       const Refusing: { KeyArn: string; Actions: string[] }[] = [];
       for await (const { value: key } of scanAll(rows, keyTable, '')) {
-        const refused = ACTIONS.filter((action) => rootAccess(key, action)?.Conditions.length !== 0);
+        const allows = alwaysAllows(key);
+        const refused = ACTIONS.filter((action) => !allows(action));
         if (key.manager === 'CUSTOMER' && refused.length > 0)
           Refusing.push({ KeyArn: arnOf(key), Actions: refused });
       }

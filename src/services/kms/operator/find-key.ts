@@ -4,14 +4,14 @@ import { ServiceError } from '../../../core/errors.ts';
 import { accountRegionPrefix, aliasArn } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { aliasTable } from '../aliases.ts';
-import { arnOf, type KeyRecord, keyTable } from '../key.ts';
+import { arnOf, type KeyRecord, keyRowId, keyTable } from '../key.ts';
 import type { Kms, StoredKey } from '../kms.ts';
 
 /**
  * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to none. Rejects
  * with NotFoundException, or with ValidationException if the name is ambiguous.
  */
-export async function findNamedKey(name: string, { rows, keys }: Kms): Promise<StoredKey> {
+export async function findNamedKey(name: string, { rows }: Pick<Kms, 'rows'>): Promise<StoredKey> {
   const targets = new Set<string>();
   if (name.includes('alias/'))
     for await (const { id, value } of scanAll(rows, aliasTable, '')) {
@@ -25,7 +25,7 @@ export async function findNamedKey(name: string, { rows, keys }: Kms): Promise<S
     if (value.id === name || arnOf(value) === name || targets.has(accountRegionPrefix(value) + value.id))
       found.push(value);
   const [key, ...more] = found;
-  const stored = key && (await keys.get(key, key.id));
+  const stored = key && (await rows.get(keyTable, keyRowId(key, key.id)));
   if (stored === undefined) throw new ServiceError('NotFoundException', `There is no key ${name}.`);
   if (more.length > 0)
     throw new ServiceError(

@@ -1,11 +1,10 @@
 import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import { Directory } from '../../../platform/auth/directory/directory.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { putKey } from '../change.ts';
 import { arnOf } from '../key.ts';
-import { keyAccess } from '../key-access.ts';
+import { findKeyManager } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
 import { defaultKeyPolicy } from '../rules/key-policy.ts';
 import { findNamedKey } from './find-key.ts';
@@ -31,12 +30,11 @@ export const resetKeyPolicy = (kms: Kms): Operation =>
           'ValidationException',
           `${KeyArn} is an AWS managed key, whose policy is fixed.`,
         );
-      const managers = await keyAccess(key, 'kms:PutKeyPolicy', kms, new Directory(kms.rows));
-      const manager = managers.find(({ Conditions }) => Conditions.length === 0);
+      const manager = await findKeyManager(key, kms.rows);
       if (manager !== undefined)
         throw new ServiceError(
           'ValidationException',
-          `${manager.Principal} can change the policy of ${KeyArn}, so an operator may not reset it.`,
+          `${manager} can change the policy of ${KeyArn}, so an operator may not reset it.`,
         );
       const policy = defaultKeyPolicy(key.account);
       await kms.events.commit(putKey(stored, { policy }), {

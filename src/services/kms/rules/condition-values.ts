@@ -2,11 +2,13 @@
  * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). The operation's row
  * maps condition keys to members of the input.
  */
+
 import type { Call, ConditionValues, Target } from '../../../core/call.ts';
 import { DAY_MS } from '../../../core/clock.ts';
 import type { EncryptionContext } from '../../../core/encryption-context.ts';
 import type { Json } from '../../../core/json.ts';
 import type { GrantConstraints, RecipientInfo } from '../../../core/shapes/kms.ts';
+import { type FixedKeys, OPEN } from '../../../platform/auth/policy/bounds.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
 import { isMeasurement } from '../attestation/recipients.ts';
 import type { KmsRow } from '../handler.ts';
@@ -42,6 +44,16 @@ const ofKey: Readonly<Record<string, (key: KeyTraits) => ConditionValues>> = {
   'kms:multiregionkeytype': (key) => (key.multiRegion ? [isReplica(key) ? 'REPLICA' : 'PRIMARY'] : undefined),
 };
 const keyValues = new Map(Object.entries(ofKey));
+
+/** The condition keys that are the same in every request for a key. A call on a related key can change which is primary. */
+export const fixedKeyValues =
+  (key: KeyRecord): FixedKeys =>
+  (asked) => {
+    if (asked === 'aws:resourceaccount') return [key.account];
+    if (asked.startsWith('aws:resourcetag/'))
+      return tagCondition(asked, { resource: key.tags, added: undefined, removed: undefined });
+    return keyValues.has(asked) && asked !== 'kms:multiregionkeytype' ? keyValues.get(asked)?.(key) : OPEN;
+  };
 
 /**
  * Conditions test these values if the request omits the member (KMS developer guide, "Conditions for API operation

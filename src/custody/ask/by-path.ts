@@ -1,0 +1,37 @@
+/** The parts of an answer that say how certain it is. */
+import type { Actor } from '../actors.ts';
+import { type AccessPath, stepSentence } from '../collect/access-path.ts';
+import { ANYBODY, credentialName } from '../collect/names.ts';
+import { coversAny } from '../evaluate/coalition.ts';
+import { goal, type Judged } from '../judge.ts';
+import { partyWords } from '../report/party-names.ts';
+import type { Answer } from './ask.ts';
+
+/** Explains a "Yes" by the actor's path through the API. It becomes "Possibly" if it rests on uncertain paths alone. */
+export function explainByPath(
+  judged: Judged,
+  actor: Actor,
+  paths: readonly AccessPath[],
+  what: string,
+): Partial<Answer> {
+  const own = paths.filter(({ party }) => party === ANYBODY || actor.parties.includes(party));
+  const path = own.find(({ isCertain }) => isCertain) ?? own[0];
+  if (path === undefined) return {};
+  const because =
+    path.steps.map(stepSentence).join(' ') || 'The server runs with --dev, and checks no signature.';
+  if (path.isCertain)
+    return actor.kind === 'tenant' && path.steps.length === 1 ? { path } : { path, because };
+  const uncertain = own.map(({ origin }) => credentialName(origin));
+  const others = judged.now.clauses.filter(
+    ({ facts }) => !facts.some((fact) => fact.fact === 'accepts' && uncertain.includes(fact.credential)),
+  );
+  if (coversAny(judged.classes.of(actor.parties), judged.solve(others).get(goal('U')) ?? [])) return {};
+  return { path, because, answer: `Possibly: ${partyWords(actor.id)} may be able to read ${what}.` };
+}
+
+/** Returns what a "No" assumes, and what it does not claim. */
+export const limitsOfNo = ({ kind }: Actor): readonly string[] => [
+  'This assumes true declarations, the shipped program, and no help from others, such as a lent access key or a presigned URL.',
+  'It does not exclude that something was kept from memory while the data was in use, or from an unrecorded copy.',
+  ...(kind === 'authority' ? ['An authority can also ask another country for legal assistance.'] : []),
+];

@@ -1,0 +1,177 @@
+/** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
+import { UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { bucketArn } from '../../services/s3/index.ts';
+import { assumed, recorded, withBasis } from '../basis.ts';
+import type { Fact, FactWithoutBasis, PartyKind } from '../facts.ts';
+import type { AccessPath, Cuts } from './access-path.ts';
+import type { Question } from './collector.ts';
+import { bucketGate, type Gate, keyGate } from './gates.ts';
+import { originOf } from './issued.ts';
+import type { KeyHistory } from './key-history.ts';
+import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName } from './names.ts';
+import type { People } from './people.ts';
+import { isCertain, type Path, type Reach } from './reach.ts';
+import type { Sources } from './sources.ts';
+
+export interface AccountsWithAccess {
+  /** Whether any principal in the key's own account could use it, or change its policy. */
+  readonly own: boolean;
+  /** Other origins: account ids, `issuer HOST`, `*` for every account, or `anybody`. */
+  readonly others: readonly string[];
+  readonly paths: readonly AccessPath[];
+}
+
+interface CallersParts {
+  readonly sources: Sources;
+  readonly reach: Reach;
+  readonly people: People;
+  readonly accountNames: ReadonlyMap<string, string>;
+  readonly policiesBindRoot: boolean;
+}
+
+/** The collectors tie parties of these kinds to whatever they have, so the absence of a fact is meaningful. */
+const tiedByKind: readonly string[] = [
+  'staff',
+  'service-account',
+  'root',
+  'keeper',
+  'build',
+  'hsm-administrator',
+  'crypto-user',
+  'root-credential',
+] satisfies readonly PartyKind[];
+
+export class Callers {
+  readonly #parts: CallersParts;
+  /** The accounts and issuers that a declared party is named after. */
+  readonly #declared: readonly string[];
+
+  constructor(parts: CallersParts) {
+    this.#parts = parts;
+    this.#declared = parts.reach.registered.filter((origin) => this.#declaredAs(origin).length > 0);
+  }
+
+  /** Returns the party that an origin belongs to: the one that is declared under its id or name, or a placeholder. */
+  partyOf(origin: string): string {
+    const placeholder =
+      origin === ANY_ACCOUNT ? 'any account' : isAccount(origin) ? `account ${origin}` : origin;
+    return this.#declaredAs(origin)[0] ?? placeholder;
+  }
+
+  #declaredAs(origin: string): readonly string[] {
+    const { people, accountNames } = this.#parts;
+    const host = origin.replace(/^issuer /, '');
+    const names = [origin, `account ${origin}`, accountNames.get(origin), host, `https://${host}`];
+    return people.each('party').flatMap(({ party }) => (names.includes(party) ? party : []));
+  }
+
+  /** Returns who can have a key used on the subject's data. */
+  async accessTo(key: KeyHistory, question: Question, cuts: Cuts): Promise<AccountsWithAccess> {
+    const { reach, sources, people, accountNames } = this.#parts;
+    const found = new Map<string, Path>(
+      await reach.without(cuts).originsOf(await this.#gates(key, question)),
+    );
+    if (sources.checksNoSignatures()) found.set(ANYBODY, []);
+    // If all accounts have access, the undeclared ones form one party.
+    const widest = [ANYBODY, ANY_ACCOUNT].find((origin) => found.has(origin));
+    const isCovered = (origin: string) =>
+      widest !== undefined &&
+      origin !== widest &&
+      !origin.startsWith('issuer ') &&
+      this.#declaredAs(origin).length === 0;
+    const others = [...found.keys()].filter((origin) => origin !== key.account && !isCovered(origin));
+    const tenant = people.tenantOf(key.account, accountNames.get(key.account) ?? '');
+    const paths = [key.account, ...others].flatMap((origin) => {
+      const steps = found.get(origin);
+      const party = origin === key.account ? tenant : this.partyOf(origin);
+      return steps === undefined ? [] : { party, origin, steps, isCertain: isCertain(steps) };
+    });
+    return { own: key.record === undefined || found.has(key.account), others, paths };
+  }
+
+  /** An S3 root has no policy, and that of an AWS managed key admits the whole account. There the bucket decides. */
+  async #gates({ record }: KeyHistory, { subject, bucketKeys = [] }: Question): Promise<readonly Gate[]> {
+    const { sources, policiesBindRoot } = this.#parts;
+    const isDefault = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
+    if (record !== undefined && !isDefault) return [await keyGate(sources.rows, record, policiesBindRoot)];
+    return Array.fromAsync(bucketKeys, async ({ bucket }) => {
+      const prefix = `${bucketName(bucket.id)}/`;
+      const isOne = 'object' in subject && subject.object.startsWith(prefix);
+      const gate = await bucketGate(
+        sources.rows,
+        bucket,
+        isOne ? subject.object.slice(prefix.length) : undefined,
+      );
+      return isDefault ? { ...gate, isPrivate: true } : gate;
+    });
+  }
+
+  /** Every party that is declared under the name of an account has that account's credentials. */
+  keeperFacts(origins: readonly string[]): readonly Fact[] {
+    return origins.flatMap((origin) =>
+      this.#declaredAs(origin).flatMap((party) =>
+        withBasis(recorded('store'), { fact: 'keeper', party, secret: credentialName(origin) }),
+      ),
+    );
+  }
+
+  /** Returns who outside the keys' accounts has received plaintext or data keys, and may have kept them. */
+  async receivedFacts({ bucketKeys = [] }: Question, keys: readonly KeyHistory[]): Promise<readonly Fact[]> {
+    const { sources, reach } = this.#parts;
+    const topics = [
+      ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
+        name ? { arn, created: record?.created ?? 0 } : [],
+      ),
+      ...bucketKeys.map(({ bucket }) => ({ arn: bucketArn(bucket.id), created: bucket.value.created })),
+    ];
+    const origins = new Set<string>();
+    for (const { arn, created } of topics) {
+      if (created <= reach.issued.unknownUntil) origins.add(UNKNOWN_HOLDER);
+      for (const receipt of await sources.receipts(arn)) {
+        // What S3 decrypts for a caller is on record for the bucket that it came from.
+        if (receipt.last < created || (receipt.of === 'service' && bucketKeys.length > 0)) continue;
+        for (const holder of reach.issued.holdersOf(receipt)) origins.add(originOf(holder));
+      }
+    }
+    const doubt = (all: readonly string[], because: string) =>
+      all.flatMap((origin) =>
+        keys.some(({ account }) => account === origin) ? [] : this.#unproven(origin, because),
+      );
+    const unrecorded = origins.delete(UNKNOWN_HOLDER) ? reach.registered : [];
+    return withBasis(
+      recorded('journal'),
+      ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
+      ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
+    );
+  }
+
+  #unproven(origin: string, because: string): readonly FactWithoutBasis[] {
+    const declared = this.#declaredAs(origin);
+    if (declared.length > 0) return declared.map((party) => ({ fact: 'unproven', party, because }));
+    const party = this.partyOf(origin);
+    return [
+      { fact: 'party', party, kind: 'other-account', owner: party },
+      { fact: 'unproven', party, because },
+    ];
+  }
+
+  /** A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it. */
+  untiedFacts(facts: readonly Fact[]): readonly Fact[] {
+    const candidates = this.#parts.people.each('party').filter(({ kind }) => !tiedByKind.includes(kind));
+    if (candidates.length === 0) return [];
+    const tied = new Set([
+      ...this.#declared.flatMap((origin) => this.#declaredAs(origin)),
+      ...facts.flatMap((fact) =>
+        'party' in fact && !['party', 'law', 'confined', 'net'].includes(fact.fact) ? fact.party : [],
+      ),
+    ]);
+    const because = 'is declared, but is tied to no account, machine, place or secret';
+    return candidates.flatMap(({ party }) =>
+      tied.has(party)
+        ? []
+        : withBasis(assumed('nobody declared what this party has'), { fact: 'unproven', party, because }),
+    );
+  }
+}
+
+const isAccount = (origin: string): boolean => /^[0-9]{12}$/.test(origin);

@@ -1,0 +1,295 @@
+/**
+ * The graph of principals: anybody, each issuer, account, user and role, and who can act as whom. An account stands for
+ * all its present and future principals. See docs/decisions/custody-reach.md.
+ */
+import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
+import { TimeSlice } from '../../core/time-slice.ts';
+import { ISSUED } from '../../platform/audit/views/receipts.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import {
+  accountCallers,
+  anonymousCallers,
+  entityCallers,
+  permissionsOf,
+  tokenBearers,
+} from '../../platform/auth/caller-sets.ts';
+import {
+  entityTable,
+  idPrefixes,
+  type OidcProvider,
+  type Role,
+  type User,
+} from '../../platform/auth/directory/entity.ts';
+import { CallerPermissions } from '../../platform/auth/permissions.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { toIsoTime } from '../basis.ts';
+import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
+import { entityGate, type Gate, takeovers } from './gates.ts';
+import { Issued, originOf } from './issued.ts';
+import { ANY_ACCOUNT, ANYBODY } from './names.ts';
+import type { Sources } from './sources.ts';
+import { type PrincipalNode, Steps } from './steps.ts';
+
+export type Path = readonly AccessStep[];
+export const isCertain = (path: Path): boolean => path.every((step) => step.isCertain);
+
+/** A certain path is better than a possible one, and then a short one than a long one. */
+const isBetter = (path: Path, than: Path | undefined): boolean =>
+  than === undefined || (isCertain(path) === isCertain(than) ? path.length < than.length : isCertain(path));
+
+/** Stands for an account that no policy mentions. */
+const UNNAMED_ACCOUNT = '999999999998' as AccountId;
+
+type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts'>;
+
+/** What the graph is built from. */
+interface Snapshot {
+  readonly accounts: readonly AccountId[];
+  readonly entities: ReadonlyMap<string, User | Role>;
+  readonly providers: readonly OidcProvider[];
+  readonly issued: Issued;
+  /** Credentials that are still valid: by the id of a node that holds them, then of the node whose they are. */
+  readonly held: ReadonlyMap<string, ReadonlyMap<string, readonly Permit[]>>;
+  readonly permissions: CallerPermissions;
+}
+
+export class Reach {
+  readonly #snapshot: Snapshot;
+  readonly #cuts: Cuts;
+  readonly #steps: Steps;
+  readonly #slice = new TimeSlice();
+  /** The nodes that need no other to act: anybody, issuers and accounts. */
+  readonly #origins: PrincipalNode[] = [];
+  readonly #accounts = new Set<string>();
+  /** The nodes that another can become, each with the gate that leads to it. */
+  readonly #gates = new Map<PrincipalNode, Gate>();
+  readonly #closures = new Map<PrincipalNode, Promise<ReadonlyMap<PrincipalNode, Path>>>();
+
+  private constructor(snapshot: Snapshot, cuts: Cuts) {
+    this.#snapshot = snapshot;
+    this.#cuts = cuts;
+    this.#steps = new Steps(cuts);
+    const anybody = { id: ANYBODY, name: ANYBODY };
+    this.#origins.push(
+      { ...anybody, kind: 'anonymous', account: undefined, callers: anonymousCallers },
+      { ...this.#accountNode(UNNAMED_ACCOUNT), id: ANY_ACCOUNT, name: 'any account' },
+    );
+    for (const provider of snapshot.providers) {
+      const [id, bearer] = [
+        `issuer ${provider.name}`,
+        { account: provider.account, callers: tokenBearers(provider) },
+      ];
+      this.#origins.push(
+        { ...bearer, kind: 'issuer', id, name: id },
+        { ...bearer, ...anybody, kind: 'stranger' },
+      );
+    }
+    // Sessions outlive the provider that they were issued through.
+    for (const id of snapshot.held.keys())
+      if (id.startsWith('issuer '))
+        this.#origins.push({ kind: 'issuer', id, name: id, account: undefined, callers: anonymousCallers });
+    this.#addAccounts(snapshot.accounts);
+    for (const entity of snapshot.entities.values()) {
+      const [{ id, account }, gate] = [entity, entityGate(entity)];
+      this.#gates.set({ kind: 'entity', id, name: gate.arn, account, callers: entityCallers(entity) }, gate);
+      this.#addAccounts(accountsIn(gate));
+    }
+  }
+
+  /** Reads all users, roles and issuers. Their policies are read when a search arrives at them. */
+  static async open(sources: GraphSources): Promise<Reach> {
+    return new Reach(await readSnapshot(sources), []);
+  }
+
+  /** Returns the graph as it would be without these permits. */
+  without(cuts: Cuts): Reach {
+    return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts);
+  }
+
+  get issued(): Issued {
+    return this.#snapshot.issued;
+  }
+
+  /** The ids of the existing accounts and issuers. */
+  get registered(): readonly string[] {
+    const { accounts, providers } = this.#snapshot;
+    return [...accounts, ...providers.map(({ name }) => `issuer ${name}`)];
+  }
+
+  /** Returns the best path through any of the gates, by origin: `anybody`, `*`, `issuer HOST` or an account id. */
+  async originsOf(gates: readonly Gate[]): Promise<ReadonlyMap<string, Path>> {
+    const found = new Map<string, Path>();
+    for (const gate of gates) {
+      this.#addAccounts(accountsIn(gate));
+      for (const origin of this.#origins)
+        for (const [node, before] of await this.#closures.getOrInsertComputed(origin, () =>
+          this.#closure(origin),
+        )) {
+          const known = found.get(origin.id);
+          if (known && (isCertain(known) || !isCertain(before))) continue;
+          if (!this.#steps.mayPass(node, gate)) continue;
+          await this.#slice.yieldIfDue();
+          const last = this.#steps.find(node, gate);
+          if (last && isBetter([...before, last], known)) found.set(origin.id, [...before, last]);
+        }
+    }
+    return found;
+  }
+
+  /** Returns the best path through the gate for every node that has one, by the node's name. */
+  async whoCan(gate: Gate): Promise<ReadonlyMap<string, Path>> {
+    this.#addAccounts(accountsIn(gate));
+    const nodes = [...new Set([...this.#origins, ...this.#gates.keys()])];
+    const paths = new Map<PrincipalNode, Path>();
+    for (const node of nodes) {
+      await this.#load(node);
+      const step = this.#steps.mayPass(node, gate) && this.#steps.find(node, gate);
+      if (step) paths.set(node, [step]);
+    }
+    await this.#search(paths, nodes, 'backwards');
+    const byName = new Map<string, Path>();
+    for (const [{ name }, path] of paths) if (isBetter(path, byName.get(name))) byName.set(name, path);
+    return byName;
+  }
+
+  /** Returns every node that an origin can act as. Its own users and roles are omitted, because it stands for them. */
+  async #closure(origin: PrincipalNode): Promise<ReadonlyMap<PrincipalNode, Path>> {
+    const paths = new Map<PrincipalNode, Path>([[origin, []]]);
+    await this.#search(
+      paths,
+      [...this.#gates.keys()].filter(({ account }) => account !== origin.id),
+      'forwards',
+    );
+    return paths;
+  }
+
+  /** Extends `paths` breadth first. A node is visited a second time if its path becomes certain. */
+  async #search(
+    paths: Map<PrincipalNode, Path>,
+    nodes: readonly PrincipalNode[],
+    direction: 'forwards' | 'backwards',
+  ): Promise<void> {
+    const isForwards = direction === 'forwards';
+    const queue = [...paths];
+    const unreached = new Set(nodes.filter((node) => !paths.has(node)));
+    const uncertain = new Set(
+      nodes.filter((node) => unreached.has(node) || !isCertain(paths.get(node) ?? [])),
+    );
+    for (const [node, path] of queue) {
+      await this.#load(node);
+      for (const next of isCertain(path) ? uncertain : unreached) {
+        const [from, to] = isForwards ? [node, next] : [next, node];
+        const gate = this.#gates.get(to);
+        if (gate === undefined) continue;
+        let step: AccessStep | undefined;
+        if (this.#steps.mayPass(from, gate)) {
+          await this.#slice.yieldIfDue();
+          step = this.#steps.find(from, gate);
+        }
+        step ??= this.#heldStep(from, to);
+        if (step === undefined) continue;
+        const longer = isForwards ? [...path, step] : [step, ...path];
+        if (isCertain(longer)) uncertain.delete(next);
+        else if (!unreached.has(next)) continue;
+        unreached.delete(next);
+        paths.set(next, longer);
+        queue.push([next, longer]);
+      }
+    }
+  }
+
+  /** Credentials remain valid after the permission to obtain them has ended. */
+  #heldStep(from: PrincipalNode, to: PrincipalNode): AccessStep | undefined {
+    const permit = this.#snapshot.held
+      .get(from.id)
+      ?.get(to.id)
+      ?.map((each) => ({ ...each, on: to.name }))
+      .find((each) => !isCut(this.#cuts, each));
+    if (permit === undefined) return undefined;
+    const conditions = [`if it kept the ${permit.kind}`];
+    return {
+      from: from.name,
+      to: to.name,
+      action: '',
+      effect: 'becomes',
+      permits: [permit],
+      conditions,
+      isCertain: false,
+    };
+  }
+
+  async #load(node: PrincipalNode): Promise<void> {
+    const entity = this.#snapshot.entities.get(node.id);
+    if (entity !== undefined) node.own ??= await permissionsOf(entity, this.#snapshot.permissions);
+    await this.#slice.yieldIfDue();
+  }
+
+  #addAccounts(accounts: readonly AccountId[]): void {
+    for (const account of accounts) {
+      if (this.#accounts.has(account)) continue;
+      const node = this.#accountNode(account);
+      this.#accounts.add(account);
+      this.#origins.push(node);
+      this.#gates.set(node, {
+        kind: 'account',
+        arn: node.name,
+        account,
+        attempts: takeovers,
+        isPrivate: true,
+      });
+    }
+  }
+
+  #accountNode(account: AccountId): PrincipalNode {
+    const callers = accountCallers(account, (id) => this.#snapshot.entities.get(id)?.account === account);
+    return { kind: 'account', id: account, name: rootArn(account), account, callers };
+  }
+}
+
+/** Limits the accounts that one gate adds to the graph. Existing accounts are in the graph regardless. */
+const MAX_MENTIONED = 8;
+
+/** Returns the accounts that a gate mentions, which may be created later. */
+const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[] =>
+  [...new Set([account, ...(policy.match(/[0-9]{12}/g) ?? []), ...(grants?.keys() ?? [])])]
+    .flatMap((id) => parseAccountId(id) ?? [])
+    .slice(0, MAX_MENTIONED);
+
+async function readSnapshot({ rows, now, receipts }: GraphSources): Promise<Snapshot> {
+  const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
+    Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
+  const [accounts, users, roles, providers] = await Promise.all([
+    listAccounts(rows),
+    all('user'),
+    all('role'),
+    all('oidc-provider'),
+  ]);
+  // Read the journal last, so that a trust that was removed in the meantime leaves its sessions.
+  const issued = new Issued(await receipts(ISSUED));
+  const held = new Map<string, Map<string, Permit[]>>();
+  const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
+  const slice = new TimeSlice();
+  for (const receipt of issued.all) {
+    const { accessKeyId, last } = receipt;
+    const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
+    if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
+    const of = key?.value.user ?? receipt.of;
+    await slice.yieldIfDue();
+    const permit: Permit =
+      last >= Number.MAX_SAFE_INTEGER
+        ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }
+        : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
+    for (const holder of issued.holdersOf(receipt))
+      for (const id of [idOf(holder), originOf(holder)])
+        held.getOrInsert(id, new Map()).getOrInsert(idOf(of), []).push(permit);
+  }
+  return {
+    accounts: accounts.map(({ id }) => id),
+    entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),
+    providers,
+    issued,
+    held,
+    permissions: new CallerPermissions(rows),
+  };
+}

@@ -1,0 +1,33 @@
+/** Asks the graph of principals about one action. */
+import { ServiceError } from '../../core/errors.ts';
+import { openEnforcement } from '../../platform/auth/enforcement.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { findNamedKey } from '../../services/kms/index.ts';
+import { getBucket, isBucketName } from '../../services/s3/index.ts';
+import { bucketGate, type Gate, keyGate } from './gates.ts';
+import { type Path, Reach } from './reach.ts';
+import type { Sources } from './sources.ts';
+
+export interface Permitted {
+  /** The ARN of the key or bucket. */
+  readonly arn: string;
+  /** By the name of a principal. */
+  readonly paths: ReadonlyMap<string, Path>;
+}
+
+/** The action's service decides whether `name` is a key or a bucket. Rejects with NotFoundException. */
+export async function whoCan(sources: Sources, action: string, name: string): Promise<Permitted> {
+  const gate = await findGate(sources.rows, action, name);
+  return { arn: gate.arn, paths: await (await Reach.open(sources)).whoCan(gate) };
+}
+
+async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {
+  if (action.startsWith('kms:')) {
+    const { value } = await findNamedKey(name, { rows });
+    return keyGate(rows, value, (await openEnforcement(rows)).isOn, action);
+  }
+  const [bucket = '', ...key] = name.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, '').split('/');
+  const found = isBucketName(bucket) ? await getBucket(rows, bucket) : undefined;
+  if (found === undefined) throw new ServiceError('NotFoundException', `There is no bucket ${bucket}.`);
+  return bucketGate(rows, found, key.join('/') || undefined, action);
+}

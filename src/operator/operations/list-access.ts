@@ -1,0 +1,44 @@
+import type { Operation } from '../../core/call.ts';
+import type { Reporter } from '../../custody/report/reporter.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import { subject } from './report-custody.ts';
+
+export type ListedAccess = ValueOf<typeof output>;
+
+const output = structure({
+  Arn: text,
+  Access: listOf(
+    structure({
+      /** An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account. */
+      Principal: text,
+      /** What it must do first. Empty if it has the permission itself. */
+      Through: listOf(text),
+      Conditions: listOf(text),
+    }),
+  ),
+});
+const action = { type: 'string', pattern: '(kms|s3):[A-Za-z0-9]+' } as const;
+
+/** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
+export const listAccess = (reporter: Reporter): Operation =>
+  operatorOperation({
+    name: 'ListAccess',
+    input: structure({ Action: action, Subject: subject }),
+    output,
+    readOnly: true,
+    audit: ['Action', 'Subject'],
+    async run({ Action, Subject }, call) {
+      const { arn, paths } = await reporter.whoCan(Action, Subject);
+      call.record.resources.push(arn);
+      const Access = Array.from(paths, ([Principal, steps]) => ({
+        Principal,
+        Through: steps.flatMap(({ effect, action, to }) => {
+          if (effect === 'reads') return [];
+          return effect === 'becomes' ? `as ${to}` : action;
+        }),
+        Conditions: [...new Set(steps.flatMap(({ conditions }) => conditions))],
+      }));
+      return { Arn: arn, Access };
+    },
+  });

@@ -1,0 +1,170 @@
+/**
+ * Derives from the journal who was issued credentials, and who received plaintext. A row has the first and the last
+ * time for one pair, so it outlives the journal's retention, and applying an entry twice changes nothing.
+ */
+import type { Store } from '../../database/contract.ts';
+import type { JournalEntry } from '../contract.ts';
+import { type EntryFacts, parseBody } from '../entry.ts';
+import { readViewRow, scanViewRows, type ViewRowChange } from './view-rows.ts';
+
+export type Receipt = {
+  /** `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as below. */
+  readonly holder: string;
+  /** For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, or `service` if one asked. */
+  readonly of: string;
+  /** Set for a long-term access key. */
+  readonly accessKeyId?: string;
+  /** Milliseconds since the epoch. For sessions, `last` is the latest expiry. */
+  first: number;
+  last: number;
+};
+
+/** The topic of credentials. All other topics are ARNs of keys and buckets. */
+export const ISSUED = 'issued';
+export const ANONYMOUS_HOLDER = 'anybody';
+/** The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were read. */
+export const UNKNOWN_HOLDER = 'unknown';
+
+/** Where an operation's event names what the caller received. */
+const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
+  ['AssumeRole', 'credentials'],
+  ['AssumeRoleWithWebIdentity', 'credentials'],
+  ['GetFederationToken', 'credentials'],
+  ['CreateAccessKey', 'credentials'],
+  ['Decrypt', 'key'],
+  ['ReEncrypt', 'key'],
+  ['GenerateDataKey', 'key'],
+  ['GenerateDataKeyPair', 'key'],
+  ['Encapsulate', 'key'],
+  ['Decapsulate', 'key'],
+  ['DeriveSharedSecret', 'key'],
+  ['GetObject', 'bucket'],
+  ['CopyObject', 'bucket'],
+  ['UploadPartCopy', 'bucket'],
+]);
+
+/** The members that a caller and an event's `userIdentity` have in common. */
+interface Identity {
+  readonly type?: string;
+  readonly account?: string;
+  readonly accountId?: string;
+  readonly arn?: string;
+  readonly principalId?: string;
+  readonly invokedBy?: string;
+}
+
+interface IssuedElements {
+  readonly credentials?: { readonly expiration: string };
+  readonly assumedRoleUser?: { readonly assumedRoleId: string; readonly arn: string };
+  readonly accessKey?: { readonly accessKeyId: string; readonly userId?: string };
+}
+
+type Topics = Map<string, Map<string, Receipt>>;
+const rowPrefix = (topic: string): string => `receipt/${topic}/`;
+
+export class ReceiptsView {
+  #recent: Topics = new Map();
+  #flushing: Topics = new Map();
+  readonly #node: string;
+
+  constructor(node: string) {
+    this.#node = node;
+  }
+
+  get size(): number {
+    return this.#recent.size;
+  }
+
+  apply(entry: JournalEntry, facts: EntryFacts): void {
+    const kind = kinds.get(facts.name);
+    if (kind === undefined || facts.errorCode !== undefined) return;
+    const identity = facts.caller ?? (parseBody(entry)?.userIdentity as Identity | undefined);
+    if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
+    const receipt = { holder: holderOf(identity), of: 'direct', first: facts.time, last: facts.time };
+    if (kind === 'credentials') this.#record(ISSUED, { ...receipt, ...issuedBy(entry, facts) });
+    // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
+    else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
+    else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, receipt);
+    else if (facts.name === 'Decrypt') this.#record(facts.uses[0]?.keyArn, { ...receipt, of: 'service' });
+  }
+
+  /** Records that entries from before `time` can no longer be read. */
+  recordGap(time: number): void {
+    this.#record(ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
+  }
+
+  /** Returns the receipts of all nodes. A pair can occur more than once. */
+  async get(store: Store, topic: string): Promise<readonly Receipt[]> {
+    // Read memory before the rows, so that receipts that are written in the meantime are in one of the two.
+    const found = [this.#recent, this.#flushing].flatMap((topics) => [
+      ...(topics.get(topic)?.values() ?? []),
+    ]);
+    for await (const { value } of scanViewRows(store, rowPrefix(topic)))
+      found.push({ holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity, ...value });
+    return found;
+  }
+
+  /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
+  async beginFlush(store: Store): Promise<readonly ViewRowChange[]> {
+    this.#flushing = this.#recent;
+    this.#recent = new Map();
+    const changes: ViewRowChange[] = [];
+    for (const [topic, receipts] of this.#flushing)
+      for (const [pair, receipt] of receipts) {
+        const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
+        widen(receipt, { ...receipt, ...(await readViewRow(store, id)) });
+        changes.push([id, receipt]);
+      }
+    return changes;
+  }
+  commitFlush(): void {
+    this.#flushing = new Map();
+  }
+  abortFlush(): void {
+    for (const [topic, receipts] of this.#flushing)
+      for (const each of receipts.values()) this.#record(topic, each);
+    this.#flushing = new Map();
+  }
+
+  #record(topic: string | undefined, receipt: Receipt): void {
+    if (topic === undefined) return;
+    const pair = `${receipt.holder}/${receipt.accessKeyId ?? receipt.of}`;
+    widen(this.#recent.getOrInsertComputed(topic, () => new Map()).getOrInsert(pair, receipt), receipt);
+  }
+}
+
+function widen(receipt: Receipt, { first, last }: Receipt): void {
+  receipt.first = Math.min(receipt.first, first);
+  receipt.last = Math.max(receipt.last, last);
+}
+
+/** All sessions of a role are one holder, so that callers cannot add rows by choosing session names. */
+function holderOf(identity: Identity | undefined): string {
+  if (identity === undefined) return UNKNOWN_HOLDER;
+  const { type, accountId, account = accountId, arn = '', principalId = '' } = identity;
+  if (type === 'Anonymous' || account === 'ANONYMOUS_PRINCIPAL') return ANONYMOUS_HOLDER;
+  if (type === 'WebIdentityUser') return `issuer ${arn.slice(arn.indexOf('/') + 1)}`;
+  const colon = principalId.indexOf(':');
+  return `${account}/${colon === -1 ? principalId : principalId.slice(0, colon)}`;
+}
+
+const MAX_SESSION_MS = 36 * 3_600_000;
+
+/** Credentials whose user or role the event does not name count as the whole account's. */
+function issuedBy(entry: JournalEntry, { name, account, time }: EntryFacts): Partial<Receipt> {
+  const {
+    credentials,
+    assumedRoleUser: role,
+    accessKey,
+  } = (parseBody(entry)?.responseElements ?? {}) as IssuedElements;
+  if (name === 'CreateAccessKey')
+    return {
+      of: `${account}/${accessKey?.userId ?? account}`,
+      last: Number.MAX_SAFE_INTEGER,
+      ...(accessKey && { accessKeyId: accessKey.accessKeyId }),
+    };
+  return {
+    of: role ? `${role.arn.split(':')[4]}/${role.assumedRoleId.split(':')[0]}` : `${account}/${account}`,
+    last: credentials ? Date.parse(credentials.expiration) : time + MAX_SESSION_MS,
+  };
+}

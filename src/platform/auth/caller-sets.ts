@@ -1,0 +1,113 @@
+/** Sets of callers for policy/bounds.ts. The fixed condition keys MUST have the values that request-context.ts gives them. */
+import type { ConditionValues } from '../../core/call.ts';
+import { type AccountId, rootArn } from '../../core/ids.ts';
+import { anonymous } from './anonymous.ts';
+import { entityArn, type OidcProvider, type Role, type User } from './directory/entity.ts';
+import type { CallerPermissions, Permissions } from './permissions.ts';
+import { type CallerSet, type FixedKeys, OPEN } from './policy/bounds.ts';
+import { principalName } from './policy/principal.ts';
+import { principalOf } from './principal-of.ts';
+
+/** This server has neither organizations nor VPC endpoints. */
+export const NEVER_SET: ReadonlySet<string> = new Set([
+  'aws:principalorgid',
+  'aws:principalorgpaths',
+  'aws:resourceorgid',
+  'aws:sourcevpc',
+  'aws:sourcevpce',
+  'aws:vpcsourceip',
+]);
+
+const fixed =
+  (values: Readonly<Record<string, ConditionValues>>): FixedKeys =>
+  (key) =>
+    Object.hasOwn(values, key) || NEVER_SET.has(key) ? values[key] : OPEN;
+
+const ofAccount = (account: AccountId) => ({
+  'aws:principalaccount': [account],
+  'kms:calleraccount': [account],
+  'aws:principalisawsservice': ['false'],
+});
+
+const noOtherName = (): boolean => false;
+
+export const anonymousCallers: CallerSet = {
+  principal: principalOf(anonymous),
+  mayBeNamed: noOtherName,
+  keys: fixed({
+    'aws:principalaccount': [anonymous.account],
+    'kms:calleraccount': [anonymous.account],
+    'aws:principaltype': ['Anonymous'],
+    'aws:userid': [anonymous.principalId],
+    'aws:principalarn': undefined,
+    'aws:principalisawsservice': undefined,
+    'aws:username': undefined,
+  }),
+};
+
+/** The bearers of any token of a provider. */
+export const tokenBearers = (provider: OidcProvider): CallerSet => ({
+  principal: {
+    ...anonymousCallers.principal,
+    names: [principalName('Federated', entityArn('oidc-provider', provider))],
+  },
+  mayBeNamed: noOtherName,
+  keys: fixed({ 'aws:principalaccount': undefined, 'aws:principalarn': undefined }),
+});
+
+export const rootCallers = (account: AccountId): CallerSet => ({
+  principal: principalOf({ type: 'Root', account, arn: rootArn(account), principalId: account }),
+  mayBeNamed: noOtherName,
+  keys: fixed({
+    ...ofAccount(account),
+    'aws:principalarn': [rootArn(account)],
+    'aws:principaltype': ['Account'],
+  }),
+});
+
+/** Every present and future principal of an account. `isMember` recognises the unique ids of its users and roles. */
+export const accountCallers = (account: AccountId, isMember: (id: string) => boolean): CallerSet => ({
+  // Like a root user, the account is limited by no identity policy, because it can write its own.
+  principal: { account, isRoot: true, names: [], source: [] },
+  mayBeNamed(name) {
+    const [kind, id = ''] = name.split(':', 2);
+    return kind === 'AWS' && (id === account || isMember(id));
+  },
+  keys: fixed(ofAccount(account)),
+  arnPrefixes: [`arn:aws:iam::${account}:`, `arn:aws:sts::${account}:federated-user/`],
+});
+
+export const userOrRoleArn = (entity: User | Role): string =>
+  entityArn('trust' in entity ? 'role' : 'user', entity);
+
+/** A user, or all sessions of a role. */
+export function entityCallers(entity: User | Role): CallerSet {
+  const { account, id, name } = entity;
+  const arn = userOrRoleArn(entity);
+  const names = [principalName('AWS', arn), principalName('AWS', id)];
+  const keys = { ...ofAccount(account), 'aws:principalarn': [arn] };
+  if (!('trust' in entity))
+    return {
+      principal: { account, isRoot: false, names, source: [] },
+      mayBeNamed: noOtherName,
+      keys: fixed({ ...keys, 'aws:principaltype': ['User'], 'aws:userid': [id], 'aws:username': [name] }),
+    };
+  const sessions = [`AWS:${id}:`, `AWS:${account}:assumed-role/${name}/`];
+  return {
+    principal: { account, isRoot: false, names: [], source: names },
+    mayBeNamed: (given) => sessions.some((prefix) => given.startsWith(prefix)),
+    keys: fixed({ ...keys, 'aws:principaltype': ['AssumedRole'], 'aws:username': undefined }),
+  };
+}
+
+/** Loads the identity policies and the boundary of a user or role, as the authorizer does. */
+export const permissionsOf = async (
+  entity: User | Role,
+  permissions: CallerPermissions,
+): Promise<Permissions> =>
+  permissions.get({
+    type: 'IAMUser',
+    account: entity.account,
+    arn: userOrRoleArn(entity),
+    principalId: entity.id,
+  });

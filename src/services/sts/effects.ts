@@ -1,0 +1,16 @@
+import type { Effects } from '../../platform/service/effects.ts';
+
+/** A federated user has a name of the caller’s choice. Conditions on session tags count as met, so tags add nothing. */
+export const effects: Effects = {
+  AssumeRole: 'becomes',
+  AssumeRoleWithWebIdentity: 'becomes',
+
+  GetFederationToken: 'account',
+
+  DecodeAuthorizationMessage: 'none',
+  GetAccessKeyInfo: 'none',
+  GetCallerIdentity: 'none',
+  GetSessionToken: 'none',
+  SetSourceIdentity: 'none',
+  TagSession: 'none',
+};
