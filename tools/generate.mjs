@@ -16,7 +16,8 @@ const generators = (root) =>
 
 export const generate = async (root = inRoot()) => {
   // The other generators import the services, which import their shapes.
-  for (const name of new Set(['generate-shapes.ts', ...generators(root)])) {
+  const rank = (name) => (name === 'generate-shapes.ts' ? 0 : 1);
+  for (const name of generators(root).sort((a, b) => rank(a) - rank(b))) {
     const { code, output } = await run(pinnedNode, [join(root, 'tools', name)], { capture: true });
     if (code !== 0) throw new Failure(`tools/${name} failed:\n${output}`);
   }

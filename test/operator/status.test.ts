@@ -45,6 +45,7 @@ test('status reports the processes, locations, uptime and versions', async () =>
     HsmClusters: [],
     KeyStores: [],
     Problems: [],
+    Backup: { Drill: false, IncompletePoints: 0, NotBackedUp: [], SuspendedAccounts: [] },
     Facts: [
       {
         Fact: 'law',

@@ -5,6 +5,7 @@ import { type ReadOptions, readJournalFiles } from '../../platform/audit/journal
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { Failure } from '../failure.ts';
+import { printNotice } from '../output.ts';
 
 export interface CursorRun {
   readonly folder: string;
@@ -50,7 +51,7 @@ export async function readFromCursor({
     for await (const entry of readJournalFiles(folder, { ...start, ...(follow && { follow: stop }) })) {
       if (stop.aborted) break;
       if (expected !== undefined && entry.index > expected)
-        console.error(
+        printNotice(
           `lockholm: ${entry.index - expected} events were removed from the journal before they were read.`,
         );
       await handle(entry);
@@ -76,6 +77,6 @@ async function findStart(folder: string, path: string): Promise<ReadOptions> {
     break;
   }
   // After a restore or a power cut, indexes are used again. The events that took them are later than the cursor's.
-  console.error(`lockholm: the journal no longer has the event of ${path}, so earlier events are repeated.`);
+  printNotice(`lockholm: the journal no longer has the event of ${path}, so earlier events are repeated.`);
   return { since: Number(time) };
 }

@@ -41,11 +41,11 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
     using reader = new DatabaseSync(storePath(server.data), { readOnly: true, timeout: 30_000 });
     reader.exec('BEGIN; SELECT count(*) FROM sqlite_schema');
     await kms.send(new DeleteImportedKeyMaterialCommand(first));
-    assert.match(await status(), /erasure +FAILED.*another process is reading/s);
+    assert.match(await status(), /ErasureFailed.*another process is reading/s);
     assert.match(server.logged(), /erasure-failed/);
     assert.match(problemAfterRestart() ?? '', /before the last restart/);
   }
   await kms.send(new DeleteImportedKeyMaterialCommand(second));
-  assert.doesNotMatch(await status(), /FAILED/);
+  assert.doesNotMatch(await status(), /ErasureFailed/);
   assert.equal(problemAfterRestart(), undefined);
 });
