@@ -6,7 +6,7 @@ import { messageOf } from '../core/errors.ts';
 import type { InputOf, Model, NameIn, OutputOf } from '../core/shapes/operation-model.ts';
 import { compileDecoder } from '../platform/api/json/decode.ts';
 import { compileEncoder } from '../platform/api/json/encode.ts';
-import { parseXml } from '../platform/api/rest-xml/xml.ts';
+import { parseXml, type XmlNode } from '../platform/api/rest-xml/xml.ts';
 import { loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 
@@ -86,6 +86,14 @@ export class ApiClient {
     return shapes?.output ? compileDecoder(shapes.output)(JSON.parse(reply.body.toString())) : undefined;
   }
 
+  /** Calls an operation of IAM, and returns its result element if it has one. */
+  async iam(Action: string, input: Readonly<Record<string, string>>): Promise<XmlNode | undefined> {
+    const body = new URLSearchParams({ Action, Version: '2010-05-08', ...input }).toString();
+    const reply = await this.#send('iam', { method: 'POST', path: '/', body });
+    if (reply.status !== 200) throw xmlFailure(reply, 'ErrorResponse') ?? new ApiFailure(reply.status);
+    return parseXml(reply.body, `${Action}Response`).one(`${Action}Result`);
+  }
+
   /** Sends a path-style S3 request, and buffers the response. */
   async s3({ bucket, key, query = {}, ...request }: S3Request): Promise<ApiReply> {
     const parameters = Object.entries(query).flatMap(([name, value]) =>
@@ -154,9 +162,10 @@ function jsonFailure({ status, body }: ApiReply): ApiFailure {
   }
 }
 
-function xmlFailure({ status, body }: ApiReply): ApiFailure | undefined {
+function xmlFailure({ status, body }: ApiReply, root = 'Error'): ApiFailure | undefined {
   try {
-    const error = parseXml(body, 'Error');
+    const document = parseXml(body, root);
+    const error = document.one('Error') ?? document;
     return new ApiFailure(status, error.one('Code')?.text, error.one('Message')?.text);
   } catch {
     return undefined;

@@ -5,7 +5,7 @@ import { printableLines } from '../core/printable.ts';
 
 export const EXIT_FAILURE = 1;
 export const EXIT_USAGE = 2;
-/** A backup was made or restored, but something is missing from it. */
+/** A backup, restore or rekey finished, but something is missing from it. */
 export const EXIT_INCOMPLETE = 3;
 
 /** An expected error of a command. Its message is shown to the user, and the process exits with `exitCode`. */

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { registerDecide } from './policy/decide.ts';
 import { registerEnforce } from './policy/enforce.ts';
 import { registerExplain } from './policy/explain.ts';
+import { registerRemoveStatement } from './policy/remove-statement.ts';
 import { registerReset } from './policy/reset.ts';
 import { registerWhoCan } from './policy/who-can.ts';
 
@@ -12,6 +13,7 @@ export function registerPolicy(program: Command): void {
   registerWhoCan(policy);
   registerExplain(policy);
   registerEnforce(policy);
+  registerRemoveStatement(policy);
   registerReset(policy);
   registerDecide(policy);
 }

@@ -94,6 +94,16 @@ export interface ObjectRow {
   readonly parts?: ObjectParts;
 }
 
+/** What a copied object or part remembers of its source. */
+export interface CopiedFrom extends Pick<ObjectRow, 'earlier'> {
+  /** For a copy onto itself, the source's `attributesOf`. If-Match then requires that they are unchanged. */
+  readonly self?: string;
+}
+
+/** Identifies the metadata, tags and lock of an object, which its ETag does not cover. */
+export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
+  [headId ?? generation, lock?.hold, lock?.retention?.mode, lock?.retention?.until].join();
+
 /** The current version of each object: `<bucket>/<key>`. */
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',

@@ -16,7 +16,6 @@ import {
 } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
 import { checkLockable, lockActions, lockHeaders, type ObjectLock, requestedLock } from '../model/lock.ts';
-import { objectRowId } from '../model/rows.ts';
 import type { S3Target } from '../model/s3.ts';
 import { etagOf, writeObject } from '../model/storage/write.ts';
 import type { ObjectWithHead } from '../model/stored-object.ts';
@@ -26,9 +25,9 @@ import { operation } from '../operation.ts';
 import {
   bodyOf,
   type CopySource,
+  copiedFrom,
   copySource,
   copySourceHeaders,
-  keysOfSource,
   openSource,
   sourceVersionReply,
 } from './shared/copy-source.ts';
@@ -161,9 +160,8 @@ export const copyObject = operation<Input>('CopyObject', {
         ...(asked.context && { context: asked.context }),
         ...(tags && { tags }),
       };
-      const earlier = keysOfSource(input.source, source.row.value, target, call.time);
-      const self = source.row.id === objectRowId(target.name, target.key) ? source.row.value : undefined;
-      const row = await putRow({ written, self, earlier, head, conditions, existed, lock }, target, call, s3);
+      const copied = copiedFrom(source.row, target, call.time);
+      const row = await putRow({ written, copied, head, conditions, existed, lock }, target, call, s3);
       const sum = written.manifest.checksum;
       return {
         headers: [...(await replyFor(row.wrap)), ...putVersionReply(row)],

@@ -10,9 +10,9 @@ import { operation } from '../operation.ts';
 import {
   bodyOf,
   type CopySource,
+  copiedFrom,
   copySource,
   copySourceHeaders,
-  keysOfSource,
   openSource,
   sourceVersionReply,
 } from './shared/copy-source.ts';
@@ -73,8 +73,8 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
           ...sourceVersionReply(target.from, source.row.value),
         ];
         target.early?.offer([...headers, ...customerKeyReply(call)]);
-        const earlier = keysOfSource(from, source.row.value, target, call.time);
-        const part = { upload, earlier, number, payload, checks: {} };
+        const copied = copiedFrom(source.row, target, call.time);
+        const part = { upload, copied, number, payload, checks: {} };
         const { etag, checksum } = await putPart(part, objectKey, target, call, s3);
         const LastModified = xmlTime(call.time);
         const { ChecksumType: _, ...sum } = checksum ? checksumXml(checksum) : {};

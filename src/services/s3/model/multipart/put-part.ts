@@ -8,7 +8,7 @@ import type { Algorithm } from '../../content/digests.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { type PartHead, sealPartHead } from '../../envelope/part-list.ts';
 import { type BodyChecks, digestsFor } from '../checks.ts';
-import { bindingOf } from '../rows.ts';
+import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
 import {
@@ -23,7 +23,8 @@ import {
   uploadTable,
 } from './uploads.ts';
 
-export interface PartToPut extends Pick<PartRow, 'earlier'> {
+export interface PartToPut {
+  readonly copied?: CopiedFrom;
   readonly upload: StoredUpload;
   readonly number: number;
   readonly payload: Body;
@@ -32,7 +33,7 @@ export interface PartToPut extends Pick<PartRow, 'earlier'> {
 
 /** Resolves with the ETag and checksum for the response once the part is durable. The caller erases `objectKey`. */
 export async function putPart(
-  { upload, number, payload, checks, earlier }: PartToPut,
+  { upload, number, payload, checks, copied }: PartToPut,
   objectKey: ObjectKey,
   { name, key, bucket }: S3Target,
   call: S3Call,
@@ -56,7 +57,7 @@ export async function putPart(
     ? await ownHeadKey(assertDefined(bucket, 'bucket'), key, upload, s3)
     : objectKey;
   const value: PartRow = {
-    ...(earlier && { earlier }),
+    ...copied,
     generation,
     head: sealPartHead(headKey, binding, withChecksum(kept)),
     modified: call.time,

@@ -11,9 +11,8 @@ import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
-import type { EarlierKey } from '../earlier-keys.ts';
 import type { ObjectLock } from '../lock.ts';
-import { bindingOf, contentFile, type StoredBucket } from '../rows.ts';
+import { bindingOf, type CopiedFrom, contentFile, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import type { StorageLimits } from '../storage/usage.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
@@ -50,9 +49,7 @@ export const uploadTable = defineTable<UploadRow>({
 });
 export type StoredUpload = Stored<UploadRow>;
 
-export interface PartRow {
-  /** Present if the part was copied from an object. */
-  readonly earlier?: readonly EarlierKey[];
+export interface PartRow extends CopiedFrom {
   readonly generation: string;
   readonly size: number;
   readonly modified: number;

@@ -1,6 +1,5 @@
 /** Commits the row that makes written content the current version of its key. */
 
-import { isDeepStrictEqual } from 'node:util';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import { isDiskFull } from '../../../../platform/database/disk-space.ts';
@@ -9,12 +8,14 @@ import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
 import { checkWrite, type WriteConditions } from '../conditions.ts';
-import { type EarlierKey, keysAfterWrite } from '../earlier-keys.ts';
+import { keysAfterWrite } from '../earlier-keys.ts';
 import { lockFacts, newLock, type ObjectLock } from '../lock.ts';
 import type { Joined } from '../multipart/join-parts.ts';
 import { partTable, uploadTable } from '../multipart/uploads.ts';
 import {
+  attributesOf,
   bindingOf,
+  type CopiedFrom,
   getBucket,
   getObject,
   type ObjectRow,
@@ -30,10 +31,7 @@ import { versionIdOf } from './version-rows.ts';
 export interface ObjectToPut {
   readonly written: WrittenContent;
   readonly head: ObjectHead;
-  /** The history of the source of a copy. */
-  readonly earlier?: readonly EarlierKey[];
-  /** For a copy onto itself, the row that was copied. If-Match then also requires the same head and lock. */
-  readonly self?: ObjectRow | undefined;
+  readonly copied?: CopiedFrom;
   readonly conditions: WriteConditions;
   /** Whether the object existed when the request or the multipart upload began. */
   readonly existed?: boolean | undefined;
@@ -87,7 +85,7 @@ function discard({ generation, packed }: WrittenContent, { files, reclaimer }: S
 }
 
 async function replaceRow(
-  { written, head, conditions, existed, lock: asked, multipart, earlier = [], self }: ObjectToPut,
+  { written, head, conditions, existed, lock: asked, multipart, copied }: ObjectToPut,
   { name, key, bucket: known, early }: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
   call: S3Call,
   s3: S3,
@@ -111,14 +109,26 @@ async function replaceRow(
   const modified = versions.current?.value.modified ?? 0;
   if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)
     throw conditionalConflict('If-Match', key);
-  if (self && conditions.ifMatch !== undefined && !hasSameAttributes(self, versions.current?.value))
+  const sources: readonly CopiedFrom[] =
+    multipart?.unchanged.map((part) => part.value) ?? (copied ? [copied] : []);
+  const current = versions.current?.value;
+  if (
+    conditions.ifMatch !== undefined &&
+    current &&
+    sources.some(({ self }) => self && self !== attributesOf(current))
+  )
     throw conditionalConflict('If-Match', key);
   const { order, version: next } = await versions.nextName();
   const version = early ? early.settle(next) : next;
-  const copied = multipart?.unchanged.flatMap((part) => part.value.earlier ?? []) ?? earlier;
   const value: ObjectRow = {
     // A long write begins at `call.time`, but the old row exists until the commit.
-    earlier: keysAfterWrite(copied, versions.current?.value, wrap, bucket, s3.clock.now()),
+    earlier: keysAfterWrite(
+      sources.flatMap(({ earlier = [] }) => earlier),
+      current,
+      wrap,
+      bucket,
+      s3.clock.now(),
+    ),
     generation,
     head: sealed,
     ...(lock && { lock }),
@@ -160,10 +170,6 @@ async function checkConditions(
   const etag = old && (await openHead(bucket, key, old, s3)).head.etag;
   checkWrite(conditions, etag, () => noSuchKey(key));
 }
-
-/** An ETag does not cover metadata, tags or locks. */
-const hasSameAttributes = (read: ObjectRow, current: ObjectRow | undefined): boolean =>
-  read.head === current?.head && isDeepStrictEqual(read.lock, current.lock);
 
 const kindOf = ({ value: _, ...kind }: Checksum): ChecksumKind => kind;
 

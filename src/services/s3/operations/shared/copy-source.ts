@@ -6,9 +6,16 @@ import type { Content, Range } from '../../envelope/content.ts';
 import { accessDenied, invalidArgument, notImplemented, preconditionFailed } from '../../errors.ts';
 import { notModified } from '../../model/conditions.ts';
 import { sourceCustomerKeyHeaders } from '../../model/customer-key.ts';
-import { type EarlierKey, inheritKeys } from '../../model/earlier-keys.ts';
+import { inheritKeys } from '../../model/earlier-keys.ts';
 import { decodePath, isBucketName, isKey } from '../../model/names.ts';
-import type { ObjectRow, StoredBucket } from '../../model/rows.ts';
+import {
+  attributesOf,
+  type CopiedFrom,
+  type ObjectRow,
+  objectRowId,
+  type StoredBucket,
+  type StoredObject,
+} from '../../model/rows.ts';
 import type { S3, S3Call, S3Target, SupportedHeaders } from '../../model/s3.ts';
 import type { Body } from '../../model/storage/write.ts';
 import { type ObjectWithHead, openObject, useObject } from '../../model/stored-object.ts';
@@ -102,13 +109,10 @@ export const bodyOf = (content: Content, range: Range): Body => ({
 export const sourceVersionReply = (from: StoredBucket | undefined, row: ObjectRow): readonly string[] =>
   from?.value.versioning === undefined ? [] : [`${COPY_SOURCE}-version-id`, versionIdOf(row)];
 
-/** Returns the earlier keys that a copy inherits from the row of its source. */
-export function keysOfSource(
-  { bucket, key }: CopySource,
-  row: ObjectRow,
-  target: S3Target,
-  time: number,
-): readonly EarlierKey[] {
-  const how = bucket === target.name && key === target.key ? 'overwrite' : 'copy';
-  return inheritKeys(how, row, assertDefined(target.from, 'source bucket'), time);
+/** Returns what a copy inherits from the row of its source. */
+export function copiedFrom({ id, value }: StoredObject, target: S3Target, time: number): CopiedFrom {
+  const bucket = assertDefined(target.from, 'source bucket');
+  return id === objectRowId(target.name, target.key)
+    ? { earlier: inheritKeys('overwrite', value, bucket, time), self: attributesOf(value) }
+    : { earlier: inheritKeys('copy', value, bucket, time) };
 }

@@ -1,0 +1,120 @@
+/** `lockholm rekey` (docs/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
+import { type Command, InvalidArgumentError } from 'commander';
+import { parseKeyId } from '../core/ids.ts';
+import * as kms from '../core/shapes/kms.ts';
+import type { BackupDescription } from '../operator/operations/describe-backup.ts';
+import { ApiClient } from './api-client.ts';
+import { addProfileOptions, type ProfileOptions } from './api-profile.ts';
+import { EXIT_INCOMPLETE, Failure } from './failure.ts';
+import { callOperator } from './operator-client.ts';
+import { printJson, printLines } from './output.ts';
+import { addServerOptions } from './program.ts';
+import { progressLine } from './progress.ts';
+import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
+import { documentOf, listVersions } from './rekey/objects.ts';
+import { findRemaining, isDefaultKey, remainingLines } from './rekey/remaining.ts';
+
+interface Options extends ProfileOptions {
+  readonly key: string;
+  readonly alsoBefore?: number;
+  readonly acceptRetention?: true;
+  readonly json?: boolean;
+}
+
+const CONCURRENT_COPIES = 8;
+/** The run stops after this many, because the cause is then unlikely to be a single object. */
+const MAX_PROBLEMS = 1000;
+/** The most that CopyObject and UploadPartCopy accept. */
+const PART_SIZE = 5 * 1024 ** 3;
+
+export function registerRekey(program: Command): void {
+  const command = program
+    .command('rekey')
+    .argument('<objects>', 's3://BUCKET or s3://BUCKET/PREFIX')
+    .description('re-encrypt objects under another key; if interrupted, run it again')
+    .requiredOption('--key <key>', 'the alias, id or ARN of the KMS key')
+    .option(
+      '--also-before <time>',
+      'include objects under that key that were written before this time',
+      parseTime,
+    )
+    .option('--accept-retention', 'let copies of unlocked objects get the bucket’s default retention')
+    .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.');
+  addProfileOptions(addServerOptions(command)).action(rekey);
+}
+
+function parseTime(text: string): number {
+  if (/^\d{4}-\d\d-\d\d/.test(text) && Date.parse(text) > 0) return Date.parse(text);
+  throw new InvalidArgumentError('It takes a time such as 2026-12-24T18:00:00Z.');
+}
+
+async function rekey(objects: string, options: Options): Promise<void> {
+  const [bucket = '', ...path] = objects.replace(/^s3:\/\//, '').split('/');
+  const plan = await planCopies(bucket, options);
+  const progress = progressLine();
+  const done = await copyAll(plan, bucket, path.join('/'), progress.show).finally(progress.end);
+  const [IsDefaultKey, Backups] = [await isDefaultKey(plan, bucket), await findBackups(options)];
+  if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
+    process.exitCode = EXIT_INCOMPLETE;
+  if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, IsDefaultKey, Backups });
+  printLines([
+    `Re-encrypted under ${plan.keyArn}: ${done.Copied}. Already under it: ${done.Unchanged}.`,
+    ...done.Problems.map(({ Key, Problem }) => `Not done: ${Key}. ${Problem}`),
+    ...done.Remaining.flatMap(remainingLines),
+    'The database may have the replaced objects’ wrapped keys until: lockholm storage erase',
+    ...(Backups?.map(backupLine) ?? [
+      `Backups keep the objects under their old keys. To see which: lockholm custody report s3://${bucket}`,
+    ]),
+    ...(IsDefaultKey ? [] : ['To put new objects under this key too: aws s3api put-bucket-encryption']),
+  ]);
+}
+
+async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {
+  const { key, alsoBefore = 0, acceptRetention } = options;
+  const api = await ApiClient.open(options);
+  const KeyId = /^(?:arn:|alias\/)/.test(key) || parseKeyId(key) ? key : `alias/${key}`;
+  const { Arn: keyArn = '', KeyState } = (await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata ?? {};
+  if (KeyState !== 'Enabled') throw new Failure(`${KeyId} is ${KeyState}. Name a key that is enabled.`);
+  const lock = await documentOf(api, { bucket }, 'object-lock', 'ObjectLockConfiguration');
+  const wouldLock = lock?.one('Rule') !== undefined && !acceptRetention;
+  return { api, keyArn, alsoBefore, hasLocks: lock !== undefined, wouldLock, partSize: PART_SIZE };
+}
+
+async function copyAll(plan: CopyPlan, bucket: string, prefix: string, show: (text: string) => void) {
+  const done = { Copied: 0, Unchanged: 0, Problems: [] as { Key: string; Problem: string }[] };
+  const versions = listVersions(plan.api, bucket, prefix);
+  const work = async (): Promise<void> => {
+    for await (const { key, isLatest } of versions) {
+      if (done.Problems.length >= MAX_PROBLEMS) return;
+      if (!isLatest) continue;
+      const outcome = await rekeyObject(plan, { bucket, key });
+      if (typeof outcome === 'string') done[outcome === 'copied' ? 'Copied' : 'Unchanged'] += 1;
+      else done.Problems.push({ Key: key, Problem: outcome.problem });
+      show(`${done.Copied} re-encrypted, ${done.Unchanged} already done, ${done.Problems.length} failed`);
+    }
+  };
+  await Promise.all(Array.from({ length: CONCURRENT_COPIES }, work));
+  let checked = 0;
+  return {
+    ...done,
+    Remaining: await findRemaining(plan, bucket, prefix, () => show(`${++checked} versions checked`)),
+  };
+}
+
+/** Only the operator can list backups. Returns undefined for other users, or if the calls may go to another server. */
+async function findBackups({
+  data,
+  profile,
+  endpointUrl,
+}: Options): Promise<readonly BackupDescription[] | undefined> {
+  if (profile || endpointUrl || process.env.AWS_PROFILE || process.env.AWS_ENDPOINT_URL) return undefined;
+  const listed = await callOperator<{ Backups: BackupDescription[] }>(data, 'ListBackups', {}).catch(
+    () => undefined,
+  );
+  return listed?.Backups.filter(({ Status }) => Status !== 'Deleted');
+}
+
+const backupLine = ({ BackupId, Kind }: BackupDescription): string =>
+  Kind === 'repository'
+    ? `Backup ${BackupId} keeps the objects under their old keys until --backup-days have passed, or: lockholm backup prune --now`
+    : `Backup ${BackupId} may have the objects under their old keys until: lockholm backup delete ${BackupId}`;
