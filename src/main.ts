@@ -65,6 +65,8 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['wait', async (program) => (await import('./cli/wait.ts')).registerWait(program)],
   ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],
   ['reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
+  ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
+  ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
   ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
   ['access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
   ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],

@@ -13,6 +13,7 @@ import { registerDecrypt } from './hsm/crypto/decrypt.ts';
 import { registerEncrypt } from './hsm/crypto/encrypt.ts';
 import { registerInfo } from './hsm/info.ts';
 import { registerDelete as registerKeyDelete } from './hsm/key/delete.ts';
+import { registerExportToKms } from './hsm/key/export-to-kms.ts';
 import { registerGenerateSymmetric } from './hsm/key/generate-symmetric.ts';
 import { registerImport } from './hsm/key/import.ts';
 import { registerList as registerKeyList } from './hsm/key/list.ts';
@@ -23,6 +24,7 @@ import { registerWrap } from './hsm/key/wrap.ts';
 import { registerApprove } from './hsm/member/approve.ts';
 import { registerList as registerMemberList } from './hsm/member/list.ts';
 import { registerMode } from './hsm/mode.ts';
+import { applyClusterProfile } from './hsm/profile-defaults.ts';
 import { registerVerify as registerReceiptVerify } from './hsm/receipt/verify.ts';
 import { registerTamperAnswer } from './hsm/tamper-answer.ts';
 import { registerUnlock } from './hsm/unlock.ts';
@@ -36,7 +38,8 @@ import { registerZeroize } from './hsm/zeroize.ts';
 export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
-    .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/hsm.md');
+    .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/hsm.md')
+    .hook('preAction', (_, command) => applyClusterProfile(command));
   registerInfo(hsm);
   registerActivate(hsm);
   registerUnlock(hsm);
@@ -81,6 +84,7 @@ function registerKeys(key: Command): void {
   registerKeyDelete(key);
   registerImport(key);
   registerWrap(key);
+  registerExportToKms(key);
   registerUnwrap(key);
   registerReceipts(key);
   registerSharing(key, {

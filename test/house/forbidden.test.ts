@@ -13,7 +13,7 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in services/s3/envelope/, those of TLS in server/tls/; key material of init files is encrypted for its import',
+    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in services/s3/envelope/, those of TLS in server/tls/; key material is encrypted for its import',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
@@ -22,7 +22,7 @@ const rules: readonly Rule[] = [
       'hsm/',
       'services/s3/envelope/',
       'server/tls/',
-      'services/kms/init-material.ts',
+      'core/import-wrapping.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
@@ -41,14 +41,7 @@ const rules: readonly Rule[] = [
   {
     name: 'random bytes outside the engine are salts and ids, what encrypts key material for its import, and what a server and the machine of its HSMs know each other by',
     pattern: /\b(?:randomBytes|randomFill(?:Sync)?|getRandomValues)\b/,
-    allowed: [
-      'engine/',
-      'hsm/',
-      'core/',
-      'platform/audit/',
-      'hsm-host/preshared-key.ts',
-      'services/kms/init-material.ts',
-    ],
+    allowed: ['engine/', 'hsm/', 'core/', 'platform/audit/', 'hsm-host/preshared-key.ts'],
     catches: ['randomBytes(32)', 'randomFillSync(b)'],
   },
   {

@@ -8,9 +8,9 @@ import {
   GetParametersForImportCommand,
   ImportKeyMaterialCommand,
 } from '@aws-sdk/client-kms';
+import { wrapMaterial } from '../../src/core/import-wrapping.ts';
 import { erasureFailedPath, storePath } from '../../src/operator/data-files.ts';
 import { createEraser } from '../../src/platform/database/eraser.ts';
-import { wrapMaterial } from '../../src/services/kms/init-material.ts';
 import { kmsClient } from '../clients/environment.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';

@@ -1,9 +1,11 @@
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../hsm/client/connection.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { parsePath } from '../path-argument.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
+import { updateClusterProfile } from './cluster-profile.ts';
 import { withAnyHsm } from './connect.ts';
 import { writeNewFile } from './files.ts';
 import { modeDescription } from './mode.ts';
@@ -52,7 +54,7 @@ async function activate(options: Options): Promise<Answer> {
       const mode = await modeOf(connection);
       if (mode !== 'attended' && !unattended) throw notAttended(where);
       const { unlockCode } = await connection.call('activate', { user, password });
-      return { unlockCode, mode };
+      return { unlockCode, mode, clusterId: connection.peer.clusterId };
     });
   if (unlockCodeFile === undefined) {
     const { unlockCode, mode } = await run();
@@ -61,6 +63,7 @@ async function activate(options: Options): Promise<Answer> {
   const mode = await writeNewFile(unlockCodeFile, async (write) => {
     const made = await run();
     await write(`${made.unlockCode}\n`);
+    await updateClusterProfile(made.clusterId, { unlockCodeFile: resolve(unlockCodeFile) });
     return made.mode;
   });
   return answer(user, mode, { 'unlock-code-file': unlockCodeFile });
@@ -69,6 +72,7 @@ async function activate(options: Options): Promise<Answer> {
 interface Activation {
   readonly unlockCode: string;
   readonly mode: Mode;
+  readonly clusterId: string;
 }
 
 /** An unknown mode counts as unattended, which protects less. */
@@ -85,7 +89,7 @@ const notAttended = (where: string): Failure =>
 function answer(user: string, mode: Mode, made: Readonly<Record<string, string>>): Answer {
   const { 'unlock-code': code, 'unlock-code-file': file } = made;
   const kept = code === undefined ? `The unlock code is in ${file}.` : `Unlock code: ${code}`;
-  const done = `The cluster is active. Its administrator is ${user}, who makes crypto users: lockholm hsm user create`;
+  const done = `The cluster is active. Its administrator is ${user}, who makes crypto users: lockholm hsm user create --help`;
   return {
     data: { message: 'Cluster activation successful', mode, ...made },
     text: `${done}\nIt is ${mode}. ${modeDescription[mode]}\n\n${kept}\n\n${KEEP_CODE}`,

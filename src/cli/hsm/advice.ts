@@ -17,7 +17,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
   'key-usage': 'To see what each key is for: lockholm hsm key list --verbose',
   untrusted:
     'Nothing was sent to it. Check --trust-anchor (the customerCA.crt of this cluster), --cluster-id and the address. ' +
-    'An HSM restored from a backup has no certificate yet: lockholm hsm unlock --identity',
+    'An HSM restored from a backup has no certificate yet: unlock it with --identity.',
   unavailable:
     'For the HSMs’ addresses: aws cloudhsmv2 describe-clusters. For their state: lockholm hsm info',
   busy: 'Try again in a moment.',
@@ -28,7 +28,8 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
 const byState: Partial<Record<HsmState, string>> = {
   uninitialized: 'Sign its request and initialize the cluster: aws cloudhsmv2 initialize-cluster',
   initialized: 'Activate the cluster: lockholm hsm activate',
-  joining: 'An administrator must approve it: lockholm hsm member approve',
+  joining:
+    'An administrator must approve it. Its StateMessage has the command: aws cloudhsmv2 describe-clusters',
   restoring: 'Its backup is being restored: try again in a moment.',
   locked: 'Give it the unlock code: lockholm hsm unlock',
   behind: 'It is catching up with the other HSMs: try again in a moment.',

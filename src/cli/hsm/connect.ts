@@ -6,6 +6,7 @@ import { HsmError } from '../../hsm/protocol/errors.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { adviseOnError, type HsmCondition } from './advice.ts';
+import { rememberHsm } from './cluster-profile.ts';
 import { readAnchor, type Selection, type Target, targetsOf } from './selection.ts';
 
 export interface ConnectedHsm {
@@ -24,7 +25,8 @@ export async function connectToHsm(
   const trust = await trustOf(target, selection, allowLocked);
   try {
     const connection = await HsmConnection.connect({ address: target.address, trust });
-    const { hsmId } = connection.peer;
+    const { hsmId, clusterId } = connection.peer;
+    if ('anchor' in trust) await rememberHsm(clusterId, trust.anchor, address);
     return { connection, where: hsmId === '' ? address : `${hsmId} (${address})` };
   } catch (error) {
     throw adviseOnError(error, address);

@@ -32,7 +32,7 @@ export interface Target {
 
 const PORT = 2223;
 
-/** Adds the options that fill a `Selection`. */
+/** Adds the options that fill a `Selection`. `applyClusterProfile` supplies those that are left out. */
 export const addHsmOptions = (command: Command): Command =>
   addServerOptions(command)
     .addOption(
@@ -46,14 +46,18 @@ export const addHsmOptions = (command: Command): Command =>
         'the expected cluster; without --hsm, the running server supplies its addresses',
       ).env(HSM_CLUSTER_ID),
     )
-    .addOption(trustAnchorOption());
+    .addOption(trustAnchorOption())
+    .addOption(
+      new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
+        'trustAnchor',
+      ),
+    );
 
-/** Returns the mandatory option `--trust-anchor`. */
+/** Returns the option `--trust-anchor`. */
 export const trustAnchorOption = (): Option =>
   new Option('--trust-anchor <file>', 'customerCA.crt, with which the cluster was initialized')
     .env(HSM_TRUST_ANCHOR)
-    .argParser(parsePath)
-    .makeOptionMandatory();
+    .argParser(parsePath);
 
 /** Collects the values of `--hsm`. The environment variable separates addresses with commas. */
 function addAddress(given: string, before: readonly HsmAddress[] = []): readonly HsmAddress[] {

@@ -2,13 +2,13 @@
 
 import Type, { type Static } from 'typebox';
 import { ServiceError } from '../../core/errors.ts';
+import { wrapMaterial } from '../../core/import-wrapping.ts';
 import type { Fields } from '../../platform/api/services.ts';
 import { type InitCalls, ignoreErrors } from '../../platform/service/init/calls.ts';
 import { isDifferentPolicy, newTags } from '../../platform/service/init/compare.ts';
 import type { InitHistory } from '../../platform/service/init/history.ts';
 import type { InitSection } from '../../platform/service/init/section.ts';
 import { members, policy, policyProblems, region, tags } from '../../platform/service/init/section.ts';
-import { wrapMaterial } from './init-material.ts';
 
 const key = Type.Object(
   {

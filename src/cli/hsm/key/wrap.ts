@@ -1,12 +1,13 @@
 import type { Command } from 'commander';
 import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
-import { quoteForShell } from '../../output.ts';
+import { printNotice, quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { writeNewFile } from '../files.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { receiptPathFor } from '../receipt/file.ts';
 import { keyReference } from './describe.ts';
+import { exportWarning } from './export-warning.ts';
 import { FILTER, findOne, type KeyFilter, parseFilter } from './key-filter.ts';
 import { type MechanismName, mechanismNames } from './mechanisms.ts';
 
@@ -42,6 +43,7 @@ function registerMechanism(group: Command, { name, alias, mechanism, description
 
 async function wrap(options: Options, mechanism: number): Promise<Answer> {
   const { path, payloadFilter, wrappingFilter } = options;
+  printNotice(exportWarning());
   const receiptPath = receiptPathFor(path);
   const [payload, wrapping, wrapped] = await writeNewFile(path, (writeKey) =>
     writeNewFile(receiptPath, (writeReceipt) =>

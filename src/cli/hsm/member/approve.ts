@@ -5,10 +5,11 @@ import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { adviseOnError } from '../advice.ts';
 import { setAnswerAction } from '../answer.ts';
+import { rememberHsm } from '../cluster-profile.ts';
 import { fingerprint } from '../fingerprint.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
 import { ask } from '../prompt.ts';
-import { parseAddress, type Target, targetsOf } from '../selection.ts';
+import { parseAddress, readAnchor, type Target, targetsOf } from '../selection.ts';
 import { fetchUnverifiedIdentity } from '../unverified-identity.ts';
 
 interface Options extends LoginOptions {
@@ -24,26 +25,28 @@ export function registerApprove(member: Command): void {
     .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
     .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint);
   setAnswerAction(addLoginOptions(command), async (options: Options, hsmId = '') => {
-    const identity = await identityOf(options, hsmId);
+    const target =
+      options.joining === undefined ? await findMember(options, hsmId) : { address: options.joining };
+    const identity = await joiningIdentity(target, hsmId);
     const shown = identityFingerprint(identity);
     const who = await credentials(options);
     await confirmIdentity(options, hsmId, shown);
     // `--identity` identifies the joining HSM, so it must not be used to authenticate the approving one.
     const { identity: _, ...members } = options;
-    await withSession(members, who, ({ connection }) =>
-      connection.call('approveMember', { hsmId, identity }),
-    );
+    const clusterId = await withSession(members, who, async ({ connection }) => {
+      await connection.call('approveMember', { hsmId, identity });
+      return connection.peer.clusterId;
+    });
+    await rememberHsm(clusterId, await readAnchor(options.trustAnchor), addressText(target.address));
     return {
       data: { 'hsm-id': hsmId, identity: shown },
-      text: `${hsmId} is approved, and gets the cluster’s keys. To see its progress: lockholm hsm member list`,
+      text: `${hsmId} is approved, and gets the cluster’s keys. To see its progress: lockholm hsm member list --cluster-id ${clusterId}`,
     };
   });
 }
 
 /** Returns the public key (SPKI, DER) of the HSM at the address, if it has the expected id. */
-async function identityOf(options: Options, hsmId: string): Promise<Buffer> {
-  const { address, identity: told } =
-    options.joining === undefined ? await findMember(options, hsmId) : { address: options.joining };
+export async function joiningIdentity({ address, identity: told }: Target, hsmId: string): Promise<Buffer> {
   const where = addressText(address);
   try {
     const identity = await fetchUnverifiedIdentity(address);

@@ -17,7 +17,7 @@ export function registerVerify(receipt: Command): void {
     .command('verify')
     .argument('<file>', 'a receipt', parsePath)
     .description('check a receipt of an HSM without any HSM, and show what it states')
-    .addOption(trustAnchorOption())
+    .addOption(trustAnchorOption().makeOptionMandatory())
     .option(
       '--cluster-certificate <file>',
       'what your CA signed for the cluster (customerHsmCertificate.crt): accept only this certificate',

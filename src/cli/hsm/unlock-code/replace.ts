@@ -1,9 +1,11 @@
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { publicKeyOfCode } from '../../../hsm/client/unlock.ts';
 import { Failure } from '../../failure.ts';
 import { print } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
+import { updateClusterProfile } from '../cluster-profile.ts';
 import { writeNewFile } from '../files.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
@@ -28,6 +30,7 @@ export function registerReplace(unlockCode: Command): void {
       parsePath,
     );
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    const file = options.unlockCodeFile;
     /** The old code is valid until the new one is confirmed, and `keep` stores the new one before that. */
     const run = (keep: (code: string) => unknown = () => undefined) =>
       withUserSession(options, async ({ connection }) => {
@@ -39,9 +42,9 @@ export function registerReplace(unlockCode: Command): void {
           .catch((error: Error) => {
             throw new Failure(`${NOT_CONFIRMED} (${error.message}). The new code: ${code}`, undefined, error);
           });
+        await updateClusterProfile(clusterId, { unlockCodeFile: file && resolve(file) });
         return { code, clusterId };
       });
-    const file = options.unlockCodeFile;
     if (file !== undefined) {
       let clusterId = '';
       await writeNewFile(file, async (write) => {

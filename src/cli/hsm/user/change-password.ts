@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { setAnswerAction } from '../answer.ts';
+import { ADMIN, updateClusterProfile } from '../cluster-profile.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
 import { addNewPasswordOptions, type NewPasswordOptions, newPassword } from '../new-password.ts';
 
@@ -18,9 +19,11 @@ export function registerChangePassword(user: Command): void {
     const who = await credentials(options);
     const username = options.username ?? who.user;
     const password = await newPassword(options, username);
-    await withSession(options, who, ({ connection }) =>
-      connection.call('changePassword', { user: username, password }),
-    );
+    await withSession(options, who, async ({ connection }) => {
+      await connection.call('changePassword', { user: username, password });
+      if (username === ADMIN)
+        await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });
+    });
     return {
       data: { username },
       text: `The password of ${username} is changed on all HSMs; its other sessions ended.`,

@@ -14,9 +14,9 @@ const advice: Readonly<Record<HsmState, Advice>> = {
   uninitialized: nothing,
   initialized: nothing,
   active: nothing,
-  joining: ({ id }) =>
-    `Waiting for an administrator to approve it: lockholm hsm member approve ${id}. If no other ` +
-    'HSM is left to approve it, delete it and create another one, which is restored from the newest backup.',
+  joining: ({ id }, _reason, address) =>
+    'Waiting for an administrator. If no other HSM is left, delete it and create another one, which is restored ' +
+    `from the newest backup. To approve it: lockholm hsm member approve ${id} --joining ${address}`,
   restoring: () => 'The backup is being restored.',
   locked: (_hsm, _reason, address) =>
     `Locked: its keys are encrypted until it gets the unlock code: lockholm hsm unlock --hsm ${address}`,

@@ -1,4 +1,4 @@
-/** Encrypts key material of an init file for ImportKeyMaterial, as a customer does. */
+/** Encrypts key material for ImportKeyMaterial, on the client's side. */
 import { constants, createCipheriv, createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
 
 /** AES key wrap with padding (RFC 5649), and its fixed initial value. */

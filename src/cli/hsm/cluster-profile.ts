@@ -1,0 +1,102 @@
+/** What a user's commands remember about a cluster (docs/hsm.md, "Saved profiles"). A profile contains no secret. */
+import { existsSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { readFileIfExists } from '../../platform/database/durable-file.ts';
+import { ignoreMissing } from '../../platform/database/missing-files.ts';
+import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
+import { Failure } from '../failure.ts';
+import { askServer } from '../operator-client.ts';
+import { printNotice } from '../output.ts';
+import { readState, statePath, writePrivateFile, writeState } from '../user-state.ts';
+
+export interface ClusterProfile {
+  readonly clusterId: string;
+  /** Addresses, as `host:port`. */
+  readonly hsms: readonly string[];
+  /** The name of its key store. */
+  readonly keyStore?: string;
+  /** The machine of the HSMs as the user named it. It replaces the one that the server reports. */
+  readonly host?: string | undefined;
+  /** Absolute paths. The files are missing while the user keeps them elsewhere. */
+  readonly passwordFile?: string | undefined;
+  readonly unlockCodeFile?: string | undefined;
+  /** Set from before the activation until the unlock code is stored. */
+  readonly isActivating?: boolean;
+}
+
+export const ADMIN = 'admin';
+const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
+
+/** Ids come from servers and become file names. Throws a Failure unless the id is well-formed. */
+export function requireClusterId(id: string | undefined): string {
+  if (id === undefined || !CLUSTER_ID.test(id)) throw new Failure(`${id} is not the id of a cluster.`);
+  return id;
+}
+
+const pathOf = (clusterId: string, name: string): string =>
+  statePath('clusters', requireClusterId(clusterId), name);
+export const anchorPath = (clusterId: string): string => pathOf(clusterId, 'customerCA.crt');
+
+export const readClusterProfile = (clusterId: string): Promise<ClusterProfile | undefined> =>
+  readState(pathOf(clusterId, 'profile.json'));
+
+export async function saveClusterProfile(profile: ClusterProfile): Promise<ClusterProfile> {
+  await writeState(pathOf(profile.clusterId, 'profile.json'), profile);
+  return profile;
+}
+
+/** Changes the profile, if the cluster has one. */
+export async function updateClusterProfile(
+  clusterId: string,
+  change: Partial<ClusterProfile>,
+): Promise<void> {
+  const profile = await readClusterProfile(clusterId).catch(() => undefined);
+  if (profile !== undefined) await saveClusterProfile({ ...profile, ...change });
+}
+
+export async function listClusterProfiles(): Promise<readonly ClusterProfile[]> {
+  const names = (await readdir(statePath('clusters')).catch(ignoreMissing)) ?? [];
+  const profiles = await Promise.all(names.filter((name) => CLUSTER_ID.test(name)).map(readClusterProfile));
+  return profiles.filter((profile) => profile !== undefined);
+}
+
+/** Records an HSM that `anchor` has authenticated. A saved anchor is never replaced, because any CA can claim any id. */
+export async function rememberHsm(clusterId: string, anchor: string, address: string): Promise<void> {
+  try {
+    const saved = await readFileIfExists(anchorPath(clusterId));
+    if (saved === undefined) await writePrivateFile(anchorPath(clusterId), anchor);
+    else if (saved !== anchor) return;
+    const profile: ClusterProfile = (await readClusterProfile(clusterId)) ?? { clusterId, hsms: [] };
+    if (!profile.hsms.includes(address))
+      await saveClusterProfile({ ...profile, hsms: [...profile.hsms, address] });
+  } catch {
+    // Without a writable home folder, the user has to repeat the options.
+  }
+}
+
+/** Returns the path if there is such a file. */
+export const existingFile = (path: string | undefined): string | undefined =>
+  path !== undefined && existsSync(path) ? path : undefined;
+
+/** The clusters of the server on the folder `data`, if this user can reach its socket. */
+export const localClusters = async (data: string): Promise<HsmClusters['Clusters']> =>
+  (await askServer<HsmClusters>(data, 'ListHsmClusters'))?.Clusters ?? [];
+
+/** The server cannot know about these files, so its custody answer would be too favourable without this warning. */
+export async function warnOfSecrets(clusterId: string): Promise<void> {
+  const profile = await readClusterProfile(clusterId).catch(() => undefined);
+  const files = [profile?.unlockCodeFile, profile?.passwordFile].filter(existingFile);
+  if (files.length === 0) return;
+  printNotice(
+    `\nWARNING: The custody answer assumes that only you have the secrets of ${clusterId}, but they are on this\n` +
+      'machine. Anyone who can read them, on its disk or in a backup, can do with the HSMs and their files what you can.\n' +
+      `Move them to a password manager or a removable drive:\n  ${files.join('\n  ')}`,
+  );
+}
+
+/** Warns of every cluster of the local server whose secrets are on its machine. */
+export async function warnOfLocalSecrets(data: string): Promise<void> {
+  const profiles = await listClusterProfiles().catch(() => []);
+  if (!profiles.some((each) => existingFile(each.unlockCodeFile) ?? existingFile(each.passwordFile))) return;
+  for (const { ClusterId } of await localClusters(data)) await warnOfSecrets(ClusterId);
+}

@@ -1,0 +1,106 @@
+/** Wraps a key of the HSMs for KMS, and imports it there. */
+import { hash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { messageOf } from '../../../core/errors.ts';
+import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
+import { ApiClient } from '../../api-client.ts';
+import { Failure } from '../../failure.ts';
+import { importMaterial, importParameters, WRAPPING } from '../../key/material.ts';
+import { createNamedKey, type Key } from '../../key/named-key.ts';
+import { callOperator } from '../../operator-client.ts';
+import { printNotice } from '../../output.ts';
+import { finishTask, showStep, type TaskOptions } from '../../task.ts';
+import { readState, statePath, writeState } from '../../user-state.ts';
+import { localClusters } from '../cluster-profile.ts';
+import { type HsmSession, type LoginOptions, withUserSession } from '../login.ts';
+import { keyReference } from './describe.ts';
+import { findOne, type KeyFilter } from './key-filter.ts';
+
+export interface ExportOptions extends LoginOptions, TaskOptions {
+  readonly filter: KeyFilter;
+}
+
+/** Bytes are in base64, and `validTo` is the token's expiry in ms since the epoch. */
+interface WrappedKey {
+  readonly token: string;
+  readonly wrapped: string;
+  readonly receipt: string;
+  readonly validTo: number;
+}
+
+export async function exportToKms(alias: string, options: ExportOptions): Promise<void> {
+  const api = await ApiClient.open(options);
+  const result = await withUserSession(options, async (hsm) => {
+    const { handle, extractable, owner } = await findOne(hsm.connection, options.filter);
+    if (!extractable) throw new Failure('A key created without --extractable cannot be exported.');
+    if (owner !== hsm.user) throw new Failure(`Only ${owner}, the owner of the key, can export it.`);
+    const created = await createNamedKey(api, {
+      alias,
+      request: { Origin: 'EXTERNAL', Description: `Exported from the HSM key ${keyReference(handle)}` },
+      complete: (key) => transfer(api, hsm, handle, key, options.data),
+    });
+    return { ...created, clusterId: hsm.connection.peer.clusterId };
+  });
+  await finishTask(options, result);
+}
+
+/** An export without an import counts as a copy in unknown hands, so a retry imports the same bytes. */
+async function transfer(
+  api: ApiClient,
+  hsm: HsmSession,
+  handle: string,
+  key: Key,
+  data: string,
+): Promise<void> {
+  const file = statePath('tasks', `export-${hash('sha256', key.KeyId)}.json`);
+  if (key.KeyState === 'PendingImport') {
+    const saved = await readState<WrappedKey>(file);
+    const { token, wrapped, receipt } =
+      saved && saved.validTo > Date.now() ? saved : await wrap(api, hsm, handle, key, file);
+    await submitReceipt(data, hsm, key, receipt);
+    await importMaterial(api, key, Buffer.from(token, 'base64'), Buffer.from(wrapped, 'base64'));
+  }
+  await rm(file, { force: true });
+}
+
+async function wrap(
+  api: ApiClient,
+  { connection }: HsmSession,
+  handle: string,
+  key: Key,
+  file: string,
+): Promise<WrappedKey> {
+  const { publicKey, token, validTo } = await importParameters(api, key);
+  showStep('Wrapping the key in the HSM');
+  const wrappingHandle = (await connection.call('importPublicKey', { label: 'export-to-kms', publicKey })).key
+    .handle;
+  const made = await connection.call('wrapKey', {
+    handle,
+    wrappingHandle,
+    mechanism: wrapMechanisms.indexOf(WRAPPING),
+  });
+  const saved = {
+    token: base64(token),
+    wrapped: base64(made.wrapped),
+    receipt: base64(made.receipt),
+    validTo,
+  };
+  await writeState(file, saved);
+  await connection.call('deleteKey', { handle: wrappingHandle });
+  return saved;
+}
+
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+
+/** Only the operator can store the receipt with the key. Otherwise the server reads it from the HSMs. */
+async function submitReceipt(
+  data: string,
+  { connection }: HsmSession,
+  key: Key,
+  Receipt: string,
+): Promise<void> {
+  if (!(await localClusters(data)).some(({ ClusterId }) => ClusterId === connection.peer.clusterId)) return;
+  await callOperator(data, 'AddExportReceipt', { Receipt, AccountId: key.AWSAccountId }).catch(
+    (error: unknown) => printNotice(`The receipt was not recorded: ${messageOf(error)}`),
+  );
+}

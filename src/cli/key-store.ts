@@ -1,0 +1,15 @@
+import type { Command } from 'commander';
+import { registerConnect } from './key-store/connect.ts';
+import { registerCreate } from './key-store/create.ts';
+import { registerDisconnect } from './key-store/disconnect.ts';
+import { registerList } from './key-store/list.ts';
+
+export function registerKeyStore(program: Command): void {
+  const keyStore = program
+    .command('key-store')
+    .description('keep KMS keys in HSMs: docs/custom-key-store.md');
+  registerCreate(keyStore);
+  registerConnect(keyStore);
+  registerDisconnect(keyStore);
+  registerList(keyStore);
+}

@@ -1,0 +1,113 @@
+/** Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their administrator. */
+import { isIPv4 } from 'node:net';
+import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import type { HsmAddress } from '../../hsm/client/connection.ts';
+import { randomPassword } from '../../hsm/client/password.ts';
+import { userRoles } from '../../hsm/protocol/values.ts';
+import type { ApiClient } from '../api-client.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import {
+  ADMIN,
+  anchorPath,
+  type ClusterProfile,
+  existingFile,
+  readClusterProfile,
+} from '../hsm/cluster-profile.ts';
+import { type Credentials, credentials, type HsmSession, withSession } from '../hsm/login.ts';
+import { parseAddress, type Selection } from '../hsm/selection.ts';
+import { HSM_PASSWORD } from '../hsm/variables.ts';
+import { poll, type TaskOptions } from '../task.ts';
+
+export interface AdminOptions extends TaskOptions {
+  readonly user?: string;
+  readonly passwordFile?: string;
+}
+
+export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
+  const { Clusters: [cluster] = [] } = await api.call(cloudhsm, 'DescribeClusters', {
+    Filters: { clusterIds: [id] },
+  });
+  if (cluster === undefined) throw new Failure(`The cluster ${id} no longer exists.`);
+  return cluster;
+}
+
+export const awaitCluster = (api: ApiClient, id: string, isReady: (cluster: cloudhsm.Cluster) => boolean) =>
+  poll(
+    () => describeCluster(api, id),
+    (cluster) =>
+      isReady(cluster)
+        ? undefined
+        : [`The cluster ${id} is ${cluster.State}.`, ...(cluster.Hsms ?? []).map(hsmText)].join('\n'),
+  );
+
+export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): string =>
+  `${HsmId} is ${State}. ${StateMessage}`;
+
+/**
+ * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM of its own,
+ * so the machine is either this one or `host`, which the user named.
+ */
+export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
+  const reported = parseAddress(EniIp);
+  if (host !== undefined) return { ...reported, host };
+  const isLoopback = isIPv4(reported.host)
+    ? reported.host.startsWith('127.')
+    : ['localhost', '::1'].includes(reported.host);
+  if (isLoopback) return reported;
+  throw new Failure(
+    `The server reports an HSM on ${reported.host}. The machine of the HSMs gets all keys, so name the one that you ` +
+      'expect: run the command again with --hsms-on HOST.',
+    EXIT_USAGE,
+  );
+}
+
+/** The trust anchor that the server shows is never used, because the administrator's password would go to its HSMs. */
+export async function requireProfile(clusterId: string): Promise<ClusterProfile> {
+  const profile = await readClusterProfile(clusterId);
+  if (profile !== undefined) return profile;
+  throw new Failure(
+    `No profile is saved for ${clusterId}: it was set up elsewhere. To save one, run lockholm hsm info with its ` +
+      '--trust-anchor and --hsm.',
+  );
+}
+
+/** Selects the cluster's HSMs. The saved CA authenticates them, so their addresses need not be trusted. */
+export async function selectHsms(
+  api: ApiClient,
+  { clusterId, host }: ClusterProfile,
+  data: string,
+): Promise<Selection> {
+  const { Hsms = [] } = await describeCluster(api, clusterId);
+  if (Hsms.length === 0)
+    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/hsm.md.`);
+  const hsm = Hsms.map(({ EniIp = '' }) => ({ ...parseAddress(EniIp), ...(host !== undefined && { host }) }));
+  return { hsm, clusterId, data, trustAnchor: anchorPath(clusterId) };
+}
+
+/** Runs `work` in a session of the cluster's administrator. */
+export type AsAdmin = <T>(work: (hsm: HsmSession) => Promise<T>) => Promise<T>;
+
+/** The password is read when it is first needed, and only once. */
+export function adminSessions(api: ApiClient, clusterId: string, options: AdminOptions): AsAdmin {
+  const { user = ADMIN, data } = options;
+  let who: Credentials | undefined;
+  return async (work) => {
+    const profile = await requireProfile(clusterId);
+    const selection = await selectHsms(api, profile, data);
+    const passwordFile =
+      options.passwordFile ?? (user === ADMIN ? existingFile(profile.passwordFile) : undefined);
+    who ??= await credentials({ ...selection, user, ...(passwordFile !== undefined && { passwordFile }) });
+    return withSession(selection, who, work);
+  };
+}
+
+export const PASSWORD_HELP = `the administrator’s password, or - for a line of standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
+
+/** Creates `kmsuser` or resets its password, and returns that. It is not saved: KMS replaces it when it connects. */
+export async function resetKmsUser({ connection }: HsmSession): Promise<string> {
+  const login = { user: 'kmsuser', password: randomPassword() };
+  const { users } = await connection.call('listUsers', {});
+  if (users.some(({ user }) => user === login.user)) await connection.call('changePassword', login);
+  else await connection.call('createUser', { ...login, role: userRoles.indexOf('crypto-user') });
+  return login.password;
+}

@@ -1,0 +1,44 @@
+import type { Command } from 'commander';
+import * as kms from '../../core/shapes/kms.ts';
+import { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { ADMIN } from '../hsm/cluster-profile.ts';
+import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
+import { type AdminOptions, type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
+import { disconnectStore, requireStore, type Store, settledStore, storeResult } from './store.ts';
+
+export function registerConnect(keyStore: Command): void {
+  const command = keyStore
+    .command('connect')
+    .argument('<name>', 'the name of the key store')
+    .description('let KMS use the keys of a store again')
+    .option('--user <name>', 'an administrator of the HSMs', ADMIN)
+    .option('--password-file <file>', PASSWORD_HELP);
+  addTaskOptions(command).action(async (name: string, options: AdminOptions) => {
+    const api = await ApiClient.open(options);
+    const asAdmin = adminSessions(api, (await requireStore(api, name)).CloudHsmClusterId, options);
+    const store = await withTaskLock(api, `the key store ${name}`, () => connectStore(api, name, asAdmin));
+    await finishTask(options, storeResult(store, 'KMS can use its keys while its HSMs are unlocked.'));
+  });
+}
+
+/** Gives `kmsuser` a new password, passes that to KMS, and waits until the store is connected. */
+export async function connectStore(api: ApiClient, name: string, asAdmin: AsAdmin): Promise<Store> {
+  const before = await settledStore(api, name);
+  if (before.ConnectionState === 'CONNECTED') return before;
+  const { CustomKeyStoreId } = before;
+  const KeyStorePassword = await asAdmin(async (session) => {
+    // A failed store must be disconnected first. The login comes before that, in case the password is wrong.
+    await disconnectStore(api, before);
+    showStep('Setting the password of kmsuser');
+    return resetKmsUser(session);
+  });
+  showStep('Connecting the key store');
+  await api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });
+  await api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId });
+  const store = await settledStore(api, name);
+  if (store.ConnectionState === 'CONNECTED') return store;
+  throw new Failure(
+    `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See "Connect it" in docs/custom-key-store.md.`,
+  );
+}

@@ -1,0 +1,87 @@
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import type { Command } from 'commander';
+import * as kms from '../../core/shapes/kms.ts';
+import { randomPassword } from '../../hsm/client/password.ts';
+import { ApiClient } from '../api-client.ts';
+import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
+import { readAnchor } from '../hsm/selection.ts';
+import { quoteForShell } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
+import { writeState } from '../user-state.ts';
+import { adminSessions, PASSWORD_HELP } from './cluster.ts';
+import { connectStore } from './connect.ts';
+import { type ClusterOptions, findOrCreateCluster, setUpCluster } from './new-cluster.ts';
+import { findStore, type Store, storeResult } from './store.ts';
+
+export function registerCreate(keyStore: Command): void {
+  const command = keyStore
+    .command('create')
+    .argument('<name>', 'the name of the key store')
+    .description('create a cluster of two HSMs, and a connected key store; if interrupted, run it again')
+    .option(
+      '--secrets <folder>',
+      'where to write the cluster’s secrets (default: ~/lockholm-secrets)',
+      parsePath,
+    )
+    .option('--hsms-on <host>', 'the machine of the HSMs, if you do not reach them on a loopback address')
+    .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`);
+  addTaskOptions(command).action(async (name: string, options: ClusterOptions) => {
+    const api = await ApiClient.open(options);
+    const store = await withTaskLock(api, `the key store ${name}`, (unfinished) =>
+      createStore(api, name, options, unfinished),
+    );
+    const next =
+      store.ConnectionState === 'CONNECTED'
+        ? `To create a key in it:\n  lockholm key create my-key --key-store ${quoteForShell(name)}`
+        : `To connect it:\n  lockholm key-store connect ${quoteForShell(name)}`;
+    await finishTask(
+      options,
+      storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId))),
+    );
+  });
+}
+
+/** The file `unfinished` exists until the store was first connected. A store that was disconnected later stays so. */
+async function createStore(
+  api: ApiClient,
+  name: string,
+  options: ClusterOptions,
+  unfinished: string,
+): Promise<Store> {
+  const found = await findStore(api, name);
+  if (found !== undefined && !existsSync(unfinished)) return found;
+  const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name));
+  const asAdmin = adminSessions(api, clusterId, options);
+  if (found === undefined) {
+    await writeState(unfinished, {});
+    await setUpCluster({ api, name, clusterId, options, asAdmin });
+    showStep('Creating the key store');
+    // Connecting sets the real password. Setting it before KMS accepts the cluster could lock out another store.
+    await api.call(kms, 'CreateCustomKeyStore', {
+      CustomKeyStoreName: name,
+      CloudHsmClusterId: clusterId,
+      TrustAnchorCertificate: await readAnchor(anchorPath(clusterId)),
+      KeyStorePassword: randomPassword(),
+    });
+  }
+  const store = await connectStore(api, name, asAdmin);
+  await rm(unfinished);
+  return store;
+}
+
+function secretsText(profile: ClusterProfile | undefined): string {
+  if (profile?.unlockCodeFile === undefined || profile.passwordFile === undefined) return '';
+  return `
+
+Its secrets were written to:
+  ${profile.unlockCodeFile}
+    Opens the HSMs after every restart, and their backups. If you lose it, you lose all keys of the store.
+  ${profile.passwordFile}
+    Lets admin connect the store, add HSMs and manage their users.
+Keep two copies of that folder away from the server, for example in a password manager and in a safe. Then delete
+it here: commands ask for a secret whose file is missing. The server's backups do not contain these secrets.
+After a restart of the HSMs:
+  lockholm hsm unlock --cluster-id ${profile.clusterId}`;
+}

@@ -1,0 +1,21 @@
+import type { Command } from 'commander';
+import { ApiClient } from '../api-client.ts';
+import { quoteForShell } from '../output.ts';
+import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
+import { disconnectStore, requireStore, storeResult } from './store.ts';
+
+/** It takes no lock and needs no secret, so that nothing delays it in an emergency. */
+export function registerDisconnect(keyStore: Command): void {
+  const command = keyStore
+    .command('disconnect')
+    .argument('<name>', 'the name of the key store')
+    .description(
+      'stop KMS from using the keys of a store; their data is unreadable until it is connected again',
+    );
+  addTaskOptions(command).action(async (name: string, options: TaskOptions) => {
+    const api = await ApiClient.open(options);
+    const store = await disconnectStore(api, await requireStore(api, name));
+    const next = `KMS cannot use its keys. To connect it again:\n  lockholm key-store connect ${quoteForShell(name)}`;
+    await finishTask(options, storeResult(store, next));
+  });
+}

@@ -1,0 +1,199 @@
+/** Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run continues. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { assertDefined } from '../../core/ids.ts';
+import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
+import { addressText } from '../../hsm/client/address.ts';
+import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
+import { randomPassword } from '../../hsm/client/password.ts';
+import { publicKeyOfCode } from '../../hsm/client/unlock.ts';
+import { hsmStates, modes } from '../../hsm/protocol/values.ts';
+import type { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import {
+  ADMIN,
+  anchorPath,
+  readClusterProfile,
+  requireClusterId,
+  saveClusterProfile,
+  updateClusterProfile,
+} from '../hsm/cluster-profile.ts';
+import { withAnyHsm } from '../hsm/connect.ts';
+import { credentials, login } from '../hsm/login.ts';
+import { joiningIdentity } from '../hsm/member/approve.ts';
+import { parseAddress, readAnchor } from '../hsm/selection.ts';
+import { allPages, showStep } from '../task.ts';
+import { writePrivateFile } from '../user-state.ts';
+import {
+  type AdminOptions,
+  type AsAdmin,
+  awaitCluster,
+  hsmText,
+  requireProfile,
+  trustedAddress,
+} from './cluster.ts';
+
+export interface ClusterOptions extends AdminOptions {
+  readonly secrets?: string;
+  readonly hsmsOn?: string;
+}
+
+export interface Setup {
+  readonly api: ApiClient;
+  readonly name: string;
+  readonly clusterId: string;
+  readonly options: ClusterOptions;
+  readonly asAdmin: AsAdmin;
+}
+
+/** Its value is the name of the key store that the cluster was created for. */
+const TAG = 'key-store';
+
+/** Returns the id of the cluster that an earlier run created for the key store, or of a new one. */
+export async function findOrCreateCluster(api: ApiClient, name: string): Promise<string> {
+  const clusters = await allPages(async (NextToken) => {
+    const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
+    return [page.Clusters, page.NextToken];
+  });
+  const found = clusters.find(
+    ({ State, TagList }) =>
+      !State?.startsWith('DELETE') && TagList?.some(({ Key, Value }) => Key === TAG && Value === name),
+  );
+  showStep(found === undefined ? 'Creating a cluster' : `Continuing with ${found.ClusterId}`);
+  if (found !== undefined) return requireClusterId(found.ClusterId);
+  const { Cluster } = await api.call(cloudhsm, 'CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: 'NON_FIPS',
+    SubnetIds: ['subnet-0000000a', 'subnet-0000000b'],
+    TagList: [{ Key: TAG, Value: name }],
+  });
+  return requireClusterId(Cluster?.ClusterId);
+}
+
+export async function setUpCluster(setup: Setup): Promise<void> {
+  const { api, clusterId } = setup;
+  const cluster = await awaitCluster(api, clusterId, ({ State }) => State !== 'CREATE_IN_PROGRESS');
+  if (cluster.State === 'UNINITIALIZED') await initialize(setup, cluster);
+  if ((await requireProfile(clusterId)).isActivating) await activate(setup);
+  await addSecondHsm(setup);
+}
+
+async function createHsm(
+  { api, clusterId }: Setup,
+  { SubnetMapping = {}, Hsms = [] }: cloudhsm.Cluster,
+): Promise<void> {
+  const zone = Object.keys(SubnetMapping).find((each) => !Hsms.some((hsm) => hsm.AvailabilityZone === each));
+  if (zone === undefined) throw new Failure(`A key store needs two zones, and ${clusterId} has only one.`);
+  showStep(`Creating an HSM in ${zone}`);
+  await api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone });
+}
+
+async function initialize(setup: Setup, cluster: cloudhsm.Cluster): Promise<void> {
+  const { api, clusterId } = setup;
+  if (!cluster.Hsms?.length) await createHsm(setup, cluster);
+  const ready = await awaitCluster(api, clusterId, ({ Hsms }) => Hsms?.[0]?.State === 'ACTIVE');
+  showStep('Signing the cluster with a new CA');
+  // A server could falsely report a cluster as uninitialized, so a saved CA and password are never replaced.
+  if ((await readClusterProfile(clusterId)) === undefined) await createProfile(setup, ready);
+  await api.call(cloudhsm, 'InitializeCluster', {
+    ClusterId: clusterId,
+    SignedCert: await readFile(certificatePath(clusterId), 'utf8'),
+    TrustAnchor: await readAnchor(anchorPath(clusterId)),
+  });
+}
+
+const certificatePath = (clusterId: string): string =>
+  join(dirname(anchorPath(clusterId)), 'customerHsmCertificate.crt');
+
+async function createProfile(
+  { name, clusterId, options }: Setup,
+  { Hsms = [], Certificates }: cloudhsm.Cluster,
+): Promise<void> {
+  const { hsmsOn: host, secrets = join(homedir(), 'lockholm-secrets') } = options;
+  const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
+  const { anchor, certificate } = certifyCluster(
+    clusterId,
+    assertDefined(Certificates?.ClusterCsr, 'signing request'),
+  );
+  const secret = (file: string): string => resolve(secrets, clusterId, file);
+  const [passwordFile, unlockCodeFile] = [secret('admin-password.txt'), secret('unlock-code.txt')];
+  if (existsSync(unlockCodeFile))
+    throw new Failure(`${unlockCodeFile} exists, so ${clusterId} is not a new cluster.`);
+  await writePrivateFile(passwordFile, `${randomPassword()}\n`);
+  await writePrivateFile(secret('customerCA.crt'), anchor);
+  await writePrivateFile(anchorPath(clusterId), anchor);
+  await writePrivateFile(certificatePath(clusterId), certificate);
+  await saveClusterProfile({
+    clusterId,
+    keyStore: name,
+    hsms,
+    host,
+    passwordFile,
+    unlockCodeFile,
+    isActivating: true,
+  });
+}
+
+async function activate({ api, clusterId, options: { data } }: Setup): Promise<void> {
+  showStep('Activating the cluster');
+  await awaitCluster(api, clusterId, ({ State }) => State !== 'INITIALIZE_IN_PROGRESS');
+  const { hsms, passwordFile = '', unlockCodeFile = '' } = await requireProfile(clusterId);
+  // The server supplied the signing request. Only the HSM at the trusted address can prove that it was its own.
+  const selection = { hsm: hsms.map(parseAddress), clusterId, data, trustAnchor: anchorPath(clusterId) };
+  const admin = await credentials({ ...selection, user: ADMIN, passwordFile });
+  await withAnyHsm(selection, async (hsm) => {
+    const { connection, where } = hsm;
+    const { state, mode } = await connection.call('info', {});
+    if (modes[mode] !== 'attended')
+      throw new Failure(
+        `${where} is unattended, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
+      );
+    if (hsmStates[state] === 'initialized') {
+      const { unlockCode } = await connection.call('activate', admin);
+      return writePrivateFile(unlockCodeFile, `${unlockCode}\n`);
+    }
+    // An interrupted run may have lost the code, which the HSM shows only once.
+    await login(hsm, admin);
+    const { unlockCode } = await connection.call('replaceUnlockCode', {});
+    await writePrivateFile(unlockCodeFile, `${unlockCode}\n`);
+    await connection.call('confirmUnlockCode', { unlockKey: publicKeyOfCode(unlockCode) });
+  });
+  await updateClusterProfile(clusterId, { isActivating: false });
+}
+
+const isJoining = ({ StateMessage }: cloudhsm.Hsm): boolean =>
+  StateMessage?.includes('member approve') === true;
+const hasTwoHsms = ({ Hsms = [] }: cloudhsm.Cluster): boolean =>
+  Hsms.filter(({ State }) => State === 'ACTIVE').length >= 2;
+
+async function addSecondHsm(setup: Setup): Promise<void> {
+  const { api, clusterId, asAdmin, options } = setup;
+  const active = await awaitCluster(
+    api,
+    clusterId,
+    ({ State }) => State === 'ACTIVE' || State === 'DEGRADED',
+  );
+  const degraded = active.Hsms?.find(({ State }) => State === 'DEGRADED');
+  if (degraded !== undefined) throw new Failure(`${hsmText(degraded)}\nThen run this command again.`);
+  if ((active.Hsms?.length ?? 0) < 2) await createHsm(setup, active);
+  const cluster = await awaitCluster(
+    api,
+    clusterId,
+    (each) => hasTwoHsms(each) || each.Hsms?.some(isJoining) === true,
+  );
+  const joining = hasTwoHsms(cluster) ? undefined : cluster.Hsms?.find(isJoining);
+  if (joining === undefined) return;
+  const { host = options.hsmsOn, hsms } = await requireProfile(clusterId);
+  const [hsmId, address] = [joining.HsmId, trustedAddress(joining, host)];
+  showStep(`Approving ${hsmId} at ${addressText(address)}`);
+  const identity = await joiningIdentity({ address }, hsmId);
+  await updateClusterProfile(clusterId, { hsms: [...new Set([...hsms, addressText(address)])] });
+  await asAdmin(async ({ connection }) => {
+    const { members } = await connection.call('listMembers', {});
+    if (!members.some((member) => member.hsmId === hsmId))
+      await connection.call('approveMember', { hsmId, identity });
+  });
+  await awaitCluster(api, clusterId, hasTwoHsms);
+}

@@ -1,0 +1,72 @@
+/** Finds and disconnects custom key stores. */
+import { assertDefined } from '../../core/ids.ts';
+import * as kms from '../../core/shapes/kms.ts';
+import type { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { requireClusterId } from '../hsm/cluster-profile.ts';
+import { quoteForShell } from '../output.ts';
+import { allPages, ignoreError, poll, showStep, type TaskResult } from '../task.ts';
+
+export type Store = kms.CustomKeyStoresListEntry & {
+  readonly CustomKeyStoreId: string;
+  readonly CustomKeyStoreName: string;
+  readonly CloudHsmClusterId: string;
+};
+
+export async function findStore(api: ApiClient, name: string): Promise<Store | undefined> {
+  const answer = await api
+    .call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreName: name })
+    .catch(ignoreError('CustomKeyStoreNotFoundException'));
+  const store = answer?.CustomKeyStores?.[0];
+  return (
+    store && {
+      ...store,
+      CustomKeyStoreId: assertDefined(store.CustomKeyStoreId, 'key store id'),
+      CustomKeyStoreName: name,
+      CloudHsmClusterId: requireClusterId(store.CloudHsmClusterId),
+    }
+  );
+}
+
+export async function requireStore(api: ApiClient, name: string): Promise<Store> {
+  const store = await findStore(api, name);
+  if (store !== undefined) return store;
+  throw new Failure(
+    `There is no key store ${name} in ${api.region}. To create it: lockholm key-store create ${quoteForShell(name)}`,
+  );
+}
+
+/** Waits until the store is neither connecting nor disconnecting. */
+export const settledStore = (api: ApiClient, name: string): Promise<Store> =>
+  poll(
+    () => requireStore(api, name),
+    ({ ConnectionState: state, CloudHsmClusterId: id }) =>
+      state === 'CONNECTING' || state === 'DISCONNECTING'
+        ? `The key store is ${state}. If an HSM is locked: lockholm hsm unlock --cluster-id ${id}`
+        : undefined,
+  );
+
+/** Resolves when the HSMs have discarded the password that KMS had. */
+export async function disconnectStore(api: ApiClient, store: Store): Promise<Store> {
+  const { CustomKeyStoreId, CustomKeyStoreName: name, ConnectionState: state } = store;
+  if (state === 'DISCONNECTED') return store;
+  showStep('Disconnecting the key store, which needs every HSM to be unlocked');
+  if (state !== 'DISCONNECTING') await api.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId });
+  const settled = await settledStore(api, name);
+  if (settled.ConnectionState !== 'DISCONNECTED')
+    throw new Failure(`Another client has connected ${name} again.`);
+  return settled;
+}
+
+export const storeResult = (store: Store, next: string): TaskResult => ({
+  data: store,
+  text: `The key store ${store.CustomKeyStoreName} (${store.CustomKeyStoreId}) is ${store.ConnectionState}. ${next}`,
+  subject: store.CloudHsmClusterId,
+  clusterId: store.CloudHsmClusterId,
+});
+
+export const listStores = (api: ApiClient): Promise<readonly kms.CustomKeyStoresListEntry[]> =>
+  allPages(async (Marker) => {
+    const page = await api.call(kms, 'DescribeCustomKeyStores', Marker ? { Marker } : {});
+    return [page.CustomKeyStores, page.NextMarker];
+  });

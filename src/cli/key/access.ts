@@ -1,0 +1,92 @@
+/** `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy"). */
+import { isDeepStrictEqual } from 'node:util';
+import { type Command, InvalidArgumentError } from 'commander';
+import * as kms from '../../core/shapes/kms.ts';
+import type { ApiClient } from '../api-client.ts';
+import { showStep } from '../task.ts';
+import { aliasTaken, type Key } from './named-key.ts';
+
+export interface AccessOptions {
+  readonly admin?: readonly string[];
+  readonly user?: readonly string[];
+}
+
+const roles = [
+  {
+    option: 'admin',
+    Sid: 'KeyAdministrators',
+    actions: [
+      'Create*',
+      'Describe*',
+      'Enable*',
+      'List*',
+      'Put*',
+      'Update*',
+      'Revoke*',
+      'Disable*',
+      'Get*',
+      'Delete*',
+      'TagResource',
+      'UntagResource',
+      'ScheduleKeyDeletion',
+      'CancelKeyDeletion',
+      'RotateKeyOnDemand',
+    ],
+  },
+  {
+    option: 'user',
+    Sid: 'KeyUsers',
+    actions: ['Encrypt', 'Decrypt', 'ReEncrypt*', 'GenerateDataKey*', 'DescribeKey'],
+  },
+] as const;
+
+const WHO = 'a user’s name, role/NAME or an ARN; may be repeated';
+
+export const addAccessOptions = (command: Command): Command =>
+  command
+    .option('--admin <who>', `may manage the key, its policy and its grants: ${WHO}`, addPrincipal)
+    .option('--user <who>', `may encrypt and decrypt: ${WHO}`, addPrincipal);
+
+function addPrincipal(who: string, before: readonly string[] = []): readonly string[] {
+  if (/^[\w+=,.@:/-]+$/.test(who)) return [...before, who];
+  throw new InvalidArgumentError('It takes a user’s name, role/NAME or an ARN.');
+}
+
+const arnOf = (who: string, { AWSAccountId, Arn = '' }: Key): string =>
+  who.startsWith('arn:')
+    ? who
+    : `arn:${Arn.split(':')[1]}:iam::${AWSAccountId}:${who.includes('/') ? who : `user/${who}`}`;
+
+const statementsFor = (options: AccessOptions, key: Key) =>
+  roles.flatMap(({ option, Sid, actions }) => {
+    const AWS = options[option]?.map((who) => arnOf(who, key));
+    const Action = actions.map((action) => `kms:${action}`);
+    return AWS === undefined ? [] : [{ Sid, Effect: 'Allow', Principal: { AWS }, Action, Resource: '*' }];
+  });
+
+/** Sets the administrators and users of a new key. For a key in use, it rejects with a Failure if they differ. */
+export async function applyAccess(
+  api: ApiClient,
+  alias: string,
+  key: Key,
+  isNew: boolean,
+  options: AccessOptions,
+): Promise<void> {
+  const wanted = statementsFor(options, key);
+  // A new key is checked even without options, because an interrupted run may have had some.
+  if (wanted.length === 0 && !isNew) return;
+  const name = { KeyId: key.KeyId, PolicyName: 'default' };
+  const policy = JSON.parse((await api.call(kms, 'GetKeyPolicy', name)).Policy ?? '{}') as {
+    Statement: { Sid?: string }[];
+  };
+  const { ours = [], others = [] } = Object.groupBy([policy.Statement].flat(), ({ Sid }) =>
+    roles.some((role) => role.Sid === Sid) ? 'ours' : 'others',
+  );
+  if (isDeepStrictEqual(ours, wanted)) return;
+  if (!isNew) throw aliasTaken(alias, 'it has other administrators or users');
+  showStep('Setting the key policy');
+  await api.call(kms, 'PutKeyPolicy', {
+    ...name,
+    Policy: JSON.stringify({ ...policy, Statement: [...others, ...wanted] }),
+  });
+}

@@ -1,0 +1,55 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import * as kms from '../../core/shapes/kms.ts';
+import { ApiClient } from '../api-client.ts';
+import { requireStore } from '../key-store/store.ts';
+import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
+import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
+import { parseAlias } from './alias.ts';
+import { aliasTaken, createNamedKey, type KeyPlan } from './named-key.ts';
+
+interface Options extends TaskOptions, AccessOptions {
+  readonly keyStore?: string;
+  readonly rotateDays?: number;
+}
+
+export function registerCreate(key: Command): void {
+  const command = key
+    .command('create')
+    .argument('<alias>', 'the name of the key', parseAlias)
+    .description('create an AES-256 key with an alias; if interrupted, run it again')
+    .option('--key-store <name>', 'keep the key in the HSMs of this key store')
+    .addOption(
+      new Option('--rotate-days <days>', 'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated')
+        .argParser(parseDays)
+        .conflicts('keyStore'),
+    );
+  addTaskOptions(addAccessOptions(command)).action(async (alias: string, options: Options) => {
+    const api = await ApiClient.open(options);
+    await finishTask(options, await createNamedKey(api, await planKey(api, alias, options)));
+  });
+}
+
+function parseDays(given: string): number {
+  const days = Number(given);
+  if (Number.isInteger(days) && days >= 90 && days <= 2560) return days;
+  throw new InvalidArgumentError('It takes a number from 90 to 2560.');
+}
+
+async function planKey(api: ApiClient, alias: string, options: Options): Promise<KeyPlan> {
+  const { keyStore, rotateDays } = options;
+  const store = keyStore === undefined ? undefined : await requireStore(api, keyStore);
+  return {
+    alias,
+    request: store
+      ? { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store.CustomKeyStoreId }
+      : { Origin: 'AWS_KMS' },
+    async complete(key, isNew) {
+      await applyAccess(api, alias, key, isNew, options);
+      if (rotateDays === undefined) return;
+      const { KeyId } = key;
+      if (isNew) await api.call(kms, 'EnableKeyRotation', { KeyId, RotationPeriodInDays: rotateDays });
+      else if ((await api.call(kms, 'GetKeyRotationStatus', { KeyId })).RotationPeriodInDays !== rotateDays)
+        throw aliasTaken(alias, `it is not rotated every ${rotateDays} days`);
+    },
+  };
+}

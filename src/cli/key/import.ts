@@ -1,0 +1,43 @@
+import type { Command } from 'commander';
+import { wrapMaterial } from '../../core/import-wrapping.ts';
+import { ApiClient } from '../api-client.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { readInput } from '../hsm/files.ts';
+import { parsePath } from '../path-argument.ts';
+import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
+import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
+import { parseAlias } from './alias.ts';
+import { importMaterial, importParameters } from './material.ts';
+import { createNamedKey } from './named-key.ts';
+
+const KEY_SIZE = 32;
+
+export function registerImport(key: Command): void {
+  const command = key
+    .command('import')
+    .argument('<alias>', 'the name of the key', parseAlias)
+    .argument('<file>', `${KEY_SIZE} random bytes, or - for standard input`, parsePath)
+    .description('create an AES-256 key from your own material, or import its material again');
+  addTaskOptions(addAccessOptions(command)).action(importKey);
+}
+
+async function importKey(alias: string, file: string, options: TaskOptions & AccessOptions): Promise<void> {
+  const material = await readInput(file);
+  if (material.length !== KEY_SIZE)
+    throw new Failure(
+      `${file} has ${material.length} bytes, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64.`,
+      EXIT_USAGE,
+    );
+  const api = await ApiClient.open(options);
+  const result = await createNamedKey(api, {
+    alias,
+    request: { Origin: 'EXTERNAL' },
+    async complete(key, isNew) {
+      await applyAccess(api, alias, key, isNew, options);
+      const { publicKey, token } = await importParameters(api, key);
+      await importMaterial(api, key, token, wrapMaterial(publicKey, material));
+    },
+  });
+  const keep = 'Keep your copy of the material secret, and away from the server. KMS never returns it.';
+  await finishTask(options, { ...result, text: `${result.text}\n${keep}` });
+}

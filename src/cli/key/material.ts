@@ -1,0 +1,41 @@
+/** The two calls that import key material into KMS. */
+import { assertDefined } from '../../core/ids.ts';
+import * as kms from '../../core/shapes/kms.ts';
+import type { ApiClient } from '../api-client.ts';
+import { showStep } from '../task.ts';
+import type { Key } from './named-key.ts';
+
+export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';
+
+/** `publicKey` is SPKI in DER, and `validTo` is in ms since the epoch. */
+export async function importParameters(api: ApiClient, { KeyId }: Key) {
+  showStep('Requesting a wrapping key');
+  const found = await api.call(kms, 'GetParametersForImport', {
+    KeyId,
+    WrappingAlgorithm: WRAPPING,
+    WrappingKeySpec: 'RSA_4096',
+  });
+  return {
+    publicKey: Buffer.from(assertDefined(found.PublicKey, 'wrapping key')),
+    token: Buffer.from(assertDefined(found.ImportToken, 'import token')),
+    validTo: assertDefined(found.ParametersValidTo, 'expiry of the token'),
+  };
+}
+
+/** If the key had material before, KMS accepts only the same. An expiry that is still ahead is kept. */
+export async function importMaterial(
+  api: ApiClient,
+  { KeyId, ValidTo = 0 }: Key,
+  token: Buffer,
+  wrapped: Buffer,
+): Promise<void> {
+  showStep('Importing the key material');
+  await api.call(kms, 'ImportKeyMaterial', {
+    KeyId,
+    ImportToken: token,
+    EncryptedKeyMaterial: wrapped,
+    ...(ValidTo > Date.now()
+      ? { ExpirationModel: 'KEY_MATERIAL_EXPIRES', ValidTo }
+      : { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' }),
+  });
+}

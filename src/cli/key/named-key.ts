@@ -1,0 +1,75 @@
+/** Creates a KMS key with an alias. The alias comes last, so applications never find a key that is half set up. */
+import { rm } from 'node:fs/promises';
+import { assertDefined } from '../../core/ids.ts';
+import * as kms from '../../core/shapes/kms.ts';
+import type { ApiClient } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { ignoreError, showStep, type TaskResult, withTaskLock } from '../task.ts';
+import { readState, writeState } from '../user-state.ts';
+
+export type Key = kms.KeyMetadata;
+
+export interface KeyPlan {
+  readonly alias: string;
+  readonly request: Pick<kms.CreateKeyRequest, 'Origin' | 'CustomKeyStoreId' | 'Description'>;
+  /** Completes the key, and MUST be repeatable. Unless `isNew`, the key had the alias before and may be in use. */
+  complete(key: Key, isNew: boolean): Promise<void>;
+}
+
+const findKey = async (api: ApiClient, KeyId: string): Promise<Key | undefined> =>
+  (await api.call(kms, 'DescribeKey', { KeyId }).catch(ignoreError('NotFoundException')))?.KeyMetadata;
+
+export const aliasTaken = (alias: string, difference: string): Failure =>
+  new Failure(
+    `${alias} exists, but ${difference}. Nothing was changed. Choose another alias, or change the key with aws kms.`,
+  );
+
+/** Returns why the key is not what was requested, or undefined if it is. */
+function differenceOf(
+  key: Key,
+  { Origin, CustomKeyStoreId, Description }: KeyPlan['request'],
+): string | undefined {
+  if (key.Origin !== Origin) return `its origin is ${key.Origin}`;
+  if (key.CustomKeyStoreId !== CustomKeyStoreId) return 'it is in another key store';
+  if (key.KeySpec !== 'SYMMETRIC_DEFAULT') return `its spec is ${key.KeySpec}`;
+  if (Description !== undefined && key.Description !== Description)
+    return `its description is not "${Description}"`;
+  return key.KeyState === 'PendingDeletion' ? 'it is pending deletion' : undefined;
+}
+
+/** Rejects with a Failure if the alias names a key of another kind. */
+export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResult> =>
+  withTaskLock(api, plan.alias, async (progressFile) => {
+    const { alias, request } = plan;
+    const named = await findKey(api, alias);
+    const difference = named && differenceOf(named, request);
+    if (difference !== undefined) throw aliasTaken(alias, difference);
+    const key = named ?? (await resumeOrCreate(api, request, progressFile));
+    await plan.complete(key, named === undefined);
+    if (named === undefined) await api.call(kms, 'CreateAlias', { AliasName: alias, TargetKeyId: key.KeyId });
+    await rm(progressFile, { force: true });
+    const done = (await findKey(api, key.KeyId)) ?? key;
+    return {
+      data: { AliasName: alias, KeyMetadata: done },
+      text: `${alias} ${named === undefined ? 'was created' : 'exists'}, and is ${done.KeyState}: ${done.Arn}`,
+      subject: done.Arn ?? done.KeyId,
+      clusterId: done.CloudHsmClusterId,
+    };
+  });
+
+async function resumeOrCreate(
+  api: ApiClient,
+  request: KeyPlan['request'],
+  progressFile: string,
+): Promise<Key> {
+  const progress = await readState<{ KeyId: string }>(progressFile);
+  const unfinished = progress && (await findKey(api, progress.KeyId));
+  if (unfinished !== undefined && differenceOf(unfinished, request) === undefined) {
+    showStep(`Continuing with the key ${unfinished.KeyId}`);
+    return unfinished;
+  }
+  showStep('Creating the key');
+  const key = assertDefined((await api.call(kms, 'CreateKey', request)).KeyMetadata, 'new key');
+  await writeState(progressFile, { KeyId: key.KeyId });
+  return key;
+}

@@ -1,0 +1,106 @@
+/** What the commands share that perform a whole task through the public APIs (docs/decisions/task-commands.md). */
+import { hash } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { messageOf } from '../core/errors.ts';
+import { lockFile } from '../platform/database/sqlite/exclusive-file.ts';
+import { type ApiClient, ApiFailure } from './api-client.ts';
+import { addProfileOptions, type ProfileOptions } from './api-profile.ts';
+import { Failure } from './failure.ts';
+import { warnOfSecrets } from './hsm/cluster-profile.ts';
+import { print, printJson, printNotice } from './output.ts';
+import { addServerOptions, newProgram } from './program.ts';
+import { createPrivateFolder, statePath } from './user-state.ts';
+
+export interface TaskOptions extends ProfileOptions {
+  readonly json?: boolean;
+}
+
+export const addTaskOptions = (command: Command): Command => addProfileOptions(addServerOptions(command));
+
+/** Announces a step on standard error. */
+export const showStep = (step: string): void => printNotice(`${step}...`);
+
+/**
+ * Runs `work`, and passes it the path of a file in which it may record its progress. Rejects with a Failure if another
+ * command of this user is working on `subject`.
+ */
+export async function withTaskLock<T>(
+  { endpoint, region }: ApiClient,
+  subject: string,
+  work: (progressFile: string) => Promise<T>,
+): Promise<T> {
+  await createPrivateFolder(statePath('tasks'));
+  const path = statePath('tasks', hash('sha256', `${endpoint.origin} ${region} ${subject}`));
+  const release = lockFile(`${path}.lock`);
+  if (release === undefined)
+    throw new Failure(`Another command is working on ${subject}: wait until it ends.`);
+  try {
+    return await work(`${path}.json`);
+  } finally {
+    release();
+  }
+}
+
+const POLL_MS = 200;
+const WAIT_MS = 120_000;
+
+/** Polls until `pending` returns undefined. Otherwise it returns what is missing, which a timeout reports. */
+export async function poll<T>(read: () => Promise<T>, pending: (found: T) => string | undefined): Promise<T> {
+  for (const deadline = performance.now() + WAIT_MS; ; await delay(POLL_MS)) {
+    const found = await read();
+    const missing = pending(found);
+    if (missing === undefined) return found;
+    if (performance.now() > deadline)
+      throw new Failure(`Stopped waiting. ${missing}\nRun the same command again to continue.`);
+  }
+}
+
+/** Returns a rejection handler that converts the API error `code` to undefined. */
+export const ignoreError =
+  (code: string) =>
+  (error: unknown): undefined => {
+    if (!(error instanceof ApiFailure && error.code === code)) throw error;
+  };
+
+/** Collects the items of all pages. */
+export async function allPages<T>(
+  fetchPage: (
+    marker: string | undefined,
+  ) => Promise<readonly [items: readonly T[] | undefined, next: string | undefined]>,
+): Promise<readonly T[]> {
+  const all: T[] = [];
+  for (let marker: string | undefined; ; ) {
+    const [items = [], next] = await fetchPage(marker);
+    all.push(...items);
+    if (!next) return all;
+    marker = next;
+  }
+}
+
+export interface TaskResult {
+  /** Printed with `--json`. */
+  readonly data: object;
+  readonly text: string;
+  /** The subject of the custody answer. */
+  readonly subject: string;
+  readonly clusterId: string | undefined;
+}
+
+/** Prints the result, and its custody answer. The task is done, so a failure to get the answer is only reported. */
+export async function finishTask(options: TaskOptions, result: TaskResult): Promise<void> {
+  if (options.json) printJson(result.data);
+  else {
+    print(`${result.text}\n`);
+    await printCustody(options, result.subject).catch((error: unknown) =>
+      printNotice(`The custody answer is not available: ${messageOf(error)}`),
+    );
+  }
+  if (result.clusterId !== undefined) await warnOfSecrets(result.clusterId);
+}
+
+async function printCustody({ data }: TaskOptions, subject: string): Promise<void> {
+  const custody = newProgram();
+  (await import('./custody/report.ts')).registerReport(custody);
+  await custody.parseAsync(['report', '--data', data, '--', subject], { from: 'user' });
+}

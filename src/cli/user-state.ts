@@ -1,0 +1,36 @@
+/** The files that commands keep for their user between runs. */
+import { mkdir } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '../platform/database/durable-file.ts';
+import { Failure } from './failure.ts';
+
+/** XDG Base Directory Specification, "XDG_STATE_HOME". */
+export const statePath = (...names: readonly string[]): string =>
+  resolve(process.env.XDG_STATE_HOME || join(homedir(), '.local', 'state'), 'lockholm', ...names);
+
+/** Durably creates a folder and its parents, which only the user can open. */
+export async function createPrivateFolder(path: string): Promise<void> {
+  const first = await mkdir(path, { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let made = path; made.length >= first.length; made = dirname(made)) await syncFolder(dirname(made));
+}
+
+/** Durably creates or replaces a file that only the user can open. `path` is absolute. */
+export async function writePrivateFile(path: string, content: string): Promise<void> {
+  await createPrivateFolder(dirname(path));
+  await replaceFileDurably(path, content, 0o600);
+}
+
+export const writeState = (path: string, value: object): Promise<void> =>
+  writePrivateFile(path, `${JSON.stringify(value, null, 2)}\n`);
+
+/** Returns what `writeState` wrote, or undefined if there is no such file. */
+export async function readState<T>(path: string): Promise<T | undefined> {
+  const text = await readFileIfExists(path);
+  try {
+    return text === undefined ? undefined : (JSON.parse(text) as T);
+  } catch (error) {
+    throw new Failure(`${path} is not valid JSON: correct it, or move it away.`, undefined, error);
+  }
+}
