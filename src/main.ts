@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
 import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
 import type { ServeFlag } from './cli/serve.ts';
+import { findSettingsFile } from './cli/settings-file.ts';
 import { registerVersion } from './cli/version.ts';
 import {
   IN_MEMORY,
@@ -17,7 +18,9 @@ import {
 const { argv, env } = process;
 // Node would open its debugger at this signal, on a port that is open to every user of the machine.
 process.on('SIGUSR1', () => undefined);
-function settingsFor(flags: Flags): Settings {
+const settingsFor = (flags: Flags): Settings =>
+  readSettings({ ...flags, config: findSettingsFile(flags.config) });
+function readSettings(flags: Flags): Settings {
   try {
     return loadSettings({ flags, env, cwd: process.cwd() });
   } catch (error) {
@@ -38,11 +41,12 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
         async start(given) {
           const { serve } = await import('./server/serve.ts');
           const settings = settingsFor(given);
-          if (settings.data !== IN_MEMORY) return serve(settings, () => settingsFor(given));
+          const file = () => findSettingsFile(given.config);
+          if (settings.data !== IN_MEMORY) return serve(settings, () => settingsFor(given), file);
           const { inTemporaryFolder } = await import('./server/temporary-folder.ts');
           return inTemporaryFolder((data) => {
             const read = () => settingsFor({ ...given, data });
-            return serve(read(), read);
+            return serve(read(), read, file);
           });
         },
       });
@@ -56,13 +60,14 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
         flags,
         async start(given) {
           const { serveHsms } = await import('./server/serve-hsms.ts');
-          return serveHsms(settingsFor(given));
+          // A lockholm.yaml in this folder is a server's, so the host reads only a file that is named.
+          return serveHsms(readSettings(given));
         },
       });
     },
   ],
   ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],
-  ['wait', async (program) => (await import('./cli/wait.ts')).registerWait(program)],
+  ['wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
   ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],
   ['reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
   ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],

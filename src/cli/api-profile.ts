@@ -43,8 +43,7 @@ export const addProfileOptions = (command: Command): Command =>
  */
 export async function loadProfile(options: ProfileOptions, env: Settings = process.env): Promise<Profile> {
   const settings = await selectProfile(options, env);
-  const local = settings.endpoint_url ? {} : await readSection(join(options.data, 'config'), 'default');
-  const url = options.endpointUrl || env.AWS_ENDPOINT_URL || settings.endpoint_url || local.endpoint_url;
+  const { url, ca, local } = await findServer(options, env, settings);
   const endpoint = URL.parse(url ?? '');
   if (endpoint === null || !['http:', 'https:'].includes(endpoint.protocol)) {
     throw new Failure(
@@ -54,12 +53,22 @@ export async function loadProfile(options: ProfileOptions, env: Settings = proce
   const region =
     options.region || env.AWS_REGION || env.AWS_DEFAULT_REGION || settings.region || local.region;
   if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
-  const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
-  const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
   return { endpoint, region, credentials: credentialsOf(settings, options.profile), ca };
 }
 
-async function selectProfile({ data, profile }: ProfileOptions, env: Settings): Promise<Settings> {
+/** Returns the server's URL and CA, which need no credentials, and the data folder's client settings if they apply. */
+export async function findServer(options: ProfileOptions, env: Settings, settings: Settings) {
+  // The data folder may belong to another user.
+  const local: Settings = settings.endpoint_url
+    ? {}
+    : await readSection(join(options.data, 'config'), 'default').catch(() => ({}));
+  const url = options.endpointUrl || env.AWS_ENDPOINT_URL || settings.endpoint_url || local.endpoint_url;
+  const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
+  const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
+  return { url, ca, local };
+}
+
+export async function selectProfile({ data, profile }: ProfileOptions, env: Settings): Promise<Settings> {
   const name = profile ?? (env.AWS_PROFILE || 'default');
   const own = await readProfile(
     name,

@@ -41,7 +41,7 @@ export function givenFlags(command: Command): Flags {
 export const addServerOptions = (command: Command): Command =>
   command
     .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
-    .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG)')
+    .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .option('--json', 'print JSON');
 
 /** Runs a command and returns the exit code: 0, 1 for a failure, 2 for wrong use of the command line. */

@@ -1,11 +1,15 @@
+import { realpath } from 'node:fs/promises';
 import type { Command } from 'commander';
 import type { ReloadedSettings } from '../operator/operations/reload-settings.ts';
+import { Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
 import { print, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
+import { findSettingsFile } from './settings-file.ts';
 
 interface Options {
   readonly data: string;
+  readonly config?: string;
   readonly json?: boolean;
 }
 
@@ -13,11 +17,22 @@ export function registerReload(program: Command): void {
   const command = program
     .command('reload')
     .description('reload the settings of a running server, and list those that need a restart');
-  addServerOptions(command).action(async ({ data, json }: Options) => {
+  addServerOptions(command).action(async ({ data, config, json }: Options) => {
     const reloaded = await callOperator<ReloadedSettings>(data, 'ReloadSettings', {});
     if (json) printJson(reloaded);
     else print(textOf(reloaded));
+    await requireSameFile(findSettingsFile(config), reloaded.SettingsFile);
   });
+}
+
+/** The server reloads its own file, so changes in another one have no effect. Older servers do not report theirs. */
+async function requireSameFile(ours: string | undefined, servers: string | undefined): Promise<void> {
+  if (ours === undefined || servers === undefined) return;
+  const path = await realpath(ours);
+  if (servers !== '' && path === (await realpath(servers).catch(() => servers))) return;
+  throw new Failure(
+    `${path} was not applied: the server reads ${servers || 'no settings file'}. To use it, restart the server with --config.`,
+  );
 }
 
 function textOf({ Changed, NeedRestart }: ReloadedSettings): string {

@@ -48,7 +48,10 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
   const command = program
     .command('serve')
     .description('start the server; at SIGTERM or Ctrl-C it finishes running requests and stops')
-    .option('--config <file>', 'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG)');
+    .option(
+      '--config <file>',
+      'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+    );
   for (const { key, env, takes, description, defaultText } of flags) {
     command.addOption(
       new Option(`--${key} ${takes}`.trimEnd(), `${description} (${env}; default: ${defaultText})`),

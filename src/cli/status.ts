@@ -6,6 +6,7 @@ import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
+import { lockholmVersion } from './version.ts';
 
 interface Options {
   readonly data: string;
@@ -18,15 +19,32 @@ export function registerStatus(program: Command): void {
     .command('status')
     .description('show the status of a server, and what its operator has to do')
     .option('--check', 'show only the problems, and exit with 1 if there are any');
-  addServerOptions(command).action(async ({ data, json, check }: Options) => {
-    const status = await callOperator<Status>(data, 'GetStatus', {});
-    if (json) printJson(status);
-    else printFacts([...(check ? [] : factsOf(status)), ['problems', ...problemsText(status)]]);
-    if (status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
-    if (check && status.Problems.length > 0)
-      throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
+  addServerOptions(command).action(async (options: Options) => {
+    const status = await callOperator<Status>(options.data, 'GetStatus', {});
+    try {
+      showStatus(status, options);
+    } catch (error) {
+      // The status of another version can lack any member, at any depth.
+      throw error instanceof TypeError ? otherVersion(status, error) : error;
+    }
   });
 }
+
+function showStatus(status: Status, { json, check }: Options): void {
+  if (json) printJson(status);
+  else printFacts([...(check ? [] : factsOf(status)), ['problems', ...problemsText(status)]]);
+  if (status.Backup.Problem !== undefined) process.exitCode = EXIT_FAILURE;
+  if (check && status.Problems.length > 0)
+    throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
+}
+
+const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
+  new Failure(
+    `The server runs Lockholm ${Version}, whose status this command (${lockholmVersion()}) cannot read. ` +
+      'Restart the server to finish an upgrade, or use the command that was installed with it.',
+    EXIT_FAILURE,
+    cause,
+  );
 
 /** The settings that a client profile needs, apart from keys. */
 export async function clientDefaults(data: string): Promise<{ endpoint: string; region: string }> {

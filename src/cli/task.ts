@@ -1,5 +1,6 @@
 /** What the commands share that perform a whole task through the public APIs (docs/decisions/task-commands.md). */
 import { hash } from 'node:crypto';
+import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { messageOf } from '../core/errors.ts';
@@ -8,7 +9,7 @@ import { type ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 import { warnOfSecrets } from './hsm/cluster-profile.ts';
-import { print, printJson, printNotice } from './output.ts';
+import { print, printJson, printNotice, quoteForShell } from './output.ts';
 import { addServerOptions, newProgram } from './program.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
 
@@ -17,6 +18,21 @@ export interface TaskOptions extends ProfileOptions {
 }
 
 export const addTaskOptions = (command: Command): Command => addProfileOptions(addServerOptions(command));
+
+/** Returns a command line that reaches the same server as the current command, with the same credentials. */
+export function commandLine(
+  { data, profile, endpointUrl, region }: TaskOptions,
+  ...words: readonly string[]
+): string {
+  const flags = {
+    '--data': data === resolve('data') ? undefined : data,
+    '--profile': profile,
+    '--endpoint-url': endpointUrl,
+    '--region': region,
+  };
+  const given = Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+  return ['lockholm', ...words, ...given].map(quoteForShell).join(' ');
+}
 
 /** Announces a step on standard error. */
 export const showStep = (step: string): void => printNotice(`${step}...`);

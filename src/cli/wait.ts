@@ -1,49 +1,73 @@
+import { get as httpGet, type IncomingMessage } from 'node:http';
+import { get as httpsGet } from 'node:https';
+import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { messageOf } from '../core/errors.ts';
+import { addressText } from '../hsm/client/address.ts';
+import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import { printJson } from './output.ts';
+import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
 const POLL_MS = 50;
-const DEFAULT_ENDPOINT = 'http://127.0.0.1:4566';
 
-interface Options {
-  readonly endpoint: string;
+interface Options extends ProfileOptions {
+  /** The former name of `--endpoint-url`. */
+  readonly endpoint?: string;
   readonly timeout: string;
+  readonly json?: boolean;
 }
 
-export function registerWait(program: Command): void {
-  program
+interface ListenSettings {
+  readonly listen: { readonly host: string; readonly port: number };
+  readonly tls: string;
+  readonly tlsCert: string | null;
+}
+
+export function registerWait(program: Command, settingsFor: (flags: Flags) => ListenSettings): void {
+  const command = program
     .command('wait')
     .description('wait until a server is ready, for scripts')
-    .option(
-      '--endpoint <url>',
-      `the server’s URL (AWS_ENDPOINT_URL; default: ${DEFAULT_ENDPOINT})`,
-      process.env.AWS_ENDPOINT_URL || DEFAULT_ENDPOINT,
-    )
-    .option('--timeout <seconds>', 'fail if the server is not ready by then', '60')
-    .action(({ endpoint, timeout }: Options) => untilReady(endpoint, Number(timeout) * 1000));
+    .addOption(new Option('--endpoint <url>').hideHelp())
+    .option('--timeout <seconds>', 'fail if the server is not ready by then', '60');
+  addProfileOptions(addServerOptions(command)).action(async (options: Options) => {
+    const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
+    const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
+    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured);
+    if (options.json) printJson({ Endpoint });
+  });
 }
 
-async function untilReady(endpoint: string, timeoutMs: number): Promise<void> {
-  if (!URL.canParse(endpoint)) throw new Failure(`${endpoint} is not a URL.`, EXIT_USAGE);
-  if (!(timeoutMs > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
-  const deadline = performance.now() + timeoutMs;
-  for (;;) {
-    const problem = await problemOf(new URL('/healthz', endpoint), deadline - performance.now());
-    if (problem === undefined) return;
-    if (performance.now() + POLL_MS > deadline)
-      throw new Failure(`The server at ${endpoint} is not ready after ${timeoutMs / 1000} s: ${problem}`);
-    await delay(POLL_MS);
+/** Returns the server's URL. It is looked up for each attempt, because a starting server has yet to write it. */
+async function untilReady(options: Options, configured: string): Promise<string> {
+  const { env } = process;
+  const seconds = Number(options.timeout);
+  if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
+  const given = options.endpointUrl || env.AWS_ENDPOINT_URL;
+  if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
+  // The user's default profile may be that of another service.
+  const hasProfile = Boolean(options.profile || env.AWS_PROFILE || env.AWS_CONFIG_FILE);
+  let endpoint = given || configured;
+  for (const deadline = performance.now() + seconds * 1000; ; await delay(POLL_MS)) {
+    try {
+      const { url, ca } = await findServer(options, env, hasProfile ? await selectProfile(options, env) : {});
+      endpoint = url || configured;
+      await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
+      return endpoint;
+    } catch (error) {
+      if (performance.now() + POLL_MS > deadline)
+        throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${messageOf(error)}`);
+    }
   }
 }
 
-/** Undefined if the server is ready. */
-async function problemOf(health: URL, timeoutMs: number): Promise<string | undefined> {
-  try {
-    const response = await fetch(health, { signal: AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs))) });
-    const text = await response.text();
-    return response.ok ? undefined : text;
-  } catch (error) {
-    const { cause, message } = error as Error;
-    return cause instanceof Error ? cause.message : message;
-  }
+async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: number): Promise<void> {
+  const get = url.protocol === 'https:' ? httpsGet : httpGet;
+  const signal = AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs)));
+  const reply = await new Promise<IncomingMessage>((resolve, reject) => {
+    get(url, { ca, signal, agent: false }, resolve).on('error', reject);
+  });
+  const body = await text(reply);
+  if (reply.statusCode !== 200) throw new Error(body);
 }

@@ -31,6 +31,8 @@ export type Reloaded =
       readonly settings: JsonObject;
       readonly changed: readonly string[];
       readonly needRestart: readonly string[];
+      /** The absolute path of the settings file, if there is one. */
+      readonly file?: string;
     }
   /** The settings are not valid, and nothing changed. */
   | { readonly problem: string };

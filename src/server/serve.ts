@@ -1,6 +1,6 @@
 /** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import type { RunningServer } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
 import type { JsonObject } from '../core/json.ts';
@@ -33,7 +33,11 @@ const FRONT = programFile('server/front');
  * Starts the server. `read` is called to reload the settings, and throws if they are invalid. If a startup check fails,
  * rejects with advice for the operator before any process is started.
  */
-export async function serve(settings: Settings, read: () => Settings): Promise<RunningServer> {
+export async function serve(
+  settings: Settings,
+  read: () => Settings,
+  settingsFile: () => string | undefined,
+): Promise<RunningServer> {
   if (settings.init !== null) await checkInit(settings.init);
   await checkFirstStart(settings);
   if (settings.hsmHost !== null) (await readPresharedKey(settings.hsmHostKey)).fill(0);
@@ -49,7 +53,7 @@ export async function serve(settings: Settings, read: () => Settings): Promise<R
     data,
     sealFile: settings.seal,
     drainMs: settings.drainTimeout * 1000,
-    reload: reloader(settings, data, read),
+    reload: reloader(settings, data, read, settingsFile),
     onReady: resolve,
     onRefused: (message) => {
       refusal = message;
@@ -93,13 +97,23 @@ async function claimDataFolder(settings: Settings): Promise<{ data: string; unlo
   return { data, unlock };
 }
 
-function reloader(started: Settings, data: string, read: () => Settings): () => Reloaded {
+function reloader(
+  started: Settings,
+  data: string,
+  read: () => Settings,
+  settingsFile: () => string | undefined,
+): () => Reloaded {
   let running = started;
   return () => {
     try {
       const { settings, ...names } = reloadSettings(running, read());
+      const file = settingsFile();
       running = settings;
-      return { settings: plainData({ ...settings, data }), ...names };
+      return {
+        settings: plainData({ ...settings, data }),
+        ...names,
+        ...(file !== undefined && { file: resolve(file) }),
+      };
     } catch (error) {
       return { problem: (error as Error).message };
     }

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { clientEnvironment } from '../clients/environment.ts';
-import { runShell, shellBlocks } from '../support/documents.ts';
+import { longWay, runShell } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
@@ -23,7 +23,7 @@ after(async () => {
 });
 
 test('key material is imported, deleted and reimported as the page describes', async () => {
-  const blocks = shellBlocks('docs/byok.md');
+  const blocks = longWay('docs/byok.md');
   const { code, stdout, stderr } = await runShell(blocks.join('\n'), {
     cwd: folder,
     env: { ...clientEnvironment(server), AWS_DEFAULT_OUTPUT: 'json' },

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { clientEnvironment } from '../clients/environment.ts';
-import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
+import { lockholmFunction, longWay, runShell, shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
@@ -36,10 +36,10 @@ before(async () => {
     ...shellBlocks('docs/hsm.md'),
     LOOKED_UP,
     `echo '${NEXT_PAGE}'`,
-    ...shellBlocks('docs/custom-key-store.md'),
+    ...longWay('docs/custom-key-store.md'),
     ONE_HSM,
     `echo '${NEXT_PAGE}'`,
-    ...shellBlocks('docs/hsm-to-kms.md'),
+    ...longWay('docs/hsm-to-kms.md'),
   ];
   const { code, stdout, stderr } = await runShell(script.join('\n'), {
     cwd: folder,

@@ -69,7 +69,7 @@ const here = (text: string): string =>
     .replaceAll('/path/to/clone', root)
     .replaceAll('/media/stick', join(folder, 'stick'))
     .replaceAll('/var/lib/lockholm', join(folder, 'lib'))
-    .replaceAll('/etc/lockholm.yaml', join(folder, 'lockholm.yaml'))
+    .replaceAll('/etc/lockholm.yaml', join(folder, 'etc.yaml'))
     .replaceAll('http://127.0.0.1:4566', endpoint)
     .replaceAll('AKIAIOSFODNN7EXAMPLE', readKeyId());
 
@@ -84,7 +84,7 @@ function readKeyId(): string {
 test('every command on the page works', { timeout: 300_000 }, async () => {
   const text = await readFile(join(root, page), 'utf8');
   const yaml = /^```yaml\n(.*?)^```$/ms.exec(text)?.[1] ?? assert.fail('no settings file on the page');
-  await writeFile(join(folder, 'lockholm.yaml'), here(yaml));
+  await writeFile(join(folder, 'etc.yaml'), here(yaml));
   const [define = '', ...blocks] = shellBlocks(page);
   const command = define.split('\n')[0] ?? '';
   let output = '';

@@ -7,11 +7,18 @@ import { lockholmMain } from './environment.ts';
 
 const root = join(import.meta.dirname, '..', '..');
 
+const read = (file: string): string => readFileSync(join(root, file), 'utf8');
+const blocksOf = (text = ''): readonly string[] =>
+  [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => block ?? '');
+
 /** The shell blocks of a Markdown file, in order. */
-export function shellBlocks(file: string): readonly string[] {
-  const text = readFileSync(join(root, file), 'utf8');
-  return [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block]) => block ?? '');
-}
+export const shellBlocks = (file: string): readonly string[] => blocksOf(read(file));
+
+const ways = (file: string): readonly string[] => read(file).split('\n## What this does\n');
+/** The script before the heading "What this does". */
+export const shortWay = (file: string): string => blocksOf(ways(file)[0]).join('\n');
+/** The shell blocks after that heading. */
+export const longWay = (file: string): readonly string[] => blocksOf(ways(file)[1]);
 
 export interface Run {
   readonly code: number | null;

@@ -27,6 +27,8 @@ type Clusters = HsmClusters['Clusters'];
 export async function applyClusterProfile(command: Command): Promise<void> {
   if (!command.options.some(({ long }) => long === '--hsm')) return;
   const given = command.opts<Given>();
+  // The saved CA does not authenticate such an HSM, so the user must supply the code.
+  if (command.name() === 'unlock' && given.identity !== undefined) return;
   const defaults = {
     user: isForAdmin(command) ? ADMIN : undefined,
     ...(given.trustAnchor === undefined && (await savedOptions(command, given))),
@@ -52,9 +54,7 @@ async function savedOptions(command: Command, given: Given) {
   // The local server also has the addresses of HSMs that were replaced since the profile was saved.
   const isLookedUp = host === undefined && local.some(({ ClusterId }) => ClusterId === clusterId);
   const usesPassword = isForAdmin(command) && (given.user ?? ADMIN) === ADMIN && !process.env[HSM_PASSWORD];
-  // With --identity the saved CA does not authenticate the HSM, so the user must supply the code.
-  const usesCode =
-    command.name() === 'unlock' && given.identity === undefined && !process.env[HSM_UNLOCK_CODE];
+  const usesCode = command.name() === 'unlock' && !process.env[HSM_UNLOCK_CODE];
   return {
     clusterId,
     trustAnchor: anchorPath(clusterId),

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { messageOf } from '../../core/errors.ts';
 import { unlock } from '../../hsm/client/unlock.ts';
 import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
@@ -7,6 +8,7 @@ import { type Answer, setAnswerAction } from './answer.ts';
 import { type ConnectedHsm, withEachHsm } from './connect.ts';
 import { fingerprint } from './fingerprint.ts';
 import { lastSeenGeneration } from './generations.ts';
+import { ask } from './prompt.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 import { HSM_UNLOCK_CODE } from './variables.ts';
@@ -27,15 +29,37 @@ export function registerUnlock(hsm: Command): void {
       `the unlock code, or - for a line of standard input (${HSM_UNLOCK_CODE}; default: prompt)`,
     )
     .option(
-      '--identity <fingerprint>',
-      'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead',
+      '--identity [fingerprint]',
+      'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead (default: prompt)',
       fingerprint,
     )
     .option(
       '--old-backup',
       'with --identity: also open a backup of format 1, which has no proof of what its key decrypts',
     );
-  setAnswerAction(addHsmOptions(command), unlockAll);
+  setAnswerAction(
+    addHsmOptions(command),
+    async ({ identity, ...options }: Omit<Options, 'identity'> & { identity?: string | true }) =>
+      unlockAll(
+        identity === undefined
+          ? options
+          : { ...options, identity: identity === true ? await askForIdentity() : identity },
+      ),
+  );
+}
+
+/** It is entered, not confirmed, because it must come from the HSM's machine and not through the server. */
+async function askForIdentity(): Promise<string> {
+  const question = 'The identity that `lockholm hsm info` shows on the HSM’s machine: ';
+  const answer = await ask(
+    question,
+    'There is no terminal to ask for the identity: add it after --identity.',
+  );
+  try {
+    return fingerprint(answer.trim());
+  } catch (error) {
+    throw new Failure(`That is not an identity. ${messageOf(error)}`, EXIT_USAGE);
+  }
 }
 
 async function unlockAll(options: Options): Promise<Answer> {

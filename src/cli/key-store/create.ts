@@ -6,9 +6,8 @@ import { randomPassword } from '../../hsm/client/password.ts';
 import { ApiClient } from '../api-client.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
 import { readAnchor } from '../hsm/selection.ts';
-import { quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
+import { addTaskOptions, commandLine, finishTask, showStep, withTaskLock } from '../task.ts';
 import { writeState } from '../user-state.ts';
 import { adminSessions, PASSWORD_HELP } from './cluster.ts';
 import { connectStore } from './connect.ts';
@@ -34,8 +33,8 @@ export function registerCreate(keyStore: Command): void {
     );
     const next =
       store.ConnectionState === 'CONNECTED'
-        ? `To create a key in it:\n  lockholm key create my-key --key-store ${quoteForShell(name)}`
-        : `To connect it:\n  lockholm key-store connect ${quoteForShell(name)}`;
+        ? `To create a key in it:\n  ${commandLine(options, 'key', 'create', 'my-key', '--key-store', name)}`
+        : `To connect it:\n  ${commandLine(options, 'key-store', 'connect', name)}`;
     await finishTask(
       options,
       storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId))),

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
-import { quoteForShell } from '../output.ts';
-import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
+import { addTaskOptions, commandLine, finishTask, type TaskOptions } from '../task.ts';
 import { disconnectStore, requireStore, storeResult } from './store.ts';
 
 /** It takes no lock and needs no secret, so that nothing delays it in an emergency. */
@@ -15,7 +14,7 @@ export function registerDisconnect(keyStore: Command): void {
   addTaskOptions(command).action(async (name: string, options: TaskOptions) => {
     const api = await ApiClient.open(options);
     const store = await disconnectStore(api, await requireStore(api, name));
-    const next = `KMS cannot use its keys. To connect it again:\n  lockholm key-store connect ${quoteForShell(name)}`;
+    const next = `KMS cannot use its keys. To connect it again:\n  ${commandLine(options, 'key-store', 'connect', name)}`;
     await finishTask(options, storeResult(store, next));
   });
 }

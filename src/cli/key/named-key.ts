@@ -44,6 +44,9 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     const named = await findKey(api, alias);
     const difference = named && differenceOf(named, request);
     if (difference !== undefined) throw aliasTaken(alias, difference);
+    // Such a key is not from an earlier run. Its policy could let its creator use the material that is imported now.
+    if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined)
+      throw aliasTaken(alias, 'it is an empty key that was created in another way');
     const key = named ?? (await resumeOrCreate(api, request, progressFile));
     await plan.complete(key, named === undefined);
     if (named === undefined) await api.call(kms, 'CreateAlias', { AliasName: alias, TargetKeyId: key.KeyId });

@@ -5,12 +5,13 @@ import { listOf, structure, text, type ValueOf } from '../../platform/service/op
 
 /** The changed settings, named as in the settings file, or the reason why the reload was refused without effect. */
 export type ReloadOutcome =
-  | { readonly changed: readonly string[]; readonly needRestart: readonly string[] }
+  | { readonly changed: readonly string[]; readonly needRestart: readonly string[]; readonly file?: string }
   | { readonly problem: string };
 
 export type ReloadedSettings = ValueOf<typeof output>;
 
-const output = structure({ Changed: listOf(text), NeedRestart: listOf(text) });
+/** `SettingsFile` is empty if the server has none. */
+const output = structure({ Changed: listOf(text), NeedRestart: listOf(text), SettingsFile: text });
 
 /** Reads the settings again, as a SIGHUP does. */
 export const reloadSettings = (reload: () => Promise<ReloadOutcome>): Operation =>
@@ -25,6 +26,6 @@ export const reloadSettings = (reload: () => Promise<ReloadOutcome>): Operation 
       if ('problem' in outcome) throw new ServiceError('InvalidSettingsException', outcome.problem);
       const { changed, needRestart } = outcome;
       call.record.additionalEventData = { changed, needRestart };
-      return { Changed: changed, NeedRestart: needRestart };
+      return { Changed: changed, NeedRestart: needRestart, SettingsFile: outcome.file ?? '' };
     },
   });

@@ -35,7 +35,7 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HostCli
   if (status === undefined || state === undefined) return 'The HSM is being started.';
   const address = formatAddress(hsm, host);
   // An HSM that is restored from a backup has no certificate until it is unlocked.
-  const proof = state === 'locked' && status.certificate === '' ? `${address} --identity IDENTITY` : address;
+  const proof = state === 'locked' && status.certificate === '' ? `${address} --identity` : address;
   const problem = advice[state](hsm, status.reason, proof);
   return problem === undefined ? undefined : shortened(problem);
 }

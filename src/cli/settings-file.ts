@@ -1,0 +1,20 @@
+import { lstatSync } from 'node:fs';
+
+const DEFAULT_FILE = 'lockholm.yaml';
+
+/**
+ * Returns the settings file of the server and of all commands: `--config`, LOCKHOLM_CONFIG, or ./lockholm.yaml. The
+ * last must belong to this user or to root, because another user could plant one in a shared folder.
+ */
+export function findSettingsFile(flag: string | undefined): string | undefined {
+  return flag ?? process.env.LOCKHOLM_CONFIG ?? (isOwnFile(DEFAULT_FILE) ? DEFAULT_FILE : undefined);
+}
+
+function isOwnFile(path: string): boolean {
+  try {
+    return [0, process.getuid?.()].includes(lstatSync(path).uid);
+  } catch {
+    // After `sudo -u`, even the current folder may be unreadable.
+    return false;
+  }
+}

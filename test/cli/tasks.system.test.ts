@@ -1,0 +1,262 @@
+/** The commands for whole tasks, and the short ways of the documents, on one server and in order. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createServer, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { after, before, test } from 'node:test';
+import { ApiClient } from '../../src/cli/api-client.ts';
+import { loadProfile } from '../../src/cli/api-profile.ts';
+import { awaitCluster } from '../../src/cli/key-store/cluster.ts';
+import { requireStore } from '../../src/cli/key-store/store.ts';
+import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
+import * as kms from '../../src/core/shapes/kms.ts';
+import { clientEnvironment } from '../clients/environment.ts';
+import { lockholmFunction, runShell, shellBlocks, shortWay } from '../support/documents.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer, type TestServer } from '../support/server.ts';
+
+await requirePrograms('python-clients', 'bash', 'openssl');
+
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-tasks-'));
+const data = join(folder, 'data');
+let server: TestServer;
+let api: ApiClient;
+let clusterId: string;
+
+before(async () => {
+  server = await startServer({ data });
+  api = new ApiClient(await loadProfile({ data }, {}));
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+});
+after(async () => {
+  proxy.close();
+  await server.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** Returns all output of a script that must exit with `expected`. */
+async function run(script: string, expected = 0): Promise<string> {
+  const env = { ...clientEnvironment(server), HOME: folder };
+  const { code, stdout } = await runShell(`exec 2>&1\n${lockholmFunction}\n${script}`, { cwd: folder, env });
+  assert.equal(code, expected, `${script}\n${stdout}`);
+  return stdout;
+}
+
+/** `lose` names an operation that never reaches the server, and `forge` changes responses. */
+let fault: { readonly lose?: string; readonly forge?: (body: string) => string } = {};
+const proxy = createServer((call, response) => {
+  const { method, headers } = call;
+  if (String(headers['x-amz-target']).endsWith(`.${fault.lose}`)) return void response.destroy();
+  call.pipe(
+    request(server.endpoint, { method, headers, agent: false }, async (reply) => {
+      const body = await text(reply);
+      response.writeHead(reply.statusCode ?? 500).end(fault.forge?.(body) ?? body);
+    }),
+  );
+});
+function runWith(given: typeof fault, command: string, expected = 1): Promise<string> {
+  fault = given;
+  return run(`${command} --endpoint-url http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, expected);
+}
+
+const keyCount = async () => (await api.call(kms, 'ListKeys', {})).Keys?.length ?? 0;
+const encrypt = (KeyId: string, client = api) =>
+  client.call(kms, 'Encrypt', { KeyId, Plaintext: Buffer.from('x') });
+const secret = (name: string) => join(folder, 'lockholm-secrets', clusterId, name);
+const printedCommand = (message = '') => message.slice(message.indexOf('lockholm hsm '));
+const ALICE = 'export LOCKHOLM_HSM_USER=alice LOCKHOLM_HSM_PASSWORD=$(cat alice-password.txt)\n';
+
+test('the README leads to an object under a key in HSMs, and its custody answer, in six commands', async () => {
+  const block = shellBlocks('README.md').find((each) => each.includes('key-store create')) ?? '';
+  assert.ok(block.trim().split('\n').length <= 6);
+  writeFileSync(join(folder, 'README.md'), 'attack at dawn');
+  const shown = await run(`unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE\n${block}`);
+  clusterId = (await requireStore(api, 'vault')).CloudHsmClusterId;
+  const { headers, body } = await api.s3({ method: 'GET', bucket: 'reports', key: 'README.md' });
+  assert.equal(body.toString(), 'attack at dawn');
+  const KeyId = String(headers['x-amz-server-side-encryption-aws-kms-key-id']);
+  assert.equal((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata?.CloudHsmClusterId, clusterId);
+  assert.equal(shown.match(/CAN READ IT/g)?.length, 3, shown);
+  assert.equal(shown.match(/assumes that only you have the secrets/g)?.length, 3, shown);
+  for (const file of ['unlock-code.txt', 'admin-password.txt'].map(secret)) {
+    assert.equal(statSync(file).mode & 0o777, 0o600);
+    assert.ok(shown.includes(file) && !shown.includes(readFileSync(file, 'utf8').trim()));
+  }
+  if (process.env.SHOW) console.log(shown);
+});
+
+test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {
+  const keys = await keyCount();
+  assert.match(
+    await run(shortWay('docs/custom-key-store.md')),
+    /^vault +cks-[\s\S]*is DISCONNECTED[\s\S]*is CONNECTED/m,
+  );
+  assert.equal(await keyCount(), keys);
+  await encrypt('alias/payroll');
+});
+
+test('a disconnected store stays so without the password, even if it is created again', async () => {
+  await run('lockholm key-store disconnect vault --json\nlockholm key-store create vault --json');
+  renameSync(secret('admin-password.txt'), join(folder, 'moved.txt'));
+  assert.match(await run('lockholm key-store connect vault', 2), /Give the password with --password-file/);
+  await assert.rejects(encrypt('alias/payroll'), { code: 'KMSInvalidStateException' });
+  await run('lockholm key-store connect vault --password-file moved.txt --json');
+  renameSync(join(folder, 'moved.txt'), secret('admin-password.txt'));
+});
+
+test('an interrupted key has no alias, and is completed by the next run', async () => {
+  const keys = await keyCount();
+  await runWith({ lose: 'EnableKeyRotation' }, 'lockholm key create half --rotate-days 90');
+  await assert.rejects(encrypt('alias/half'), { code: 'NotFoundException' });
+  const { KeyId = '' } = await runWith({}, 'lockholm key create half --rotate-days 90 --json', 0).then(() =>
+    encrypt('alias/half'),
+  );
+  assert.equal((await api.call(kms, 'GetKeyRotationStatus', { KeyId })).RotationPeriodInDays, 90);
+  assert.equal(await keyCount(), keys + 1);
+});
+
+test('an existing key is not mistaken for one in HSMs, and gets no new users', async () => {
+  assert.match(await run('lockholm key create half --key-store vault', 1), /its origin is AWS_KMS/);
+  assert.match(await run('lockholm key create half --user eve', 1), /other administrators or users/);
+});
+
+test('imported material can be imported again, but not replaced', async () => {
+  await run(shortWay('docs/byok.md'));
+  const { KeyId = '', CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/brought');
+  await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });
+  assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /IncorrectKeyMaterial/);
+  await run('lockholm key import brought my-key.bin --json');
+  await api.call(kms, 'Decrypt', { CiphertextBlob });
+});
+
+test('material is not imported into an empty key that another client has named', async () => {
+  const { KeyMetadata } = await api.call(kms, 'CreateKey', { Origin: 'EXTERNAL' });
+  await api.call(kms, 'CreateAlias', { AliasName: 'alias/trap', TargetKeyId: KeyMetadata?.KeyId ?? '' });
+  assert.match(await run('openssl rand 32 | lockholm key import trap -', 1), /it is an empty key/);
+});
+
+test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
+  const shown = await run(shortWay('docs/hsm-to-kms.md'));
+  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*HSM key exported to KMS/);
+  await encrypt('alias/archive');
+  const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
+  assert.match(await run(again, 2), /You give up[\s\S]*Nothing was exported/);
+  await runWith({ lose: 'ImportKeyMaterial' }, `${again} --yes`);
+  await runWith({}, `${again} --yes --json`, 0);
+  await encrypt('alias/second');
+  const receipts = await run(`${ALICE}lockholm hsm key receipts --filter attr.label=archive`);
+  assert.equal(receipts.match(/RSA_AES_KEY_WRAP_SHA_256/g)?.length, 2, receipts);
+});
+
+test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
+  const [create = '', forbid = ''] = shellBlocks('docs/keys.md');
+  assert.match(await run(create), /^alias\/payroll .* Enabled .* key store vault$/m);
+  await run(
+    'lockholm key create managed --admin billing --json\nlockholm key create invoices --user billing --json',
+  );
+  const { AccessKey } = JSON.parse(await run('aws iam create-access-key --user-name billing --output json'));
+  const env = { AWS_ACCESS_KEY_ID: AccessKey.AccessKeyId, AWS_SECRET_ACCESS_KEY: AccessKey.SecretAccessKey };
+  const billing = new ApiClient(await loadProfile({ data }, { ...clientEnvironment(server), ...env }));
+  const denied = { code: 'AccessDeniedException' };
+  const idOf = async (alias: string) => ({ KeyId: (await encrypt(alias)).KeyId ?? '' });
+  const { CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/invoices', billing);
+  await assert.rejects(billing.call(kms, 'DisableKey', await idOf('alias/invoices')), denied);
+  await assert.rejects(encrypt('alias/managed', billing), denied);
+  await billing.call(kms, 'DisableKey', await idOf('alias/managed'));
+
+  const all = JSON.stringify({
+    Version: '2012-10-17',
+    Statement: { Effect: 'Allow', Action: 'kms:*', Resource: '*' },
+  });
+  await run(
+    `aws iam put-user-policy --user-name billing --policy-name all --policy-document '${all}'\n${forbid}`,
+  );
+  const as = `${ALICE}export ${Object.entries(env)
+    .map((pair) => pair.join('='))
+    .join(' ')}\nlockholm`;
+  for (const command of [
+    'key create soft',
+    'key import brought my-key.bin',
+    'hsm key export-to-kms cheap --filter attr.label=archive --yes',
+  ])
+    assert.match(await run(`${as} ${command}`, 1), /AccessDeniedException.*explicit deny/);
+  await assert.rejects(encrypt('alias/invoices', billing), denied);
+  await billing.call(kms, 'Decrypt', { CiphertextBlob });
+  await run(`${as} key create hard --key-store vault --json`);
+  await encrypt('alias/hard', billing);
+});
+
+test('saved secrets are not used to erase HSMs, or with another anchor or identity', async () => {
+  assert.match(await run('lockholm hsm cluster zeroize --yes --user admin', 2), /Give the password/);
+  assert.match(
+    await run('lockholm hsm unlock --hsm 127.0.0.1:1 --identity', 2),
+    /no terminal to ask for the identity/,
+  );
+  const anchor = `--trust-anchor ${secret('customerCA.crt')} --cluster-id ${clusterId}`;
+  assert.match(await run(`lockholm hsm user list ${anchor}`, 2), /Give the password/);
+  assert.match(
+    await run(`lockholm hsm unlock --hsm 127.0.0.1:1 --identity ${'0'.repeat(64)}`, 2),
+    /Give the unlock code/,
+  );
+});
+
+test('after a restart, HSMs are unlocked by the printed command, and without options', async () => {
+  await server.stop();
+  server = await startServer({ data, listen: new URL(server.endpoint).host });
+  const { Hsms } = await awaitCluster(api, clusterId, ({ Hsms = [] }) =>
+    Hsms.every((hsm) => hsm.StateMessage?.startsWith('Locked')),
+  );
+  assert.match(await run(printedCommand(Hsms?.[0]?.StateMessage)), /is unlocked/);
+  assert.match(await run('lockholm hsm unlock'), /is unlocked/);
+  assert.match(await run('lockholm hsm unlock --data elsewhere'), /already\.\n.*already\./);
+});
+
+test('the creation of a store continues after interruptions, and trusts no machine that the server names', async () => {
+  const create = 'lockholm key-store create other --json';
+  const elsewhere = (body: string) => body.replaceAll(/"EniIp":"[^"]*"/g, '"EniIp":"127.evil.invalid"');
+  assert.match(await runWith({ forge: elsewhere }, create, 2), /--hsms-on HOST/);
+  await runWith({ lose: 'InitializeCluster' }, create);
+  // The first HSM exists, so this stops the second.
+  const [id = ''] = /cluster-\w+/.exec(await runWith({ lose: 'CreateHsm' }, create)) ?? [];
+  // This is the state after a kill between the activation and the writing of its code.
+  const profile = join(folder, '.local/state/lockholm/clusters', id, 'profile.json');
+  const code = join(folder, 'lockholm-secrets', id, 'unlock-code.txt');
+  writeFileSync(
+    profile,
+    readFileSync(profile, 'utf8').replace('"isActivating": false', '"isActivating": true'),
+  );
+  rmSync(code);
+  assert.match(await runWith({ forge: elsewhere }, create, 2), /--hsms-on HOST/);
+  await run(`lockholm hsm user list --key-store other --with-unlock-code ${code}`);
+
+  const { Hsms } = await awaitCluster(api, id, () => true);
+  const approve = printedCommand(Hsms?.find(({ State }) => State !== 'ACTIVE')?.StateMessage);
+  // On a terminal, the command would ask instead.
+  await run(`${approve} ${/--identity \w+/.exec(await run(approve, 2))}`);
+  await runWith({ lose: 'ConnectCustomKeyStore' }, create);
+  assert.match(await runWith({}, create, 0), /"ConnectionState": "CONNECTED"/);
+  const { Clusters = [] } = await api.call(cloudhsm, 'DescribeClusters', {});
+  assert.deepEqual(
+    Clusters.map((cluster) => cluster.Hsms?.length),
+    [2, 2],
+  );
+  assert.match(await run('lockholm hsm user list', 2), /Several clusters[\s\S]*key store other/);
+});
+
+test('a cluster that the server could decrypt is not activated', async () => {
+  const TagList = [
+    { Key: 'key-store', Value: 'planted' },
+    { Key: 'lockholm:mode', Value: 'unattended' },
+  ];
+  await api.call(cloudhsm, 'CreateCluster', {
+    HsmType: 'hsm2m.medium',
+    Mode: 'NON_FIPS',
+    SubnetIds: ['subnet-0000000a'],
+    TagList,
+  });
+  assert.match(await run('lockholm key-store create planted', 1), /is unattended/);
+});
