@@ -86,7 +86,6 @@ test('the README leads to an object under a key in HSMs, and its custody answer,
     assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.ok(shown.includes(file) && !shown.includes(readFileSync(file, 'utf8').trim()));
   }
-  if (process.env.SHOW) console.log(shown);
 });
 
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {

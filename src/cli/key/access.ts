@@ -64,6 +64,17 @@ const statementsFor = (options: AccessOptions, key: Key) =>
     return AWS === undefined ? [] : [{ Sid, Effect: 'Allow', Principal: { AWS }, Action, Resource: '*' }];
   });
 
+interface Statement {
+  readonly Sid?: string;
+  readonly Principal?: { readonly AWS?: string | readonly string[] };
+}
+
+/** KMS returns a list of one principal as a string. */
+const normalized = (statement: Statement) => ({
+  ...statement,
+  Principal: new Set([statement.Principal?.AWS].flat()),
+});
+
 /** Sets the administrators and users of a new key. For a key in use, it rejects with a Failure if they differ. */
 export async function applyAccess(
   api: ApiClient,
@@ -77,12 +88,12 @@ export async function applyAccess(
   if (wanted.length === 0 && !isNew) return;
   const name = { KeyId: key.KeyId, PolicyName: 'default' };
   const policy = JSON.parse((await api.call(kms, 'GetKeyPolicy', name)).Policy ?? '{}') as {
-    Statement: { Sid?: string }[];
+    Statement: Statement[];
   };
   const { ours = [], others = [] } = Object.groupBy([policy.Statement].flat(), ({ Sid }) =>
     roles.some((role) => role.Sid === Sid) ? 'ours' : 'others',
   );
-  if (isDeepStrictEqual(ours, wanted)) return;
+  if (isDeepStrictEqual(ours.map(normalized), wanted.map(normalized))) return;
   if (!isNew) throw aliasTaken(alias, 'it has other administrators or users');
   showStep('Setting the key policy');
   await api.call(kms, 'PutKeyPolicy', {
