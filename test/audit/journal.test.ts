@@ -248,6 +248,13 @@ describe('segments', () => {
     assert.ok(journal.first > 3);
   });
 
+  it('are kept while retention is paused', async (t) => {
+    const options = { retentionDays: 5, isRetentionPaused: () => true };
+    const { journal } = await filled(await temporaryFolder(t), 20, options);
+    t.after(() => journal.close());
+    assert.equal(journal.first, 0);
+  });
+
   it('are reported as missing unless retention removed them', async (t) => {
     const folder = await temporaryFolder(t);
     const { journal } = await filled(folder, 20, { retentionDays: 5 });

@@ -135,6 +135,8 @@ test('after going back in time, old credentials and anonymous calls are refused 
   await site.operator('PromoteServer', { UpToDate: false });
   await site.operator('ResumeAccount', other);
   assert.deepEqual(await statuses(), [403, 403, 403]);
+  const fresh = await newCredentials('CreateAccessKey', other);
+  assert.equal((await s3('GET', '/files/during', { credentials: fresh })).status, 403);
   const { stdout } = await lockholm(['account', 'resume', AccountId, '--yes', '--data', path('past')]);
   assert.match(stdout, new RegExp(`DisableKey .*${KeyId}`));
   assert.deepEqual(await statuses(), [200, 200, 200]);

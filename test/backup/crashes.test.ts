@@ -1,107 +1,16 @@
-/** Interrupts writing and pruning at every step, with a table that the backup code has never heard of. */
+/** Interrupts writing and pruning at every step. */
 import assert from 'node:assert/strict';
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
-import { checkJournal } from '../../src/operator/backup/legacy/journal-files.ts';
 import { getBackup } from '../../src/operator/backup/record.ts';
-import type { RepositoryAccess } from '../../src/operator/backup/repository/access.ts';
-import { writeCopy } from '../../src/operator/backup/repository/copies.ts';
-import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
-import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { CommitTracker } from '../../src/operator/backup/write/commit-tracker.ts';
-import { PointWriter } from '../../src/operator/backup/write/point-writer.ts';
-import { listSnapshots, Pruner } from '../../src/operator/backup/write/prune.ts';
-import { openSession, readHead } from '../../src/operator/backup/write/session.ts';
-import type { BackupSource } from '../../src/operator/backup/write/source.ts';
+import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
+import { openSession } from '../../src/operator/backup/write/session.ts';
 import type { PipelineCall } from '../../src/platform/api/call.ts';
-import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
-import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { defineTable, untypedTable } from '../../src/platform/database/table.ts';
-import { event, NODE, temporaryFolder } from '../audit/sample.ts';
 import { row } from '../database/fixtures.ts';
-
-const notes = defineTable<{ path: string }>({
-  ...untypedTable('note'),
-  files: { of: ({ path }) => [{ path, range: 'whole', isList: false }] },
-});
-
-async function setUp(t: TestContext) {
-  const data = await temporaryFolder(t);
-  const backup = join(data, 'repo');
-  await initRepository(backup, 'repo');
-  await mkdir(join(data, 'notes'));
-  const store = await openSqliteStore(join(data, 'db'), { keepChanges: 10 });
-  const journal = await openJournal(join(data, 'journal'), { node: NODE, segmentBytes: 6000 });
-  t.after(() => Promise.all([store.close(), journal.close()]));
-  const source = {
-    data,
-    store,
-    journal,
-    node: NODE,
-    lockholm: '0',
-    clock: Date,
-    domain: { inForce: { keys: [] } },
-    authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
-    clusters: { take: async () => ({ images: [], stale: [] }) },
-    tableNamed: (name: string) => (name === notes.name ? notes : untypedTable(name)),
-    passwordChanges: () => 0,
-    timeline: () => '',
-  } as unknown as BackupSource;
-  const folder = folderRepository(backup);
-  let version = 0;
-  return {
-    store,
-    folder,
-    source,
-    async change() {
-      const path = `notes/${++version}`;
-      await writeFile(join(data, path), path);
-      await store.commit({ put: [row('a', version, JSON.stringify({ path }), 'note')] });
-      await journal.append(event());
-    },
-    /** Returns a writer and a pruner that die after this many changes to the repository. */
-    async open(steps = Infinity) {
-      let left = steps;
-      const step = <T>(work: () => Promise<T>) => (left-- > 0 ? work() : Promise.reject(new Error('killed')));
-      const access: RepositoryAccess = {
-        ...folder,
-        publish: (...args) => step(() => folder.publish(...args)),
-        remove: (name) => step(() => folder.remove(name)),
-        copy: (name, path) => step(() => writeCopy(folder, name, path, () => undefined)),
-        isOnDiskOf: async () => true,
-      };
-      const pruner = new Pruner(access);
-      const ignore = async () => undefined;
-      const writer = new PointWriter({
-        ...(await readHead(folder, source)),
-        source,
-        repository: pruner.repository,
-        isLone: false,
-        announce: ignore,
-        failed: ignore,
-      });
-      writer.resume();
-      return {
-        writer,
-        pruner,
-        save: (withSnapshot: boolean) => writer.write(withSnapshot).then(() => writer.copied()),
-      };
-    },
-    async check() {
-      const { damage, losses, notices } = await verifyRepository(folder);
-      const restored = join(data, 'restored');
-      const outcome = await restoreBackup({ backup, data: restored, tables: [notes] });
-      assert.deepEqual([...damage, ...losses, ...notices, ...outcome.losses], []);
-      assert.equal(await readFile(join(restored, `notes/${version}`), 'utf8'), `notes/${version}`);
-      assert.equal((await checkJournal(join(restored, 'journal'), false)).end, version);
-      await rm(restored, { recursive: true });
-    },
-  };
-}
+import { setUp } from './fixture.ts';
 
 const survives = (work: Promise<void>) =>
   work.then(

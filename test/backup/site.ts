@@ -20,7 +20,7 @@ import {
   succeeded,
 } from '../support/any-service.ts';
 import { killProcesses } from '../support/processes.ts';
-import { startServer } from '../support/server.ts';
+import { type ServerOptions, startServer } from '../support/server.ts';
 
 export async function until(holds: () => Promise<boolean>): Promise<void> {
   while (!(await holds())) await delay(100);
@@ -37,14 +37,15 @@ export async function filesIn(folder: string): Promise<Map<string, string>> {
   return files;
 }
 
-export async function startSite() {
+export async function startSite(common: readonly string[] = []) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-'));
   const path = (name: string): string => join(folder, name);
   await initRepository(path('repo'), 'repo');
-  const start = async (name: string, repository = 'repo') => ({
+  const start = async (name: string, repository = 'repo', options: ServerOptions = {}) => ({
     ...(await startServer({
+      ...options,
       data: path(name),
-      args: ['--backup', path(repository), '--seal', path('seal')],
+      args: ['--backup', path(repository), '--seal', path('seal'), ...common, ...(options.args ?? [])],
     })),
     credentialsFile: path('credentials'),
   });
@@ -67,15 +68,29 @@ export async function startSite() {
     operator: <T>(name: string, input = {}) => callOperator<T>(server.data, name, input),
     restore: (name: string, at?: number, backup = 'repo') =>
       restoreBackup({ backup: path(backup), data: path(name), tables: allTables, at }),
-    async use(name: string, repository?: string) {
+    async use(name: string, repository?: string, options?: ServerOptions) {
       await server.stop();
-      server = await start(name, repository);
+      server = await start(name, repository, options);
     },
     /** Waits for a complete point that is later than this call, and returns its time. */
     async saved(): Promise<number> {
       await kms('CreateKey');
       await until(async () => (await status()).IncompletePoints === 0);
       return Date.parse((await status()).NewestPoint ?? '');
+    },
+    async putMultipart(key: string) {
+      const upload = `uploadId=${element(succeeded(await s3('POST', `${key}?uploads`)), 'UploadId')}`;
+      succeeded(await s3('PUT', `${key}?partNumber=1&${upload}`, { body: 'part' }));
+      const etag = element(succeeded(await s3('GET', `${key}?${upload}`)), 'ETag');
+      const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
+      succeeded(await s3('POST', `${key}?${upload}`, { body }));
+    },
+    /** Kills the server before it can write another point, and deletes its folder. */
+    async lose() {
+      process.kill(server.pid, 'SIGSTOP');
+      killProcesses(server.pid, 'server/front');
+      await server.kill();
+      await rm(server.data, { recursive: true, maxRetries: 5 });
     },
     /** Overwrites small and large objects until it is disposed. */
     churn(): AsyncDisposable {
@@ -114,11 +129,7 @@ export async function survivesDisasters(site: Site, rounds: number): Promise<voi
     };
     for (const [key, body] of Object.entries(objects)) succeeded(await s3('PUT', key, { body }));
     const joined = `/files/joined${round}`;
-    const upload = `uploadId=${element(succeeded(await s3('POST', `${joined}?uploads`)), 'UploadId')}`;
-    succeeded(await s3('PUT', `${joined}?partNumber=1&${upload}`, { body: 'part' }));
-    const etag = element(succeeded(await s3('GET', `${joined}?${upload}`)), 'ETag');
-    const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part></CompleteMultipartUpload>`;
-    succeeded(await s3('POST', `${joined}?${upload}`, { body }));
+    await site.putMultipart(joined);
     if (round % 2 === 1) await site.operator('PruneBackup');
     await site.saved();
 
@@ -144,10 +155,7 @@ export async function survivesDisasters(site: Site, rounds: number): Promise<voi
         assert.ok((await s3('GET', key)).text === text, key);
     });
 
-    process.kill(site.server().pid, 'SIGSTOP');
-    killProcesses(site.server().pid, 'server/front');
-    await site.server().kill();
-    await rm(site.path('data'), { recursive: true, maxRetries: 5 });
+    await site.lose();
     const { losses } = await site.restore('data');
     assert.deepEqual(
       losses.filter((loss) => !loss.includes('churn')),

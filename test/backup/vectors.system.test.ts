@@ -1,19 +1,21 @@
 /** Every format that was ever written still restores, and a forgery does not start. */
 import assert from 'node:assert/strict';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { test } from 'node:test';
-import { gunzipSync } from 'node:zlib';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { ArchiveWriter } from '../../src/operator/backup/repository/archive.ts';
 import { folderRepository } from '../../src/operator/backup/repository/folder.ts';
 import { pointName } from '../../src/operator/backup/repository/repository.ts';
 import { planRestore } from '../../src/operator/backup/restore/plan.ts';
 import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
+import { decodeState } from '../../src/operator/domain-keys/state-row.ts';
 import { allTables } from '../../src/operator/tables.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { inspectStore } from '../../src/platform/database/sqlite/inspect.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
+import { startEngines } from '../support/engines.ts';
 import { startServer } from '../support/server.ts';
+import { unpackVector } from './fixture.ts';
 
 const forgeries: Record<string, (backup: string) => Promise<unknown>> = {
   manifest: (backup) => writeFile(join(backup, 'manifest.json'), ' ', { flag: 'a' }),
@@ -29,16 +31,7 @@ const forgeries: Record<string, (backup: string) => Promise<unknown>> = {
 
 for (const [format, forge] of Object.entries(forgeries))
   test(`the vector of a backup with a ${format}.json restores suspended, unless it was forged`, async (t) => {
-    const folder = await temporaryFolder();
-    t.after(folder.remove);
-    const path = (name: string) => join(folder.path, name);
-    const { files } = JSON.parse(
-      await readFile(join(import.meta.dirname, `../vectors/backup-${format}.json`), 'utf8'),
-    );
-    for (const [name, content] of Object.entries<string>(files)) {
-      await mkdir(dirname(path(name)), { recursive: true });
-      await writeFile(path(name), gunzipSync(Buffer.from(content, 'base64')), { mode: 0o600 });
-    }
+    const path = await unpackVector(t, format);
     const start = async (data: string) => {
       const objects = format === 'manifest' ? path('objects') : undefined;
       assert.deepEqual(
@@ -64,3 +57,21 @@ for (const [format, forge] of Object.entries(forgeries))
       /was changed after it was made/,
     );
   });
+
+test('a manifest of format 1, which has no HSM clusters, still restores', async (t) => {
+  const path = await unpackVector(t, 'manifest');
+  const engines = await startEngines({ seal: path('seal'), domain: false });
+  t.after(() => engines.stop());
+  await engines.loadDomain(
+    decodeState(inspectStore(path('backup/store.db'), false).domain ?? assert.fail()).blob,
+  );
+  const manifest = JSON.parse(await readFile(path('backup/manifest.json'), 'utf8'));
+  const content = Buffer.from(JSON.stringify({ ...manifest, format: 1, clusters: undefined }));
+  const rows = [{ table: 'backup-manifest', id: manifest.id, version: 1, content }];
+  const { macs } = await engines.engine.call('authenticateRows', { rows });
+  await writeFile(path('backup/manifest.mac'), Buffer.from(macs[0] ?? []).toString('hex'));
+  await writeFile(path('backup/manifest.json'), content);
+  await restoreBackup({ backup: path('backup'), data: path('data'), tables: allTables });
+  const server = await startServer({ data: path('data'), args: ['--seal', path('seal')] });
+  assert.equal(await server.stop(), 0);
+});

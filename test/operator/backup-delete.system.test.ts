@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { rename, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { callOperator } from '../../src/cli/operator-client.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { temporaryFolder } from './node.ts';
@@ -64,4 +65,16 @@ test('a symbolic link to a moved backup is not mistaken for the backup', async (
   const { Backups } = JSON.parse((await backup('list')).stdout);
   const listed = Backups.find(({ BackupId }: { BackupId: string }) => BackupId === id);
   assert.equal(listed.Status, 'Complete');
+});
+
+test('of concurrent requests for a backup one runs, and the others leave no record', async () => {
+  const count = async () =>
+    (await callOperator<{ Backups: unknown[] }>(server.data, 'ListBackups', {})).Backups.length;
+  const create = (name: string) =>
+    callOperator(server.data, 'CreateBackup', { Path: join(folder.path, name) });
+  const before = await count();
+  await assert.rejects(create('no/where'), /make that folder first/);
+  const outcomes = await Promise.all(['a', 'b', 'c'].map((name) => create(name).then(() => '', String)));
+  assert.equal(outcomes.filter((text) => text.includes('A backup is being written')).length, 2);
+  assert.equal(await count(), before + 1);
 });

@@ -129,6 +129,23 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
   await files.close();
 });
 
+test('compaction waits for backups, and keeps the packs if the server stops first', async () => {
+  await using all = await openPacks();
+  await writeFile(all.packs.path({ pack: 'aa'.repeat(16) }), 'garbage');
+  for (const isCopied of [false, true]) {
+    const reclaimer = new StorageReclaimer({
+      rows: { scan: async () => [] } as unknown as Rows,
+      files: { finishRemovals: async () => undefined } as unknown as ObjectFiles,
+      packs: all.packs,
+      mayRemove: async () => isCopied,
+      failed: assert.ifError,
+    });
+    reclaimer.addGarbage(1);
+    await reclaimer.freeDiskSpace();
+    assert.equal((await readdir(all.path)).length, isCopied ? 0 : 1);
+  }
+});
+
 test('a failed write is reported to all its waiters, and the next write uses another pack', async () => {
   await using all = await openPacks();
   await rmdir(all.path);

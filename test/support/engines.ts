@@ -29,6 +29,8 @@ export interface TestEngines {
 export type TestEngineOptions = Partial<Omit<EngineClientOptions, 'onPairLost'>> & {
   /** Without: no domain is created. */
   readonly domain?: boolean;
+  /** The path of an existing seal. */
+  readonly seal?: string;
 };
 
 /** Kills in quick succession are what tests do: no waiting between restarts. */
@@ -36,8 +38,8 @@ const backoff = { firstMs: 10, capMs: 10, stableMs: 0 };
 
 export async function startEngines(options: TestEngineOptions = {}): Promise<TestEngines> {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-test-'));
-  const sealPath = join(folder, 'seal');
-  createSealFile(sealPath);
+  const sealPath = options.seal ?? join(folder, 'seal');
+  if (options.seal === undefined) createSealFile(sealPath);
   let blob: Uint8Array = Buffer.alloc(0);
   let sealUses = 0;
   // Until the client has its first pair of a lane, one that a test asks for would be that one.

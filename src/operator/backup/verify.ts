@@ -11,7 +11,7 @@ import {
   copyName,
   firstRetained,
   IDENTITY_FILE,
-  listNumbered,
+  listPoints,
   numberedName,
   pointName,
   pointNumberOf,
@@ -19,6 +19,9 @@ import {
   readIdentity,
   snapshotName,
 } from './repository/repository.ts';
+
+/** A running server writes a point every minute. After this time, pending content is no longer expected. */
+const ABANDONED_MS = 120_000;
 
 export interface Verified {
   readonly points: number;
@@ -72,7 +75,7 @@ class Verification {
   async run(first: number): Promise<Verified> {
     const repository = this.#repository;
     const { id } = await readIdentity(repository);
-    const names = (await listNumbered(repository, 'points')).filter((name) => pointNumberOf(name) >= first);
+    const names = await listPoints(repository, first);
     const head = (await openArchive<Point>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect))
       ?.summary;
     if (head && head.repository !== id) this.#collect(damagedFile(IDENTITY_FILE));
@@ -90,6 +93,7 @@ class Verification {
       if (point) await this.#checkPoint(point, first, head?.pending ?? []);
     }
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
+    if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
     return {
       points: names.length,
       from: from ?? 0,
@@ -117,12 +121,14 @@ class Verification {
   }
 
   async #checkContent(
-    { name, summary: { content } }: Archive<Point>,
+    { name, summary: { content, number } }: Archive<Point>,
     pending: readonly string[],
   ): Promise<void> {
     if (content === null) return;
     if (pending.includes(name) && (await this.#repository.size(content)) === undefined) {
-      this.#notices.push(`${content} has not been written yet`);
+      // Without the content of the first snapshot, no point is complete.
+      const list = number === 1 ? this.#lost : this.#notices;
+      list.push(`${content} has not been written yet, so a restore would lack content`);
       return;
     }
     await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);

@@ -31,7 +31,8 @@ export const jobTable = defineTable<JobRecord>({
   name: 'job',
   sinceSchema: 1,
   secret: 'none',
-  backup: 'async',
+  // A job can be all that a call commits, as for a rotation of the domain key.
+  backup: 'sync',
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -65,6 +65,8 @@ export interface FileRef {
   readonly range: { readonly at: number; readonly size: number } | 'whole';
   /** Whether the content names more files, which the service's `content.listedFiles` returns. */
   readonly isList: boolean;
+  /** In hexadecimal. A whole file MUST have it if its reader would also accept an older file. A restore checks it. */
+  readonly sha256?: string;
 }
 
 /** Defines a table. Put the definition beside its row type. */

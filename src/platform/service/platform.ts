@@ -52,6 +52,8 @@ export interface BackupView {
    * false if the server is stopping; the content MUST then stay.
    */
   readonly mayRemove: () => Promise<boolean>;
+  /** Returns the row ids of the key material that no response may use yet, or undefined if there is none. */
+  readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
   /** Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by `payload.account`. */
   readonly isSuspended: (account: string) => boolean;
   /** A restored server MUST NOT change anything outside its data folder until it is promoted. */

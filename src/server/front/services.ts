@@ -48,6 +48,7 @@ export async function startServices(
   hsmHost.isHeld = true;
   const suspension = new Suspension(rows);
   const { isSuspended, isDrill } = suspension;
+  storage.retention.isPaused = suspension.isAnySuspended;
   const enforcement = await openEnforcement(rows);
   const authorizer = suspension.guard(new PolicyAuthorizer({ rows, bindsRoot: () => enforcement.isOn }));
   // Removals wait for the backup to start, because the last run may have left content to copy.
@@ -84,7 +85,12 @@ export async function startServices(
     live,
     closing,
     erase,
-    backup: { isSuspended, isDrill, mayRemove: async () => (await removals.promise)() },
+    backup: {
+      isSuspended,
+      isDrill,
+      withheldMaterial: commits.withheldMaterial,
+      mayRemove: async () => (await removals.promise)(),
+    },
     sessionKeys: () => domain.inForce.sessionKeys,
     wakeJobs: () => wake(),
     onReady: (work) => void deferred.push(work),

@@ -39,6 +39,8 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const commits = new CommitTracker(database, data, () => live.current.backupOutage === 'refuse');
   const { store } = commits;
   const node = await nodeName(data);
+  // Whether accounts are suspended is known only once rows can be read.
+  const retention = { isPaused: (): boolean => true };
   const opened = await openAudit({
     folder: journalPath(data),
     store,
@@ -46,12 +48,13 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     home: { account: OPERATOR_ACCOUNT, region: HOME_REGION },
     segmentBytes,
     ...(retentionDays > 0 && { retentionDays }),
+    isRetentionPaused: () => retention.isPaused(),
     report: (error) => log.warn('the journal needs attention', { error }),
   });
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
-  return { store, commits, node, audit, events };
+  return { store, commits, node, audit, events, retention };
 }
 
 /** `events`: journals the actions of Lockholm itself. */

@@ -56,7 +56,7 @@ export const hsmBackupTable = defineTable<BackupRecord>({
     of: ({ id, state, content, elsewhere }) =>
       content === undefined || state === 'DELETED' || elsewhere !== undefined
         ? []
-        : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false }],
+        : [{ path: `${HSM_BACKUPS_FOLDER}/${id}`, range: 'whole', isList: false, sha256: content.sha256 }],
   },
 });
 export type StoredBackup = Stored<BackupRecord>;

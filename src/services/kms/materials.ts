@@ -10,6 +10,7 @@ import { encodeBinding } from '../../engine/protocol/binding.ts';
 import { encodeName, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable } from '../../platform/database/table.ts';
+import type { BackupView } from '../../platform/service/platform.ts';
 import type { HsmMaterial, MaterialHandle } from './backend.ts';
 import { materialBinding } from './backends/engine.ts';
 import { invalidState } from './errors.ts';
@@ -46,17 +47,20 @@ export const materialRowId = (
 /** Resolves key material to the handles that backends accept, synchronously if its row is cached. */
 export class Materials {
   readonly #rows: Rows;
+  readonly #withheld: BackupView['withheldMaterial'];
   /** Caches the decoded handle for each version of a material's row. */
   readonly #handles = new WeakMap<MaterialRow, MaterialHandle>();
   /** Caches the HSM handle for each version of a key's row. */
   readonly #inStores = new WeakMap<KeyRecord, HsmMaterial>();
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, withheld: BackupView['withheldMaterial'] = () => undefined) {
+    this.#withheld = withheld;
     this.#rows = rows;
   }
 
+  /** Returns the material for new ciphertexts. Until a rotation is backed up, that is the previous material. */
   current(key: KeyRecord): MaybePromise<MaterialHandle> {
-    const found = this.find(key, currentMaterial(key).id);
+    const found = this.find(key, this.#usableId(key));
     return found instanceof Promise ? found.then((later) => present(key, later)) : present(key, found);
   }
 
@@ -72,6 +76,16 @@ export class Materials {
       default:
         throw new TypeError(`unknown origin ${origin satisfies never}`);
     }
+  }
+
+  #usableId(key: KeyRecord): string {
+    const { id } = currentMaterial(key);
+    const withheld = this.#withheld();
+    if (!withheld?.has(materialRowId(key, id))) return id;
+    const previous = key.materials.findLast(
+      (each) => each.state === 'NON_CURRENT' && !withheld.has(materialRowId(key, each.id)),
+    );
+    return previous?.id ?? id;
   }
 
   #inEngine(key: KeyRecord, materialId: string): MaybePromise<MaterialHandle | undefined> {

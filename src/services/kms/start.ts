@@ -10,7 +10,7 @@ import {
   toPrincipalIds,
 } from '../../platform/auth/directory/principal-ids.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
-import type { Platform } from '../../platform/service/platform.ts';
+import type { BackupView, Platform } from '../../platform/service/platform.ts';
 import { Aliases } from './aliases.ts';
 import { AWS_ROOT } from './attestation/aws-root.ts';
 import { Recipients } from './attestation/recipients.ts';
@@ -42,6 +42,7 @@ export interface KmsParts
   readonly keyQuota: () => number;
   /** Whether AWS's request quotas are enforced. Default: no. */
   readonly limitsRequests?: () => boolean;
+  readonly backup?: Pick<BackupView, 'withheldMaterial'>;
 }
 
 /** Creates the dependencies that KMS operations and jobs receive. */
@@ -68,7 +69,7 @@ export function bindKms(parts: KmsParts): Kms {
     grants: new Grants(rows),
     keyQuota: new KeyQuota(rows, aliases, parts.keyQuota),
     keys: new Keys(rows, aliases, keyStores),
-    materials: new Materials(rows),
+    materials: new Materials(rows, parts.backup?.withheldMaterial),
     backend: selectBackend(engineBackend(engine), bound.backend, envelope),
     generator: engineMaterialGenerator(engine),
     keyStores,

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { assertDefined, HOME_REGION } from '../../core/ids.ts';
+import { HOME_REGION } from '../../core/ids.ts';
 import { LruCache, MIB } from '../../core/lru-cache.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
@@ -12,6 +12,7 @@ import { BodyThreads } from './content/body-threads.ts';
 import { DiskReserve } from './content/disk-reserve.ts';
 import { ObjectFiles } from './content/files.ts';
 import { Packs } from './content/packs.ts';
+import { AlteredObject } from './envelope/object-errors.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
 import { translateKmsErrors } from './kms-errors.ts';
@@ -71,9 +72,20 @@ export async function startS3(platform: Platform) {
   // List the files before any request can write one. They are compared with the rows later, in the background.
   const found = { files: await files.list(), packs: await packs.sizes() };
   const partFilesOf = async (content: NamedContent): Promise<readonly string[]> => {
-    const bucket = assertDefined(await getBucket(rows, content.bucket), 'bucket');
-    const { parts } = await readPartList(bucket, content.key, content, { files, packs, keys });
-    return parts.map(({ generation }) => generation);
+    // Since the row was read, its bucket may have been deleted, and even created again with another key.
+    for (const bucket of [
+      await getBucket(rows, content.bucket),
+      ...reclaimer.deletedBuckets(content.bucket),
+    ]) {
+      if (bucket === undefined) continue;
+      try {
+        const { parts } = await readPartList(bucket, content.key, content, { files, packs, keys });
+        return parts.map(({ generation }) => generation);
+      } catch (error) {
+        if (!(error instanceof AlteredObject)) throw error;
+      }
+    }
+    throw new Error('no bucket key opens the part list');
   };
   const sweeping = sweep(found, rows, reclaimer.content, files, packs, partFilesOf).then(
     ({ removed, gone, missing }) => {

@@ -46,6 +46,12 @@ export async function restoreLegacy(
   await writeFile(nodePath(folder), `${manifest.journal.node}\n`, { mode: 0o600 });
   await findWanted(wanted, folder, options.tables);
   if (objects !== undefined) await copyObjects(objects, files, wanted);
+  const multipart = wanted.entries('list').reduce((count) => count + 1, 0);
+  if (objects !== undefined && multipart > 0)
+    losses.push(
+      `parts of multipart objects may be missing (${multipart} not checked, because that needs the seal): ` +
+        'start the server and run lockholm storage check',
+    );
   // This format has only the newest HSM backups, and lists of parts cannot be read without the seal.
   for (const prefix of [`file ${HSM_BACKUPS_FOLDER}`, 'list'])
     for (const [key] of wanted.entries(prefix)) wanted.take(key);

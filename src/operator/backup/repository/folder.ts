@@ -1,13 +1,13 @@
 /** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
 
 import type { FileHandle } from 'node:fs/promises';
-import { link, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
+import { constants, link, mkdir, open, readdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../core/errors.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { syncFile, syncFolder, writeWhole } from '../../../platform/database/durable-file.ts';
 import { ignoreMissing, listIfExists } from '../../../platform/database/missing-files.ts';
-import { BackupError } from '../errors.ts';
+import { BackupError, damagedFile } from '../errors.ts';
 import type { Repository } from './repository.ts';
 import { IDENTITY_FILE, putFile } from './repository.ts';
 
@@ -25,6 +25,16 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
   if (error.code !== 'EEXIST') throw error;
   return false;
 }
+
+/** A symbolic link in place of an upload would redirect the write to any file of the server. */
+const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
+
+/** A bad sector costs one file, and must not end a whole restore. */
+const asDamage =
+  (name: string) =>
+  (error: NodeJS.ErrnoException): never => {
+    throw ['EIO', 'EBADMSG', 'ELOOP', 'ENOTDIR'].includes(error.code ?? '') ? damagedFile(name) : error;
+  };
 
 export function folderRepository(root: string): Repository {
   const pathOf = (name: string): string => pathWithin(root, name);
@@ -44,14 +54,19 @@ export function folderRepository(root: string): Repository {
   return {
     remove,
     list: async (folder) => (await listIfExists(pathOf(folder))).map((name) => `${folder}/${name}`).sort(),
-    size: async (name) => (await stat(pathOf(name)).catch(ignoreMissing))?.size,
+    async size(name) {
+      const found = await stat(pathOf(name)).catch(ignoreMissing).catch(asDamage(name));
+      // Opening a named pipe would block for ever.
+      if (found?.isFile() === false) throw damagedFile(name);
+      return found?.size;
+    },
     async read(name, at, size) {
-      await using file = await open(pathOf(name), 'r');
-      return await readUpTo(file, at, size);
+      await using file = await open(pathOf(name), 'r').catch(asDamage(name));
+      return await readUpTo(file, at, size).catch(asDamage(name));
     },
     async append(upload, at, bytes) {
       if (at === 0) await ensureFolder(dirname(upload));
-      await using file = await open(pathOf(upload), at === 0 ? 'wx' : 'r+', 0o600);
+      await using file = await open(pathOf(upload), at === 0 ? 'wx' : APPEND, 0o600);
       await writeWhole(file, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), at);
       if ((at % FLUSH_BYTES) + bytes.length >= FLUSH_BYTES) await file.datasync();
     },

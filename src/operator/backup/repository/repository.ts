@@ -31,6 +31,7 @@ export interface RepositoryIdentity {
 const digits = (number: number): string => String(number).padStart(12, '0');
 
 export const newUploadName = (): string => `partial/${randomUUID()}`;
+export const endName = (number: number): string => `end/${digits(number)}`;
 export const pointName = (number: number): string => `points/${digits(number)}`;
 export const startName = (number: number): string => `start/${digits(number)}`;
 
@@ -51,6 +52,19 @@ export const pointNumberOf = (name: string): number => Number.parseInt(basename(
 export const listNumbered = async (repository: Repository, folder: string): Promise<readonly string[]> =>
   (await repository.list(folder)).filter((name) => /^\d{12}(?:-[\w-]+)?$/.test(basename(name)));
 
+/** Lists unfinished uploads. Like all lists for removal it checks the names, because a folder may be a symbolic link. */
+export const listUploads = async (repository: Repository): Promise<readonly string[]> =>
+  (await repository.list('partial')).filter((name) =>
+    /^partial\/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name),
+  );
+
+/** Yields the names of the copies of whole files. */
+export async function* listCopies(repository: Repository): AsyncGenerator<string> {
+  for (const shard of (await repository.list('files')).filter((name) => /^files\/[0-9a-f]{2}$/.test(name)))
+    for (const name of await repository.list(shard))
+      if (name.includes('+') && name === copyName(basename(name).replaceAll('+', '/'))) yield name;
+}
+
 /** Returns the name of the copy of a whole file. `path` is relative to the data folder. */
 export const copyName = (path: string): string =>
   `files/${hash('sha256', path, 'hex').slice(0, 2)}/${path.replaceAll('/', '+')}`;
@@ -58,6 +72,13 @@ export const copyName = (path: string): string =>
 /** Returns the number of the oldest retained point. Files of earlier points are left over from pruning. */
 export const firstRetained = async (repository: Repository): Promise<number> =>
   pointNumberOf((await listNumbered(repository, 'start')).at(-1) ?? startName(1));
+
+/** Lists the retained points, oldest first. The newest one that was written is listed even if its file is missing. */
+export async function listPoints(repository: Repository, first: number): Promise<readonly string[]> {
+  const ends = (await listNumbered(repository, 'end')).map((name) => pointName(pointNumberOf(name)));
+  const names = new Set([...(await listNumbered(repository, 'points')), ...ends]);
+  return [...names].filter((name) => pointNumberOf(name) >= first).sort();
+}
 
 /** Writes a small file. */
 export async function putFile(repository: Repository, name: string, content: string): Promise<void> {

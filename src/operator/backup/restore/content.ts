@@ -67,9 +67,14 @@ export async function restoreContent(
       throw damagedFile(`the list of ${list.row}`);
     for (const ref of head[3]) want(wanted, ref, list.row);
   }
-  for await (const [head, body] of recordsWhileWanted('ranges', 'range'))
-    if (head[0] === 'range' && wanted.take(`range ${head[1]} ${head[2]}`))
-      files.write(head[1], head[2], body);
-  for (const [key, { path }] of wanted.entries('file'))
-    if (await files.copy(repository, path)) wanted.take(key);
+  for await (const [head, body] of recordsWhileWanted('ranges', 'range')) {
+    if (head[0] !== 'range') continue;
+    const key = `range ${head[1]} ${head[2]}`;
+    const ref = wanted.take(key);
+    if (ref === undefined || ref.range === 'whole') continue;
+    // A longer range would overwrite its neighbours.
+    if (body.length === ref.range.size) files.write(ref.path, ref.range.at, body);
+    else wanted.set(key, ref);
+  }
+  for (const [key, ref] of wanted.entries('file')) if (await files.copy(repository, ref)) wanted.take(key);
 }

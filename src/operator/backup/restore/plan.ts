@@ -11,8 +11,8 @@ import {
   copyName,
   firstRetained,
   listNumbered,
+  listPoints,
   pointName,
-  pointNumberOf,
   rangesName,
   readIdentity,
   snapshotName,
@@ -36,21 +36,20 @@ export async function planRestore(
   const first = await firstRetained(repository);
   const snapshots = new Set(await listNumbered(repository, 'snapshots'));
   const damage: string[] = [];
-  let chain:
-    | { target: Archive<Point>; oldest: Point; changes: Pick<ArchiveProof, 'name' | 'hash'>[] }
-    | undefined;
-  for (const name of (await listNumbered(repository, 'points')).toReversed()) {
-    if (pointNumberOf(name) < first) break;
+  let chain: { target: Archive<Point>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
+  let later: Point | undefined;
+  for (const name of (await listPoints(repository, first)).toReversed()) {
     const point = await openArchive<Point>(repository, name).catch(collectDamage(damage));
     if (point === undefined) continue;
     const { summary } = point;
-    if (chain !== undefined && chain.oldest.previous !== point.hash) {
-      damage.push(`${pointName(chain.oldest.number - 1)} is missing or was replaced`);
+    const isNeeded = chain !== undefined || summary.time <= at;
+    if (isNeeded && later !== undefined && later.previous !== point.hash) {
+      damage.push(`${pointName(later.number - 1)} is missing or was replaced`);
       chain = undefined;
     }
+    later = summary;
     if (chain === undefined && summary.time > at) continue;
-    chain ??= { target: point, oldest: summary, changes: [] };
-    chain.oldest = summary;
+    chain ??= { target: point, changes: [] };
     // A damaged snapshot costs nothing if an earlier one leads to the same point.
     const needsSnapshot = !summary.hasChanges || summary.number === first;
     if (needsSnapshot || snapshots.has(snapshotName(summary))) {

@@ -9,6 +9,7 @@ import { parseEnvelope } from '../../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../../platform/audit/journal/read-files.ts';
 import type { RetentionStart } from '../../../platform/audit/journal/retention.ts';
 import { SegmentReader } from '../../../platform/audit/journal/segment-reader.ts';
+import type { OutboxRow } from '../../../platform/database/contract.ts';
 import { openDataFolder } from '../../../platform/database/data-folder.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
 import { ignoreMissing } from '../../../platform/database/missing-files.ts';
@@ -143,11 +144,14 @@ async function restorePoint(
   await restoreContent(repository, point.number, wanted, files);
   const clusters: ClusterImage[] = [];
   for (const image of point.clusters) {
-    if (await files.copy(repository, `${HSM_BACKUPS_FOLDER}/${image.backupId}`, image.copy))
-      clusters.push(image);
+    const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
+    if (await files.copy(repository, file, image.copy)) clusters.push(image);
     else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));
   }
-  const later = at === undefined || point.isLone ? [] : await saveLaterCalls(repository, point, files.folder);
+  const later =
+    at === undefined || point.isLone
+      ? []
+      : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
   const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
   const proofs = [plan.snapshot, plan.target, ...later].map((archive) => markProof(proofRow(archive)));
   return {
@@ -166,24 +170,30 @@ async function restorePoint(
   };
 }
 
-/** Writes the journal and, if there is a `store`, the rows. */
+/** Throws unless a path from a point belongs to the journal. */
+function segmentFile(path: string): string {
+  if (/^journal\/\d{12}\.(?:log|bodies)$/.test(path)) return path;
+  throw new BackupError('damaged', `the backup names the invalid path ${path}`);
+}
+
+/** Writes the journal, and passes the rows and the outbox to `store`. */
 async function applyPlan(
   repository: Repository,
   { snapshot, changes, target }: RestorePlan,
   files: TargetFiles,
-  store?: StoreLoader,
+  store: Pick<StoreLoader, 'put' | 'addEvent'>,
 ): Promise<void> {
   for (const path of snapshot.summary.segments)
-    if (!(await files.copy(repository, path))) throw damagedFile(copyName(path));
+    if (!(await files.copy(repository, { path: segmentFile(path) }))) throw damagedFile(copyName(path));
   for (const planned of [snapshot, ...changes]) {
     const archive = await openArchive<Point>(repository, planned.name);
     if (archive.hash !== planned.hash) throw damagedFile(planned.name);
     for await (const [head, body] of readRecords(repository, archive)) {
-      if (head[0] === 'row') store?.put(rowOfRecord(head, body));
-      else if (head[0] === 'range') files.write(head[1], head[2], body);
+      if (head[0] === 'row') store.put(rowOfRecord(head, body));
+      else if (head[0] === 'range') files.write(segmentFile(head[1]), head[2], body);
       else if (head[0] === 'outbox' && archive.summary.id === target.summary.id) {
         const [, id, size, mac] = head;
-        store?.addEvent({
+        store.addEvent({
           id,
           envelope: body.subarray(0, size),
           body: body.subarray(size),
@@ -203,16 +213,30 @@ async function applyPlan(
 /** Lists the changes that a rollback undoes, if the repository has all of them. Returns the archives that it trusted. */
 async function saveLaterCalls(
   repository: Repository,
-  point: Point,
+  target: Archive<Point>,
   data: string,
 ): Promise<readonly Archive[]> {
+  const point = target.summary;
+  const restored = new Set<string>();
+  for await (const [head] of readRecords(repository, target)) if (head[0] === 'outbox') restored.add(head[1]);
   const plan = await planRestore(repository);
   if (plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
   using files = new TargetFiles(join(data, 'later'));
-  await applyPlan(repository, plan, files);
-  async function* lines(): AsyncGenerator<string> {
+  // The newest point may have a change whose event had not reached the journal yet.
+  const outbox = new Map<string, OutboxRow>();
+  await applyPlan(repository, plan, files, {
+    put: () => undefined,
+    addEvent: (event) => outbox.set(event.id, event),
+  });
+  async function* events() {
     for await (const entry of readJournalFiles(journalPath(files.folder), { from: point.journal.size })) {
-      const { readOnly, errorCode, account, time, name, resources } = parseEnvelope(entry);
+      outbox.delete(entry.id);
+      yield parseEnvelope(entry);
+    }
+    for (const event of outbox.values()) if (!restored.has(event.id)) yield parseEnvelope(event);
+  }
+  async function* lines(): AsyncGenerator<string> {
+    for await (const { readOnly, errorCode, account, time, name, resources } of events()) {
       if (!readOnly && errorCode === undefined)
         yield `${JSON.stringify({ account, time, name, resources })}\n`;
     }

@@ -62,19 +62,20 @@ export class Suspension {
 
   readonly isDrill = (): boolean => !this.#isLoaded || this.#restore?.value.promoted === 'no';
 
+  readonly isAnySuspended = (): boolean => !this.#isLoaded || this.#accounts.size > 0;
+
   readonly isSuspended = (account: string): boolean => !this.#isLoaded || this.#accounts.has(account);
 
-  /** Rejects if the call acts in a suspended account, unless an access key from after the restore signed it. */
+  /** Rejects if the call acts in a suspended account, unless a new access key of that account signed it. */
   readonly check = (
     call: Pick<Call, 'caller' | 'account'>,
     owner: string = call.account,
   ): Promise<void> | undefined => {
-    if (this.#isLoaded && this.#accounts.size === 0) return undefined;
+    if (!this.isAnySuspended()) return undefined;
     const { caller } = call;
     if (caller.type === 'Operator' || caller.type === 'AWSService') return undefined;
-    return this.isSuspended(call.account) || this.isSuspended(owner)
-      ? this.#requireNewKey(caller)
-      : undefined;
+    if (this.isSuspended(owner)) return this.#requireNewKey(caller, owner);
+    return this.isSuspended(call.account) ? this.#requireNewKey(caller, call.account) : undefined;
   };
 
   /** Returns an authorizer that also protects the resources of suspended accounts. */
@@ -86,10 +87,11 @@ export class Suspension {
     };
   }
 
-  async #requireNewKey({ accessKeyId, session }: Caller): Promise<void> {
+  /** Other accounts can create access keys at will, and what they were granted may have been revoked. */
+  async #requireNewKey({ account, accessKeyId, session }: Caller, suspended: string): Promise<void> {
     const restore = this.#restore?.value;
     const key =
-      accessKeyId === undefined || session !== undefined
+      account !== suspended || accessKeyId === undefined || session !== undefined
         ? undefined
         : await this.#rows.get(accessKeyTable, accessKeyId);
     if (key && restore && key.value.created >= restore.started && !restore.postdatedKeys.includes(key.id))

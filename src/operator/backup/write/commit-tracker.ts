@@ -71,6 +71,12 @@ export class CommitTracker {
     );
   }
 
+  /** See `BackupView.withheldMaterial`. */
+  readonly withheldMaterial = (): ReadonlyMap<string, unknown> | undefined =>
+    this.#unsaved.size > 0 && this.backup !== undefined && this.#refusesInOutage()
+      ? this.#unsaved
+      : undefined;
+
   /** See `ContinuousParts.beforeCut`. */
   readonly beforeCut = (): ((point: Pick<Point, 'staleClusters'>) => Promise<void>) => {
     const commits = this.#commits;

@@ -95,8 +95,11 @@ export class ContinuousBackup {
   }
 
   /** Returns whether all commits so far have become durable in the repository. */
-  save(): Promise<boolean> {
-    return this.#wait(this.#writePoint);
+  async save(): Promise<boolean> {
+    const isSaved = await this.#wait(this.#writePoint);
+    if (!isSaved && this.#isAvailable)
+      this.#report('a point is waiting for the database, an engine or an HSM');
+    return isSaved;
   }
 
   /** Starts a point soon. */

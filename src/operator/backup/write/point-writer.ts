@@ -15,7 +15,15 @@ import { ArchiveWriter, openArchive, proofRow, readRecords } from '../repository
 import type { Point } from '../repository/point.ts';
 import { rowOfRecord } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
-import { copyName, numberedName, pointName, snapshotName } from '../repository/repository.ts';
+import {
+  copyName,
+  endName,
+  listNumbered,
+  numberedName,
+  pointName,
+  putFile,
+  snapshotName,
+} from '../repository/repository.ts';
 import { ContentWriter } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, cutInstant, writeJournal, writeRows } from './source.ts';
@@ -120,6 +128,7 @@ export class PointWriter {
       return before;
     }
     await this.#parts.announce(point);
+    await this.#removeStaleSegments(instant);
     const archive = new ArchiveWriter(repository);
     if (before === undefined || !point.hasChanges) {
       const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
@@ -232,16 +241,36 @@ export class PointWriter {
     );
   }
 
+  /** The disk may have been exchanged, or another server may have continued and pruned the repository. */
+  async #checkHead(): Promise<void> {
+    if (this.head && (await openArchive(this.#parts.repository, this.head.name)).hash !== this.head.hash)
+      throw damagedFile(this.head.name);
+  }
+
+  /** A lost server may have copied segments after its last point. Its successor has other events under those names. */
+  async #removeStaleSegments({ extent }: Instant): Promise<void> {
+    const { repository } = this.#parts;
+    const before = this.head?.summary;
+    const closed = extent.closed.filter(({ first }) => first >= (before?.journal.last.first ?? 0));
+    if (closed.length === 0) return;
+    // If this server has been replaced, the copies belong to its successor.
+    if ((await listNumbered(repository, 'points')).at(-1) !== this.head?.name)
+      throw new BackupError('unavailable', 'another process has changed its points');
+    for (const path of closedSegments({ ...extent, closed })) await repository.remove(copyName(path));
+  }
+
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
-    // The disk may have been exchanged, or another server may have continued and pruned the repository.
-    if (this.head && (await openArchive(repository, this.head.name)).hash !== this.head.hash)
-      throw damagedFile(this.head.name);
+    await this.#checkHead();
     this.head = await archive.publish(
       pointName(point.number),
       { ...point, pending: [...this.#pending] },
       source.authenticator,
     );
+    // No later point names the newest one, so only this file shows its loss.
+    const earlier = (await listNumbered(repository, 'end')).filter((name) => name !== endName(point.number));
+    await putFile(repository, endName(point.number), '');
+    for (const name of earlier) await repository.remove(name);
     return this.head;
   }
 

@@ -11,6 +11,7 @@ import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
   firstRetained,
+  listCopies,
   listNumbered,
   pointName,
   pointNumberOf,
@@ -56,6 +57,8 @@ const fingerprintOf = (name: string): number => hash('sha256', name, 'buffer').r
 export class Pruner {
   /** The writer MUST use this access, so that a copy is not removed just as a new point comes to rely on it. */
   readonly repository: RepositoryAccess;
+  /** Journal segments that were read once. Each snapshot names all of them again. */
+  readonly #intact = new Set<string>();
   #used: Set<number> | undefined;
   #removal: Promise<void> | undefined;
 
@@ -79,6 +82,7 @@ export class Pruner {
     // The snapshot is about to become the only way to restore.
     for (const name of own) await checkArchive(repository, name);
     for (const name of images) await readCopy(repository, name);
+    await this.#checkCopies(kept, content);
     await putFile(repository, startName(kept.number), '');
     // Failed attempts with the same number are older than the snapshot.
     const isKept = (name: string): boolean =>
@@ -98,6 +102,20 @@ export class Pruner {
     }
   }
 
+  /** Older points have a second copy of the journal, so its hashes are checked. Reading all objects would take too long. */
+  async #checkCopies({ segments }: Point, index: string): Promise<void> {
+    const { repository } = this;
+    const requireFile = async (name: string): Promise<void> => {
+      if ((await repository.size(name)) === undefined) throw missingFile(name);
+    };
+    for (const name of segments.map(copyName)) {
+      await (this.#intact.has(name) ? requireFile(name) : readCopy(repository, name));
+      this.#intact.add(name);
+    }
+    for await (const [head] of readRecords(repository, await openArchive(repository, index)))
+      if (head[0] === 'file') await requireFile(copyName(head[1]));
+  }
+
   async #removeUnused(used: Set<number>, keptIndex: string): Promise<void> {
     const { repository } = this;
     const [snapshots, indexes] = [
@@ -112,12 +130,11 @@ export class Pruner {
     for (const name of indexes)
       for await (const [head] of readRecords(repository, await openArchive(repository, name)))
         if (head[0] === 'file') used.add(fingerprintOf(copyName(head[1])));
-    for (const shard of (await repository.list('files')).filter((name) => /^files\/[0-9a-f]{2}$/.test(name)))
-      for (const name of await repository.list(shard)) {
-        if (used.has(fingerprintOf(name))) continue;
-        const removal = repository.remove(name);
-        this.#removal = removal.catch(() => undefined);
-        await removal;
-      }
+    for await (const name of listCopies(repository)) {
+      if (used.has(fingerprintOf(name))) continue;
+      const removal = repository.remove(name);
+      this.#removal = removal.catch(() => undefined);
+      await removal;
+    }
   }
 }

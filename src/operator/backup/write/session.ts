@@ -13,6 +13,7 @@ import type { Repository } from '../repository/repository.ts';
 import {
   firstRetained,
   listNumbered,
+  listUploads,
   newUploadName,
   pointName,
   pointNumberOf,
@@ -65,6 +66,11 @@ export async function openSession(
   const pruner = new Pruner(access);
   const { repository } = pruner;
   const { id, head } = await readHead(repository, source);
+  if (head?.summary.isLone)
+    throw new BackupError(
+      'target',
+      'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
+    );
   if (head !== undefined && !(await isOwnPast(head, parts)))
     throw new BackupError(
       'behind',
@@ -72,7 +78,7 @@ export async function openSession(
         'Another server has replaced it, or its data folder is an old copy. Restore the repository into a new folder; ' +
         'to keep this state instead, give it a new repository',
     );
-  for (const name of await repository.list('partial')) await repository.remove(name);
+  for (const name of await listUploads(repository)) await repository.remove(name);
   const onDataDisk = await repository.isOnDiskOf(source.data);
   let snapshots = await listSnapshots(repository, source);
   let hasLostContent = false;
@@ -89,6 +95,12 @@ export async function openSession(
   };
   const writer = new PointWriter({ source, repository, id, head, isLone: false, announce, failed, lost });
   writer.resume();
+
+  /** The points after a missing one cannot be restored until there is a new snapshot. */
+  async function hasGapAfter({ number }: Point): Promise<boolean> {
+    const numbers = (await listNumbered(repository, 'points')).map(pointNumberOf);
+    return numbers.filter((each) => each >= number).some((each, i) => each !== number + i);
+  }
 
   async function prune(kept: Point): Promise<void> {
     await pruner.prune(kept, writer);
@@ -115,7 +127,7 @@ export async function openSession(
       const time = source.clock.now();
       const last = snapshots.at(-1);
       const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
-      if (now || last === undefined || Math.abs(time - last.time) >= interval) {
+      if (now || last === undefined || (await hasGapAfter(last)) || Math.abs(time - last.time) >= interval) {
         hasLostContent = false;
         await takeSnapshot();
         await writer.copied();
@@ -131,8 +143,11 @@ export async function openSession(
       if (now) return prune(newest);
       if ((await guard.check(time)) !== undefined) return;
       const first = await firstRetained(repository);
+      const limit = time - days() * DAY_MS;
+      // A snapshot that was taken while the clock was behind must not displace those before it.
+      const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;
       const kept = snapshots.findLast(
-        (each) => each.lost === 0 && (each.number === first || each.time <= time - days() * DAY_MS),
+        (each) => each.lost === 0 && (each.number === first || (each.time <= limit && each.number < recent)),
       );
       const record = await getBackup(source.rows, id);
       if (kept !== undefined && kept.number > (record?.value.firstPoint ?? 1)) await prune(kept);

@@ -23,6 +23,8 @@ export interface JournalOptions {
   readonly segmentBytes?: number;
   /** A segment is removed once its last event is older than this. By default, nothing is removed. */
   readonly retentionDays?: number;
+  /** While this returns true, retention removes nothing. */
+  readonly isRetentionPaused?: () => boolean;
   readonly clock?: Clock;
   /** Called when old segments could not be removed. Removing is retried. */
   readonly report?: (error: Error) => void;
@@ -301,7 +303,7 @@ export class FileJournal implements Journal {
   /** Removes expired segments. The time is capped at a day after the last entry, in case the clock runs ahead. */
   async #expire(): Promise<void> {
     const { retentionDays, clock = systemClock, report = process.emitWarning } = this.#options;
-    if (retentionDays === undefined) return;
+    if (retentionDays === undefined || this.#options.isRetentionPaused?.()) return;
     const limit = Math.min(clock.now(), this.lastTime + DAY_MS) - retentionDays * DAY_MS;
     const kept = this.#closed.findIndex(
       ({ first, count, lastTime }) => lastTime >= limit || first + count > this.#keepFrom,

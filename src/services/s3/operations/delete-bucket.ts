@@ -21,7 +21,7 @@ export const deleteBucket = operation('DeleteBucket', {
       if (object !== undefined) throw bucketNotEmpty(name, table === versionTable);
     }
     const uploads = await Array.fromAsync(scanAll(rows, uploadTable, prefix));
-    await call.commit(
+    const deletion = call.commit(
       joinChanges(
         bucketsByAccount.deleteWith(
           bucketTable.delete(bucket),
@@ -31,7 +31,8 @@ export const deleteBucket = operation('DeleteBucket', {
         [...contentTables, uploadTable].map((table) => table.expectEmpty({ prefix })),
       ),
     );
-    keys.release(bucket.value.key);
+    void reclaimer.retainBucket(bucket, deletion).then(() => keys.release(bucket.value.key));
+    await deletion;
     reclaimer.runInBackground(async () => {
       for (const { id } of uploads) await dropParts(id, { rows, files });
     });

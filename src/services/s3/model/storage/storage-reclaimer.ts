@@ -5,7 +5,7 @@ import type { BackupView } from '../../../../platform/service/platform.ts';
 import type { ObjectFiles } from '../../content/files.ts';
 import { PACK_BYTES, type Packs } from '../../content/packs.ts';
 import type { PackLocation } from '../../envelope/pack-location.ts';
-import type { ObjectRow } from '../rows.ts';
+import type { ObjectRow, StoredBucket } from '../rows.ts';
 import { ContentRows } from './content-rows.ts';
 
 /** The minimum number of unreferenced bytes in packs that triggers a compaction. */
@@ -51,6 +51,7 @@ export class StorageReclaimer {
   /** Multipart objects that are being read, by generation. `gone` lists the files to remove after the last reader. */
   readonly #reading = new Map<string, { readers: number; gone: readonly string[] }>();
   readonly #background = new Set<Promise<void>>();
+  readonly #deletedBuckets = new Set<StoredBucket>();
 
   constructor(parts: StorageReclaimerParts) {
     this.#parts = parts;
@@ -83,6 +84,20 @@ export class StorageReclaimer {
       this.#reading.delete(generation);
       if (reading.gone.length > 0) this.#parts.files.remove(reading.gone);
     };
+  }
+
+  /** Keeps the row of a bucket past its `deletion`, because running backups read part lists with its key. */
+  async retainBucket(bucket: StoredBucket, deletion: Promise<unknown>): Promise<void> {
+    // Concurrent deletions each need an entry of their own.
+    const entry = { ...bucket };
+    this.#deletedBuckets.add(entry);
+    await deletion.then(this.#parts.mayRemove).catch(() => undefined);
+    this.#deletedBuckets.delete(entry);
+  }
+
+  /** Returns the retained buckets that had this name. */
+  deletedBuckets(name: string): readonly StoredBucket[] {
+    return [...this.#deletedBuckets].filter(({ id }) => id === name);
   }
 
   /** Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished at the next start. */

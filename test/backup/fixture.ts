@@ -1,0 +1,122 @@
+/** A store, a journal and a repository without a server, and a table that the backup code has never heard of. */
+import assert from 'node:assert/strict';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { checkJournal } from '../../src/operator/backup/legacy/journal-files.ts';
+import type { RepositoryAccess } from '../../src/operator/backup/repository/access.ts';
+import { writeCopy } from '../../src/operator/backup/repository/copies.ts';
+import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
+import { verifyRepository } from '../../src/operator/backup/verify.ts';
+import { PointWriter } from '../../src/operator/backup/write/point-writer.ts';
+import { Pruner } from '../../src/operator/backup/write/prune.ts';
+import { readHead } from '../../src/operator/backup/write/session.ts';
+import type { BackupSource } from '../../src/operator/backup/write/source.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { defineTable, type FileRef, untypedTable } from '../../src/platform/database/table.ts';
+import { event, NODE, temporaryFolder } from '../audit/sample.ts';
+import { row } from '../database/fixtures.ts';
+
+const notes = defineTable<Partial<FileRef> & { path: string }>({
+  ...untypedTable('note'),
+  files: { of: (ref) => [{ range: 'whole', isList: false, ...ref }] },
+});
+
+export async function setUp(t: TestContext) {
+  const data = await temporaryFolder(t);
+  const backup = join(data, 'repo');
+  await initRepository(backup, 'repo');
+  await mkdir(join(data, 'notes'));
+  const store = await openSqliteStore(join(data, 'db'), { keepChanges: 10 });
+  const journal = await openJournal(join(data, 'journal'), { node: NODE, segmentBytes: 6000 });
+  t.after(() => Promise.all([store.close(), journal.close()]));
+  const clock = { time: Date.now() };
+  const source = {
+    data,
+    store,
+    journal,
+    node: NODE,
+    lockholm: '0',
+    clock: { now: () => clock.time },
+    domain: { inForce: { keys: [] } },
+    authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
+    clusters: { take: async () => ({ images: [], stale: [] }) },
+    tableNamed: (name: string) => (name === notes.name ? notes : untypedTable(name)),
+    passwordChanges: () => 0,
+    timeline: () => '',
+  } as unknown as BackupSource;
+  const folder = folderRepository(backup);
+  let version = 0;
+  return {
+    store,
+    folder,
+    source,
+    clock,
+    /** Returns the path of a file of the repository. */
+    file: (name: string) => join(backup, name),
+    async restore(at?: number) {
+      await rm(join(data, 'restored'), { recursive: true, force: true });
+      return restoreBackup({ backup, data: join(data, 'restored'), tables: [notes], at });
+    },
+    async change(ref: Partial<FileRef> = {}) {
+      const path = `notes/${++version}`;
+      await writeFile(join(data, path), path);
+      await store.commit({ put: [row('a', version, JSON.stringify({ path, ...ref }), 'note')] });
+      await journal.append(event());
+    },
+    /** Returns a writer and a pruner that die after this many changes to the repository. */
+    async open(steps = Infinity, isLone = false) {
+      let left = steps;
+      const step = <T>(work: () => Promise<T>) => (left-- > 0 ? work() : Promise.reject(new Error('killed')));
+      const access: RepositoryAccess = {
+        ...folder,
+        publish: (...args) => step(() => folder.publish(...args)),
+        remove: (name) => step(() => folder.remove(name)),
+        copy: (name, path) => step(() => writeCopy(folder, name, path, () => undefined)),
+        isOnDiskOf: async () => true,
+      };
+      const pruner = new Pruner(access);
+      const ignore = async () => undefined;
+      const writer = new PointWriter({
+        ...(await readHead(folder, source)),
+        source,
+        repository: pruner.repository,
+        isLone,
+        announce: ignore,
+        failed: ignore,
+      });
+      writer.resume();
+      return {
+        writer,
+        pruner,
+        save: (withSnapshot: boolean) => writer.write(withSnapshot).then(() => writer.copied()),
+      };
+    },
+    async check() {
+      const { damage, losses, notices } = await verifyRepository(folder);
+      const restored = join(data, 'restored');
+      const outcome = await restoreBackup({ backup, data: restored, tables: [notes] });
+      assert.deepEqual([...damage, ...losses, ...notices, ...outcome.losses], []);
+      assert.equal(await readFile(join(restored, `notes/${version}`), 'utf8'), `notes/${version}`);
+      assert.equal((await checkJournal(join(restored, 'journal'), false)).end, version);
+      await rm(restored, { recursive: true });
+    },
+  };
+}
+
+/** Writes the files of a test vector to a new folder. Returns a function that resolves names in it. */
+export async function unpackVector(t: TestContext, format: string) {
+  const folder = await temporaryFolder(t);
+  const path = (name: string) => join(folder, name);
+  const { files } = JSON.parse(
+    await readFile(join(import.meta.dirname, `../vectors/backup-${format}.json`), 'utf8'),
+  );
+  for (const [name, content] of Object.entries<string>(files)) {
+    await mkdir(dirname(path(name)), { recursive: true });
+    await writeFile(path(name), gunzipSync(Buffer.from(content, 'base64')), { mode: 0o600 });
+  }
+  return path;
+}
