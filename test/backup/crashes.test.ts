@@ -9,6 +9,9 @@ import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
 import { openSession } from '../../src/operator/backup/write/session.ts';
 import type { PipelineCall } from '../../src/platform/api/call.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
+import { type ClusterImage, ClusterImages } from '../../src/services/cloudhsm/operator/cluster-images.ts';
+import { temporaryFolder } from '../audit/sample.ts';
 import { row } from '../database/fixtures.ts';
 import { setUp } from './fixture.ts';
 
@@ -71,6 +74,22 @@ test('key material that missed the repository stays unusable until a point has i
     await assert.rejects(use(tracker, 'new'), /cannot be backed up/);
     await tracker.beforeCut()({ staleClusters: [] });
     await use(tracker, 'new');
+  }
+});
+
+test('if an HSM or its host dies just after a key was created, the old image does not count as current', async (t) => {
+  const value = { id: 'cluster', state: 'ACTIVE', hsms: [{ id: 'hsm', state: 'ACTIVE' }] };
+  const known = [{ clusterId: 'cluster', content: { changes: { hsm: 7 } } } as unknown as ClusterImage];
+  const data = await temporaryFolder(t);
+  for (const [state, status, count] of [
+    ['locked', { changes: 7 }, 0],
+    ['active', { changes: 7 }, 1],
+    [undefined, undefined, 1],
+  ] as const) {
+    const host = { state: () => state, status: () => status, call: () => Promise.reject(new Error('gone')) };
+    const parts = { host, clusters: { everywhere: () => [{ value }] } } as unknown as CloudHsm;
+    const { stale } = await new ClusterImages(parts, data).take(known, false, () => assert.fail(), true);
+    assert.equal(stale.length, count);
   }
 });
 

@@ -47,7 +47,7 @@ export async function bindBackup(
     journal,
     authenticator,
     domain,
-    clusters,
+    clusters: { take: (known, renew, save) => clusters.take(known, renew, save, commits.hasUnsavedHsmKeys) },
     tableNamed,
     lockholm: lockholmVersion(),
     passwordChanges: () => commits.passwordChanges,

@@ -71,6 +71,11 @@ export class CommitTracker {
     );
   }
 
+  /** Whether a new key is waiting for an image of its HSM cluster. */
+  get hasUnsavedHsmKeys(): boolean {
+    return this.#unsaved.values().some(({ isInHsm }) => isInHsm);
+  }
+
   /** See `BackupView.withheldMaterial`. */
   readonly withheldMaterial = (): ReadonlyMap<string, unknown> | undefined =>
     this.#unsaved.size > 0 && this.backup !== undefined && this.#refusesInOutage()

@@ -241,12 +241,6 @@ export class PointWriter {
     );
   }
 
-  /** The disk may have been exchanged, or another server may have continued and pruned the repository. */
-  async #checkHead(): Promise<void> {
-    if (this.head && (await openArchive(this.#parts.repository, this.head.name)).hash !== this.head.hash)
-      throw damagedFile(this.head.name);
-  }
-
   /** A lost server may have copied segments after its last point. Its successor has other events under those names. */
   async #removeStaleSegments({ extent }: Instant): Promise<void> {
     const { repository } = this.#parts;
@@ -261,7 +255,9 @@ export class PointWriter {
 
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
-    await this.#checkHead();
+    // The disk may have been exchanged, or another server may have continued and pruned the repository.
+    if (this.head && (await openArchive(repository, this.head.name)).hash !== this.head.hash)
+      throw damagedFile(this.head.name);
     this.head = await archive.publish(
       pointName(point.number),
       { ...point, pending: [...this.#pending] },

@@ -52,12 +52,13 @@ export class ClusterImages {
 
   /**
    * Returns an image of each local cluster. It is the `known` one if the cluster is locked, or is unchanged and `renew`
-   * is false. `save` must copy the file of a new image.
+   * is false. `save` must copy the file of a new image. If `isStrict`, a cluster that cannot be asked counts as stale.
    */
   async take<Saved extends ClusterImage>(
     known: readonly Saved[],
     renew: boolean,
     save: (image: ClusterImage, path: string) => Promise<Saved>,
+    isStrict = false,
   ) {
     const images: Saved[] = [];
     const stale: StaleCluster[] = [];
@@ -66,7 +67,7 @@ export class ClusterImages {
       let image = known.find(({ clusterId }) => clusterId === cluster.id);
       const held = image?.content.changes;
       const changes = await Promise.race([
-        changesOf(cluster.hsms, this.#parts),
+        changesOf(cluster.hsms, this.#parts, isStrict).catch(() => undefined),
         delay(DEADLINE_MS, undefined, { ref: false }),
       ]);
       const hasChanged =
