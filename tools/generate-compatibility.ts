@@ -55,6 +55,8 @@ const sections: Readonly<Record<string, () => string>> = {
   cloudhsm: cloudHsmSection,
   tagging: taggingSection,
   s3: s3Section,
+  lockholm: () =>
+    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant).\n',
 };
 
 /** The number of operations that AWS has. The models in tools/models cannot supply it, because some are excerpts. */
@@ -62,6 +64,7 @@ const awsOperations: Readonly<Record<string, number>> = {
   cloudhsm: 18,
   iam: 210,
   kms: 56,
+  lockholm: 0,
   s3: 119,
   s3control: 97,
   sts: 15,

@@ -1,5 +1,5 @@
 /** Writes schemas/: the JSON schemas for the input and output of commands. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { factsSchema } from '../src/custody/facts-file.ts';
 import { reportSchema } from '../src/custody/report/schema.ts';
@@ -15,3 +15,5 @@ for (const [name, schema] of Object.entries({
   init: initSchema,
 }))
   writeFileSync(join(folder, `${name}.json`), `${JSON.stringify(schema, null, 2)}\n`);
+// Packages ship this folder, and `aws configure add-model` needs the model.
+copyFileSync(join(import.meta.dirname, 'models', 'lockholm.json'), join(folder, 'lockholm-service.json'));

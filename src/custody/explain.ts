@@ -1,7 +1,7 @@
 /** Derives one cell of the report: the rules and facts by which an actor and its helpers gain access. */
 import type { Actor } from './actors.ts';
 import type { Coalition } from './evaluate/coalition.ts';
-import { basisText, type Fact, factText } from './facts.ts';
+import type { Fact } from './facts.ts';
 import { goal, type Judged, type Question } from './judge.ts';
 import { type Atom, type Clause, member } from './rules/clause.ts';
 import { type NeededParties, opening } from './rules/verdict.ts';
@@ -88,15 +88,4 @@ function applyClause(
   const members = (atLeast?.of ?? []).filter((party) => people.includes(party)).slice(0, atLeast?.k);
   if (atLeast !== undefined && members.length < atLeast.k) return undefined;
   return { conclusion: head, rule, facts, because, members };
-}
-
-/** Formats a proof tree as indented lines. */
-export function pathText(step: Step, depth = 0): readonly string[] {
-  const indent = '  '.repeat(depth);
-  const rule = step.rule === 0 ? '' : `   [rule ${step.rule}]`;
-  return [
-    `${indent}${step.conclusion}${rule}${step.rule > 0 && step.members.length > 0 ? ` by ${step.members.join(', ')}` : ''}`,
-    ...step.facts.map((fact) => `${indent}  ${factText(fact)}: ${basisText(fact.basis)}`),
-    ...step.because.flatMap((reason) => pathText(reason, depth + 1)),
-  ];
 }

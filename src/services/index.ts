@@ -4,6 +4,7 @@ import type { ServiceDefinition } from '../platform/service/definition.ts';
 import { cloudHsmService } from './cloudhsm/index.ts';
 import { iamService } from './iam/index.ts';
 import { kmsService } from './kms/index.ts';
+import { lockholmService } from './lockholm/index.ts';
 import { s3Service } from './s3/index.ts';
 import { stsService } from './sts/index.ts';
 import { taggingService } from './tagging/index.ts';
@@ -15,4 +16,5 @@ export const services: readonly ServiceDefinition[] = [
   cloudHsmService,
   s3Service,
   taggingService,
+  lockholmService,
 ];

@@ -99,7 +99,7 @@ test("a cluster on the operator's machine is judged like a disconnected key stor
   assert.ok(found?.exposed.some(({ party, to }) => party === 'root' && to === undefined));
 
   const why = await server.custody('explain', id, '--actor', 'root', '--question', 'material');
-  assert.match(why.stdout, /has\(hsm-keys:cluster-\w+\) +\[rule 8\]/);
+  assert.match(why.stdout, /They can get the keys of cluster-\w+\. \[rule 8\]/);
   const broken = await server.custody('report', id, '--fail-if', 'operator-as-one material alone');
   assert.deepEqual([broken.code, broken.stderr.includes(`${id}: operator-as-one: alone`)], [3, true]);
   const page = join(server.folder, 'page.html');

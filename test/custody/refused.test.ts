@@ -1,7 +1,7 @@
 /** Subjects that do not exist or cannot be judged are refused with a clear message, never as an internal error. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { refuseUnknown } from '../../src/operator/operations/report-custody.ts';
+import { refuseUnknown } from '../../src/custody/api.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { declare, reporterOf } from './collected.ts';
 

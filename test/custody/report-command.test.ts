@@ -189,13 +189,13 @@ test('a cell is explained by rules and facts, each with its basis', async () => 
   const { stdout, code } = await explain('--actor', 'service-account', '--question', 'material');
   assert.equal(code, 0);
   assert.match(stdout, /^arn:.*: service-account, material: yes, has the key$/m);
-  assert.match(stdout, /inside\(engine\) +\[rule 4\]/);
-  assert.match(stdout, /account\(service-account, .*\): enforced by the operating system on/);
+  assert.match(stdout, /1\. They can read the memory of the key engine\. \[rule 4\]/);
+  assert.match(stdout, /user account can act as the user .*\. \(enforced by the operating system on/);
   const json = JSON.parse((await explain('--actor', 'release', '--question', 'U', '--json')).stdout);
-  assert.match(json.FromNextStart[0].Lines.join('\n'), /\[rule 18\]/);
+  assert.match(JSON.stringify(json.FromNextStart[0].Steps), /"Rule":18/);
   assert.match(
     (await explain('--actor', 'nobody', '--question', 'U')).stderr,
-    /has no actor nobody: it has /,
+    /nobody here is called "nobody"/,
   );
   assert.equal((await explain('--actor', 'staff', '--question', 'X')).code, 2);
 });

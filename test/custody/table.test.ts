@@ -4,9 +4,10 @@ import { test } from 'node:test';
 import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText, fullText } from '../../src/custody/answers.ts';
 import { TooManyWays } from '../../src/custody/evaluate/fixpoint.ts';
-import { explain, pathText } from '../../src/custody/explain.ts';
+import { explain } from '../../src/custody/explain.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';
 import { judge, type Question } from '../../src/custody/judge.ts';
+import { pathSteps, stepLines } from '../../src/custody/sentences.ts';
 import { custodyTable, exposuresOfSubject } from '../../src/custody/table.ts';
 import { arrange, cluster, KEY, MATERIAL, OBJECT } from './arrangement.ts';
 
@@ -129,12 +130,12 @@ test('a path lists each rule, and each fact with its basis', () => {
   assert.ok(path);
   assert.deepEqual(more, []);
   assert.deepEqual([path.others, path.brings], [['keeper'], 'locked copy']);
-  const lines = pathText(path.step);
+  const lines = stepLines(pathSteps(path.step));
   const rules = lines.flatMap((line) => /\[rule (\d+)\]/.exec(line)?.[1] ?? []);
-  assert.deepEqual(rules, ['10', '5', '10', '5', '7']);
-  assert.ok(lines.some((line) => /keeper\(keeper, seal\): declared by the operator, 2026-11-01/.test(line)));
+  assert.deepEqual(rules, ['5', '7', '10', '10']);
+  assert.ok(lines.some((line) => /keeper has the seal\. \(declared by the operator, 2026-11-01/.test(line)));
   assert.ok(
-    lines.some((line) => /stored\(material, backup, domain-key\): recorded in the lineage/.test(line)),
+    lines.some((line) => /copy in backup, encrypted under domain key\. \(recorded in the lineage/.test(line)),
   );
 });
 

@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { clientEnvironment } from '../clients/environment.ts';
+import { clientEnvironment, root } from '../clients/environment.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -27,6 +27,7 @@ const setting = `
 KEY=$(aws kms create-key --query KeyMetadata.KeyId --output text)
 aws kms create-alias --alias-name alias/payroll --target-key-id "$KEY"
 aws s3api create-bucket --bucket invoices > /dev/null
+ln -s '${root}/schemas' schemas
 echo plain > plain
 aws s3api put-object --bucket invoices --key 2026/11 --body plain > /dev/null
 `;
@@ -35,7 +36,7 @@ test('every command on the page works', async () => {
   const script = [lockholmFunction, setting, ...shellBlocks('docs/custody.md')].join('\n');
   const { code, stdout, stderr } = await runShell(script, {
     cwd: folder,
-    env: { ...clientEnvironment(server), LOCKHOLM_DATA: server.data },
+    env: { ...clientEnvironment(server), HOME: folder, LOCKHOLM_DATA: server.data },
   });
   assert.equal(code, 0, `${stdout}\n${stderr}`);
   const report = JSON.parse(await readFile(join(folder, 'report.json'), 'utf8'));
@@ -44,5 +45,6 @@ test('every command on the page works', async () => {
     ['key', 's3-root', 'bucket'],
   );
   assert.match(await readFile(join(folder, 'report.html'), 'utf8'), /<h1>Who can read it\?<\/h1>/);
+  assert.match(stdout, /^"yes"$/m);
   assert.match(stdout, /thief-of-disk, material: yes, has the key/);
 });

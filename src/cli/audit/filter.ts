@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
-import { accountInArn, parseAccountId } from '../../core/ids.ts';
+import { accountInArn, parseAccountId, parseKeyId } from '../../core/ids.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
@@ -12,7 +12,7 @@ import { type NamedKeys, namedKeys } from './named-keys.ts';
 
 export interface FilterOptions {
   readonly account?: string;
-  /** Key id, key ARN, alias name or alias ARN. */
+  /** A key, alias, bucket or object. */
   readonly key?: string;
   readonly event?: string;
   readonly since?: string;
@@ -85,7 +85,7 @@ async function requireKnown(
     hasKey ||= keys?.matches(entry, arnsOf(envelope, body)) ?? true;
   }
   const known = [
-    { what: `key ${key}`, isKnown: hasKey, hint: '' },
+    { what: `${parseKeyId(key ?? '') ? 'key' : 'key, bucket or object'} ${key}`, isKnown: hasKey, hint: '' },
     { what: `account ${account}`, isKnown: account === undefined || accounts.has(account), hint: '' },
     {
       what: `name ${event}`,

@@ -1,10 +1,12 @@
 /**
- * Resolves `--key` to keys. An alias matches all events of its current key, and those of an earlier key while it
+ * Resolves a name to events. An alias matches all events of its current key, and those of an earlier key while it
  * pointed to that key. The alias's history comes from the journal. A running server is also asked for the current key,
  * because the alias may be older than the journal's retention.
  */
 import { join } from 'node:path';
 import { didYouMean } from '../../core/did-you-mean.ts';
+import { parseKeyId } from '../../core/ids.ts';
+import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../custody/subject-name.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
@@ -18,22 +20,42 @@ export interface NamedKeys {
 }
 
 /**
- * Returns a matcher for a key or alias. Rejects with a Failure if the alias is in neither the server nor the journal.
+ * Returns a matcher for a key, alias, bucket or object. Rejects with a Failure if the alias is in neither the server nor
+ * the journal, or if a plain name is both an alias and a bucket.
  */
-export async function namedKeys(data: string, name: string): Promise<NamedKeys> {
-  if (!/(?:^|:)alias\//.test(name)) return { matches: (_, arns) => arns.some((arn) => isNamed(arn, name)) };
-  const history = new AliasHistory(name);
-  for await (const entry of readJournalFiles(join(data, 'journal'))) history.record(entry);
+export async function namedKeys(data: string, given: string): Promise<NamedKeys> {
+  const name = normalizeSubject(given);
+  if (name.startsWith('s3://')) return anyArn((arn) => isStoredAt(arn, name.slice('s3://'.length)));
+  const start = abbreviatedKeyId(name) ?? parseKeyId(name);
+  if (start !== undefined) return anyArn((arn) => arn.startsWith(KMS) && arn.includes(`:key/${start}`));
+  const isAlias = /(?:^|:)alias\//.test(name);
+  if (!isAlias && name.startsWith('arn:')) return anyArn((arn) => arn === name);
+  const history = new AliasHistory(isAlias ? name : `alias/${name}`);
+  let isBucket = false;
+  for await (const entry of readJournalFiles(join(data, 'journal'))) {
+    history.record(entry);
+    if (isAlias || isBucket || !envelopeIncludes(entry, `:::${name}`)) continue;
+    const { errorCode, resources } = parseEnvelope(entry);
+    isBucket = errorCode === undefined && resources.some((arn) => isStoredAt(arn, name));
+  }
   const found = await askServer<FoundAliases>(data, 'FindAliases');
   for (const { Arn, KeyArn } of found?.Aliases ?? []) history.addCurrent(Arn, KeyArn);
+  if (history.isKnown && isBucket)
+    throw new Failure(`${name} is a bucket and an alias: write s3://${name} or alias/${name}.`);
   if (history.isKnown) return history;
+  if (!isAlias) return anyArn((arn) => isStoredAt(arn, name) || (!isBucket && isNamed(arn, name)));
   throw new Failure(
     `There is no alias ${name}, and none is recorded in the journal${didYouMean(name, history.others)}.`,
   );
 }
 
+const KMS = 'arn:aws:kms:';
+const anyArn = (isWanted: (arn: string) => boolean): NamedKeys => ({
+  matches: (_, arns) => arns.some(isWanted),
+});
+
 const isNamed = (arn: string, name: string): boolean =>
-  arn === name || arn.endsWith(`:${name}`) || arn.endsWith(`/${name}`);
+  !arn.startsWith('arn:aws:s3:') && (arn === name || arn.endsWith(`:${name}`) || arn.endsWith(`/${name}`));
 
 /** An alias pointed to a key between two entries of the journal, inclusive. */
 interface Span {

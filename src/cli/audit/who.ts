@@ -1,11 +1,14 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { PERSON_HELP } from '../../custody/person-name.ts';
+import { SUBJECT_HELP } from '../../custody/subject-name.ts';
 import type { ListedAccessKeys } from '../../operator/operations/list-access-keys.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { askServer } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
+import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { addJournalAdvice } from './tail.ts';
@@ -13,6 +16,7 @@ import { addJournalAdvice } from './tail.ts';
 export interface WhoOptions extends FilterOptions {
   readonly data: string;
   readonly json?: boolean;
+  readonly who?: string;
 }
 
 /** Calls of one principal with one access key from one address. */
@@ -32,8 +36,9 @@ interface User {
 export function registerWho(audit: Command): void {
   const command = audit
     .command('who')
-    .argument('<key>', 'a key or alias: id, name or ARN')
-    .description('show who used a key: how often, from where, with which access key')
+    .argument('<subject>', SUBJECT_HELP)
+    .description('show who used a key, bucket or object: how often, from where, with which access key')
+    .option('--who <name>', `only the calls of ${PERSON_HELP}`)
     .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
     .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
     .option('--until <time>', 'the end of the period, in the same form as --since')
@@ -59,7 +64,7 @@ const cells = (user: User): readonly string[] => [
     .join(', '),
 ];
 
-/** Returns the callers of a key, most frequent first. Rejects with a Failure for an unknown key. */
+/** Returns the callers of a subject, most frequent first. Rejects with a Failure for an unknown one. */
 export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
   const users = new Map<string, User>();
   await addJournalAdvice(async () => {
@@ -70,8 +75,8 @@ export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
     if (users.size === 0) await filter.requireKnown();
   });
   const names = await keyNames(options.data);
-  return [...users.values()]
-    .sort((a, b) => b.Calls - a.Calls)
+  return (await entriesOfPerson(options.data, options.who, [...users.values()]))
+    .toSorted((a, b) => b.Calls - a.Calls)
     .map((user) => {
       const name = names.get(user.AccessKeyId ?? '');
       return name === undefined ? user : { ...user, AccessKeyName: name };
@@ -83,8 +88,8 @@ function count(entry: JournalEntry, users: Map<string, User>): void {
   if (isOwnerCopy(envelope)) return;
   const { time, name, errorCode } = envelope;
   const body = parseBody(entry);
-  const { arn, invokedBy, accessKeyId } = body?.userIdentity ?? {};
-  const principal = String(arn ?? invokedBy ?? '(erased)');
+  const { arn, invokedBy, accessKeyId, accountId } = body?.userIdentity ?? {};
+  const principal = accountId === 'ANONYMOUS_PRINCIPAL' ? 'anybody' : String(arn ?? invokedBy ?? '(erased)');
   const from = body?.sourceIPAddress ?? '(erased)';
   const id = JSON.stringify([principal, accessKeyId, from]);
   const user = users.get(id) ?? {

@@ -1,26 +1,43 @@
 /** All subjects at a glance. */
 import { namesOf } from '../../custody/report/answer-rows.ts';
+import { findingsOf } from '../../custody/report/findings.ts';
 import { summary } from '../../custody/report/headline.ts';
-import { overviewRows } from '../../custody/report/overview.ts';
-import { partyWords } from '../../custody/report/party-names.ts';
+import { COST_HEAD, costSentence, overviewOf } from '../../custody/report/overview.ts';
 import type { SubjectReport } from '../../custody/report/report.ts';
-import { mainActors, shortName } from '../../custody/report/words.ts';
-import { paragraph, textTable } from '../text-layout.ts';
+import { shortName } from '../../custody/report/words.ts';
+import { paragraph, section, textTable } from '../text-layout.ts';
 
-/** Returns a summary and a table of the main actors' access, in lines of at most `width` columns. */
-export const overviewText = (subjects: readonly SubjectReport[], width: number): readonly string[] => [
-  ...paragraph(summary(subjects), width),
-  '',
-  'CAN READ IT',
-  ...textTable(
-    [
-      ['', ...mainActors.map(partyWords)],
-      ...overviewRows(subjects).map(({ subjects: alike, arrangement, answers }) => [
-        `${namesOf(alike.map(shortName))} (${arrangement})`,
-        ...answers.map((answer) => answer?.words ?? ''),
-      ]),
-    ],
-    width,
-  ),
-  '',
-];
+const LABEL_WIDTH = 8;
+const COLUMN_WIDTH = 11;
+
+/** Returns the findings and a table of who has access. A table that is too wide continues below itself. */
+export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
+  const { columns, rows } = overviewOf(subjects);
+  const cells = [
+    ['', ...columns, COST_HEAD],
+    ...rows.map(({ answers, cost }, i) => [
+      `[${i + 1}]`,
+      ...answers.map((answer) => answer?.words ?? '-'),
+      cost,
+    ]),
+  ];
+  const tables = Math.ceil((columns.length + 1) / Math.floor((width - LABEL_WIDTH) / COLUMN_WIDTH));
+  const size = Math.ceil((columns.length + 1) / tables);
+  const part = (i: number) =>
+    cells.map(([name = '', ...rest]) => [name, ...rest.slice(i * size, (i + 1) * size)]);
+  return [
+    ...section(
+      'FINDINGS',
+      findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
+      width,
+    ),
+    ...paragraph(`${summary(subjects)} ${costSentence(subjects)}`, width),
+    '',
+    ...section(
+      'CAN READ IT',
+      rows.map((row, i) => `[${i + 1}] ${namesOf(row.subjects.map(shortName))} (${row.arrangement})`),
+      width,
+    ),
+    ...Array.from({ length: tables }, (_, i) => [...textTable(part(i), width), '']).flat(),
+  ];
+}

@@ -4,23 +4,19 @@ import { printable } from '../../core/printable.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { reportPage } from '../../custody/html/page.ts';
 import { mergedAssumptions } from '../../custody/report/assumptions.ts';
+import { withDistinctAliases } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
-import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
-import { addStoppedOption } from './stopped-option.ts';
+import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 import { reportText } from './text.ts';
 
-interface Options {
-  readonly data: string;
-  readonly json?: boolean;
+interface Options extends CustodyOptions {
   readonly html?: string;
   readonly failIf: readonly string[];
-  readonly stopped?: true;
   readonly details?: true;
 }
 
@@ -43,21 +39,19 @@ export function registerReport(custody: Command): void {
       (value: string, before: readonly string[]) => [...before, value],
       [],
     );
-  addServerOptions(addStoppedOption(command)).action(
-    async (subject: string | undefined, options: Options) => {
-      const { data, json, html, failIf, stopped = false, details = false } = options;
-      const conditions = failIf.map(parseFailIf);
-      const report = await fetchReport(data, subject, stopped);
-      if (json) printJson(packReport(report), 0);
-      else print(reportText(report, process.stdout.columns ?? PIPE_WIDTH, details));
-      if (html !== undefined) {
-        // The report is confidential, so only the file's owner may read it.
-        await replaceFileDurably(resolve(html), reportPage(report), 0o600);
-        if (!json) print(`The report was written to ${resolve(html)}.`);
-      }
-      check(report, conditions);
-    },
-  );
+  addCustodyOptions(command).action(async (subject: string | undefined, options: Options) => {
+    const { json, html, failIf, details = false } = options;
+    const conditions = failIf.map(parseFailIf);
+    const report = await fetchReport(options, subject);
+    if (json) printJson(packReport(report), 0);
+    else print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details));
+    if (html !== undefined) {
+      // The report is confidential, so only the file's owner may read it.
+      await replaceFileDurably(resolve(html), reportPage(withDistinctAliases(report)), 0o600);
+      if (!json) print(`The report was written to ${resolve(html)}.`);
+    }
+    check(report, conditions);
+  });
 }
 
 const PIPE_WIDTH = 120;
@@ -71,17 +65,12 @@ function parseFailIf(text: string): Condition {
 }
 
 /** Fetches all pages and merges them into one report, which has the timestamp of the last page. */
-async function fetchReport(data: string, subject: string | undefined, stopped: boolean): Promise<Report> {
+async function fetchReport(options: CustodyOptions, subject: string | undefined): Promise<Report> {
   const line = progressLine();
   const pages: Report[] = [];
   try {
     for (let after: string | undefined; ; ) {
-      const input = {
-        Stopped: stopped,
-        ...(subject !== undefined && { Subject: subject }),
-        ...(after !== undefined && { After: after }),
-      };
-      const answer = await callOperator<{ Report: string; Next?: string }>(data, 'ReportCustody', input);
+      const answer = await callCustody(options, 'ReportCustody', { Subject: subject, After: after });
       pages.push(unpackReport(JSON.parse(answer.Report) as PackedReport));
       if (answer.Next === undefined) break;
       after = answer.Next;

@@ -1,20 +1,39 @@
 import type { Command } from 'commander';
+import { PERSON_HELP } from '../../custody/person-name.ts';
+import { SUBJECT_HELP } from '../../custody/subject-name.ts';
 import type { ListedAccess } from '../../operator/operations/list-access.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
+import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
+
+const OPEN_TO_ALL = ['anybody', 'any account'];
 
 export function registerWhoCan(policy: Command): void {
   const command = policy
     .command('who-can')
     .description('list who could do something with a key or bucket, or give themselves permission to')
     .argument('<action>', 'such as kms:Decrypt or s3:GetObject')
-    .argument('<subject>', 'a key by ARN, id or alias; a bucket; or s3://BUCKET/KEY');
+    .argument('<subject>', SUBJECT_HELP)
+    .option('--who <name>', `only ${PERSON_HELP}`);
   addServerOptions(command).action(
-    async (Action: string, Subject: string, { data, json }: { data: string; json?: boolean }) => {
-      const listed = await callOperator<ListedAccess>(data, 'ListAccess', { Action, Subject });
+    async (
+      Action: string,
+      Subject: string,
+      { data, json, who }: { data: string; json?: boolean; who?: string },
+    ) => {
+      const { Arn, Access } = await callOperator<ListedAccess>(data, 'ListAccess', { Action, Subject });
+      const named = new Set(await entriesOfPerson(data, who, Access));
+      // Every person also has what is open to all.
+      const listed = {
+        Arn,
+        Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
+      };
       if (json) printJson(listed);
-      else if (listed.Access.length === 0) print(`No principal can perform ${Action} on ${listed.Arn}.`);
+      else if (listed.Access.length === 0)
+        print(
+          `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
+        );
       else
         printTable(
           ['PRINCIPAL', 'HOW', 'CONDITIONS'],

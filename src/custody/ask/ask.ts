@@ -7,7 +7,7 @@ import { capitalize, partyWords } from '../report/party-names.ts';
 import { type Ability, abilities, type ReadAccess } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
 import { explainByPath, limitsOfNo } from './by-path.ts';
-import { findActors } from './find-actors.ts';
+import { type FoundActors, findActors } from './find-actors.ts';
 import { reasonSentence } from './reason.ts';
 import { readAccessOfActor, remedySentence } from './remedies.ts';
 
@@ -38,11 +38,7 @@ export function ask(
 ): Answer {
   const asked = findActors(facts, subject, who);
   const { judged } = asked;
-  const able = asked.actors
-    .map((actor) => ({ actor, access: readAccessOfActor(judged, actor) }))
-    .toSorted((a, b) => abilities.indexOf(a.access.ability) - abilities.indexOf(b.access.ability));
-  const [worst] = able;
-  if (worst === undefined) throw new Error(`nobody was found for ${who}`);
+  const worst = mostCapable(asked);
   const { actor } = worst;
   const isAble = worst.access.ability === 'yes' || worst.access.ability === 'after restart';
   const unsure = isAble ? undefined : asked.unsure;
@@ -67,6 +63,12 @@ export function ask(
     ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
   };
 }
+
+/** Returns the actor with the most access, and that access. */
+export const mostCapable = ({ judged, actors }: FoundActors) =>
+  actors
+    .map((actor) => ({ actor, access: readAccessOfActor(judged, actor) }))
+    .reduce((a, b) => (abilities.indexOf(b.access.ability) < abilities.indexOf(a.access.ability) ? b : a));
 
 function answerOf(who: string, { ability, ways }: ReadAccess, what: string): string {
   switch (ability) {

@@ -11,7 +11,13 @@ import { ANYBODY } from '../collect/names.ts';
 import { type Facts, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import { type Judged, judge, type Subject } from '../judge.ts';
 import { SubjectError } from '../report/found-subject.ts';
-import { actorWords, capitalize, joinWords, partyNames } from '../report/party-names.ts';
+import {
+  actorWords,
+  capitalize,
+  joinWords,
+  partyNames,
+  UNDECLARED_AUTHORITY,
+} from '../report/party-names.ts';
 import { declaredLaws, partiesUnderLaw } from '../rules/authority.ts';
 import { areSeparate } from './jurisdictions.ts';
 
@@ -30,9 +36,12 @@ export interface FoundActors {
 export function findActors(facts: Facts, subject: Subject, who: string): FoundActors {
   const judged = judge(facts, subject);
   const all = actorsOf(judged);
-  const name = normalizeName(who);
+  const name = normalizeName(who === 'any other authority' ? UNDECLARED_AUTHORITY : who);
   const kinds = kindsCalled(name);
-  const byName = all.filter(({ id }) => normalizeName(id) === name);
+  const byName = all.filter(
+    (actor) =>
+      normalizeName(actor.id) === name || (name.endsWith(')') && normalizeName(actorWords(actor)) === name),
+  );
   const found = byName.length > 0 ? byName : all.filter(({ kind }) => kinds.includes(kind));
   const law = found.length === 0 ? lawIn(name) : undefined;
   if (law !== undefined) return { facts, judged, ...authority(judged, all, law) };
@@ -80,6 +89,9 @@ const kindsCalled = (name: string): readonly string[] =>
   Object.entries(partyNames).flatMap(([kind, { called, role, also }]) =>
     [kind, called, role, ...also].some((words) => normalizeName(words) === name) ? [kind] : [],
   );
+
+/** Whether `who` is a kind of actor. Such a name takes precedence over that of an account. */
+export const isActorKind = (who: string): boolean => kindsCalled(normalizeName(who)).length > 0;
 
 const AUTHORITY = /^(?:authority|authorities|government|court|police|agency|state)$/;
 const lawForms = [

@@ -1,4 +1,5 @@
 /** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
+import { parseAccountId } from '../../core/ids.ts';
 import { UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
@@ -8,7 +9,7 @@ import type { Question } from './collector.ts';
 import { bucketGate, type Gate, keyGate } from './gates.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
-import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName } from './names.ts';
+import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName, HIDDEN_ACCOUNT } from './names.ts';
 import type { People } from './people.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
 import type { Sources } from './sources.ts';
@@ -19,6 +20,14 @@ export interface AccountsWithAccess {
   /** Other origins: account ids, `issuer HOST`, `*` for every account, or `anybody`. */
   readonly others: readonly string[];
   readonly paths: readonly AccessPath[];
+}
+
+/** The caller that a question is about. It becomes a party, even if it has no access. */
+export interface NamedCaller {
+  /** An origin, or the ARN of a user or role. */
+  readonly origin: string;
+  /** For a user or role, its name in receipts. */
+  readonly holder?: string;
 }
 
 interface CallersParts {
@@ -68,15 +77,20 @@ export class Callers {
   /** Returns who can have a key used on the subject's data. */
   async accessTo(key: KeyHistory, question: Question, cuts: Cuts): Promise<AccountsWithAccess> {
     const { reach, sources, people, accountNames } = this.#parts;
-    const found = new Map<string, Path>(
-      await reach.without(cuts).originsOf(await this.#gates(key, question)),
-    );
+    const { caller } = question;
+    const [graph, gates] = [reach.without(cuts), await this.#gates(key, question)];
+    const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
+    for (const gate of caller?.holder ? gates : []) {
+      const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
+      if (caller && path && (isCertain(path) || !found.has(caller.origin))) found.set(caller.origin, path);
+    }
     if (sources.checksNoSignatures()) found.set(ANYBODY, []);
     // If all accounts have access, the undeclared ones form one party.
     const widest = [ANYBODY, ANY_ACCOUNT].find((origin) => found.has(origin));
     const isCovered = (origin: string) =>
       widest !== undefined &&
       origin !== widest &&
+      origin !== caller?.origin &&
       !origin.startsWith('issuer ') &&
       this.#declaredAs(origin).length === 0;
     const others = [...found.keys()].filter((origin) => origin !== key.account && !isCovered(origin));
@@ -84,7 +98,9 @@ export class Callers {
     const paths = [key.account, ...others].flatMap((origin) => {
       const steps = found.get(origin);
       const party = origin === key.account ? tenant : this.partyOf(origin);
-      return steps === undefined ? [] : { party, origin, steps, isCertain: isCertain(steps) };
+      return steps === undefined
+        ? []
+        : { party, origin, steps, isCertain: origin !== HIDDEN_ACCOUNT && isCertain(steps) };
     });
     return { own: key.record === undefined || found.has(key.account), others, paths };
   }
@@ -116,7 +132,10 @@ export class Callers {
   }
 
   /** Returns who outside the keys' accounts has received plaintext or data keys, and may have kept them. */
-  async receivedFacts({ bucketKeys = [] }: Question, keys: readonly KeyHistory[]): Promise<readonly Fact[]> {
+  async receivedFacts(
+    { bucketKeys = [], caller }: Question,
+    keys: readonly KeyHistory[],
+  ): Promise<readonly Fact[]> {
     const { sources, reach } = this.#parts;
     const topics = [
       ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
@@ -130,14 +149,17 @@ export class Callers {
       for (const receipt of await sources.receipts(arn)) {
         // What S3 decrypts for a caller is on record for the bucket that it came from.
         if (receipt.last < created || (receipt.of === 'service' && bucketKeys.length > 0)) continue;
-        for (const holder of reach.issued.holdersOf(receipt)) origins.add(originOf(holder));
+        for (const holder of reach.issued.holdersOf(receipt))
+          origins.add(holder === caller?.holder ? caller.origin : originOf(holder));
       }
     }
     const doubt = (all: readonly string[], because: string) =>
       all.flatMap((origin) =>
         keys.some(({ account }) => account === origin) ? [] : this.#unproven(origin, because),
       );
-    const unrecorded = origins.delete(UNKNOWN_HOLDER) ? reach.registered : [];
+    const unrecorded = origins.delete(UNKNOWN_HOLDER)
+      ? [...reach.registered, ...(caller ? [caller.origin] : [])]
+      : [];
     return withBasis(
       recorded('journal'),
       ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
@@ -153,6 +175,34 @@ export class Callers {
       { fact: 'party', party, kind: 'other-account', owner: party },
       { fact: 'unproven', party, because },
     ];
+  }
+
+  /** Returns the party of the caller that a question names. The account of a key is its tenant. */
+  askedParty({ caller, keys }: Question): string | undefined {
+    const { people, accountNames } = this.#parts;
+    if (caller === undefined) return undefined;
+    const { origin } = caller;
+    const isOwner = keys.some(({ account }) => account === origin);
+    return isOwner ? people.tenantOf(origin, accountNames.get(origin) ?? '') : this.partyOf(origin);
+  }
+
+  /** Adds the named caller as a party. In a tenant's report, adds the doubt about what other accounts pass on. */
+  questionFacts(question: Question, facts: readonly Fact[]): readonly Fact[] {
+    const party = this.askedParty(question);
+    const isNew = party !== undefined && !facts.some((fact) => fact.fact === 'party' && fact.party === party);
+    const hidden = [HIDDEN_ACCOUNT, ANY_ACCOUNT].map(credentialName);
+    const isShared = (fact: Fact) =>
+      fact.fact === 'accepts'
+        ? hidden.includes(fact.credential)
+        : fact.fact === 'unproven' && fact.party === HIDDEN_ACCOUNT;
+    const because = 'may have got it through another account, which only the operator’s report can rule out';
+    return withBasis(
+      assumed('the question'),
+      ...(isNew ? [{ fact: 'party', party, kind: 'other-account', owner: party } as const] : []),
+      ...(this.#parts.sources.viewer && facts.some(isShared)
+        ? [{ fact: 'unproven', party: ANYBODY, because } as const]
+        : []),
+    );
   }
 
   /** A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it. */

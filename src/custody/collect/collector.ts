@@ -11,7 +11,7 @@ import type { Subject } from '../judge.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
 import { type BucketKeyOf, bucketKeyFacts } from './bucket-keys.ts';
-import { type AccountsWithAccess, Callers } from './callers.ts';
+import { type AccountsWithAccess, Callers, type NamedCaller } from './callers.ts';
 import {
   arrivedIn,
   copiesOf,
@@ -44,6 +44,7 @@ import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 export interface Question {
   readonly subject: Subject;
   readonly keys: readonly KeyHistory[];
+  readonly caller?: NamedCaller | undefined;
   /** The materials that protect a bucket or object. Absent for a key, which is evaluated with all its materials. */
   readonly materials?: readonly string[];
   /** The other materials that its objects were under before. */
@@ -144,6 +145,9 @@ export class Collector {
     return new Collector(sources, { ...read, accountNames });
   }
 
+  get callers(): Callers {
+    return this.#common.callers;
+  }
   get machine(): Machine {
     return this.#common.machine;
   }
@@ -238,6 +242,7 @@ export class Collector {
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),
       ...callers.untiedFacts(facts),
+      ...callers.questionFacts(question, facts),
     ];
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
     const paths = usable.flatMap(({ record }) => access.get(record)?.paths ?? []);

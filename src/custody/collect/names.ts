@@ -22,6 +22,8 @@ export const credentialName = (account: string): string => `credential:${account
 export const ANYBODY = 'anybody';
 /** Used instead of an account id to mean every account of the server. */
 export const ANY_ACCOUNT = '*';
+/** In a tenant's report, stands for each other account that may exist. */
+export const HIDDEN_ACCOUNT = 'another account';
 export const s3RootName = (account: string): string => `s3-root:${account}`;
 /** Keys that clients send with their requests for objects of a bucket. */
 export const customerKeysName = (bucket: string): string => `customer-keys:${bucket}`;

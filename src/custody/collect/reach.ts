@@ -10,6 +10,7 @@ import { listAccounts } from '../../platform/auth/accounts.ts';
 import {
   accountCallers,
   anonymousCallers,
+  callersOutside,
   entityCallers,
   permissionsOf,
   tokenBearers,
@@ -27,7 +28,7 @@ import { toIsoTime } from '../basis.ts';
 import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import { Issued, originOf } from './issued.ts';
-import { ANY_ACCOUNT, ANYBODY } from './names.ts';
+import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from './names.ts';
 import type { Sources } from './sources.ts';
 import { type PrincipalNode, Steps } from './steps.ts';
 
@@ -41,10 +42,11 @@ const isBetter = (path: Path, than: Path | undefined): boolean =>
 /** Stands for an account that no policy mentions. */
 const UNNAMED_ACCOUNT = '999999999998' as AccountId;
 
-type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts'>;
+type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts' | 'viewer'>;
 
 /** What the graph is built from. */
 interface Snapshot {
+  readonly viewer: AccountId | undefined;
   readonly accounts: readonly AccountId[];
   readonly entities: ReadonlyMap<string, User | Role>;
   readonly providers: readonly OidcProvider[];
@@ -75,6 +77,15 @@ export class Reach {
       { ...anybody, kind: 'anonymous', account: undefined, callers: anonymousCallers },
       { ...this.#accountNode(UNNAMED_ACCOUNT), id: ANY_ACCOUNT, name: 'any account' },
     );
+    if (snapshot.viewer !== undefined) {
+      const callers = callersOutside(snapshot.viewer, UNNAMED_ACCOUNT, (id) => snapshot.entities.has(id));
+      this.#origins.push({
+        ...this.#accountNode(UNNAMED_ACCOUNT),
+        id: HIDDEN_ACCOUNT,
+        name: HIDDEN_ACCOUNT,
+        callers,
+      });
+    }
     for (const provider of snapshot.providers) {
       const [id, bearer] = [
         `issuer ${provider.name}`,
@@ -113,12 +124,17 @@ export class Reach {
 
   /** The ids of the existing accounts and issuers. */
   get registered(): readonly string[] {
-    const { accounts, providers } = this.#snapshot;
-    return [...accounts, ...providers.map(({ name }) => `issuer ${name}`)];
+    const { accounts, providers, viewer } = this.#snapshot;
+    return [
+      ...accounts,
+      ...(viewer ? [HIDDEN_ACCOUNT] : []),
+      ...providers.map(({ name }) => `issuer ${name}`),
+    ];
   }
 
   /** Returns the best path through any of the gates, by origin: `anybody`, `*`, `issuer HOST` or an account id. */
-  async originsOf(gates: readonly Gate[]): Promise<ReadonlyMap<string, Path>> {
+  async originsOf(gates: readonly Gate[], also?: AccountId): Promise<ReadonlyMap<string, Path>> {
+    if (also !== undefined) this.#addAccounts([also]);
     const found = new Map<string, Path>();
     for (const gate of gates) {
       this.#addAccounts(accountsIn(gate));
@@ -256,7 +272,7 @@ const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[
     .flatMap((id) => parseAccountId(id) ?? [])
     .slice(0, MAX_MENTIONED);
 
-async function readSnapshot({ rows, now, receipts }: GraphSources): Promise<Snapshot> {
+async function readSnapshot({ rows, now, receipts, viewer }: GraphSources): Promise<Snapshot> {
   const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
     Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
   const [accounts, users, roles, providers] = await Promise.all([
@@ -285,6 +301,7 @@ async function readSnapshot({ rows, now, receipts }: GraphSources): Promise<Snap
         held.getOrInsert(id, new Map()).getOrInsert(idOf(of), []).push(permit);
   }
   return {
+    viewer,
     accounts: accounts.map(({ id }) => id),
     entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),
     providers,

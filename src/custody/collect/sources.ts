@@ -56,6 +56,8 @@ export interface Credentials {
 
 export interface Sources {
   readonly rows: Rows;
+  /** The tenant who asks. The sources then have nothing of other accounts. Absent for the operator. */
+  readonly viewer?: AccountId;
   readonly now: () => number;
   readonly machine: () => Promise<Machine>;
   readonly declared: readonly Declared[];

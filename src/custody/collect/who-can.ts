@@ -1,9 +1,12 @@
 /** Asks the graph of principals about one action. */
 import { ServiceError } from '../../core/errors.ts';
+import { parseKeyId } from '../../core/ids.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { findNamedKey } from '../../services/kms/index.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
+import { findSubject } from '../report/subjects.ts';
+import { abbreviatedKeyId } from '../subject-name.ts';
 import { bucketGate, type Gate, keyGate } from './gates.ts';
 import { type Path, Reach } from './reach.ts';
 import type { Sources } from './sources.ts';
@@ -23,11 +26,17 @@ export async function whoCan(sources: Sources, action: string, name: string): Pr
 
 async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {
   if (action.startsWith('kms:')) {
-    const { value } = await findNamedKey(name, { rows });
+    const { value } = await findNamedKey(await fullKeyName(rows, name), { rows });
     return keyGate(rows, value, (await openEnforcement(rows)).isOn, action);
   }
   const [bucket = '', ...key] = name.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, '').split('/');
   const found = isBucketName(bucket) ? await getBucket(rows, bucket) : undefined;
   if (found === undefined) throw new ServiceError('NotFoundException', `There is no bucket ${bucket}.`);
   return bucketGate(rows, found, key.join('/') || undefined, action);
+}
+
+/** Completes an abbreviated id, or an alias without `alias/`. */
+async function fullKeyName(rows: Rows, name: string): Promise<string> {
+  if (abbreviatedKeyId(name) !== undefined) return (await findSubject(rows, name)).name;
+  return parseKeyId(name) !== undefined || /^(?:arn:|alias\/)/.test(name) ? name : `alias/${name}`;
 }

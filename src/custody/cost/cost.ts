@@ -49,7 +49,7 @@ export function keyCosts(facts: {
   const { created, now, rotations, hours } = facts;
   const months = Math.max(0, now - created) / MONTH_MS;
   const billed = 1 + Math.min(rotations, BILLED_ROTATIONS);
-  const monthly = billed * prices.key.usd;
+  const monthly = keyMonth(rotations);
   return [
     {
       what: 'this key, since it was made',
@@ -64,6 +64,12 @@ export function keyCosts(facts: {
 /** KMS pricing: the first two rotations each add 1 US dollar a month, and later ones are free. */
 const BILLED_ROTATIONS = 2;
 const MONTH_MS = (HOURS_PER_YEAR / 12) * 3_600_000;
+
+/** Return US dollars for one month. */
+export const keyMonth = (rotations: number): number =>
+  (1 + Math.min(rotations, BILLED_ROTATIONS)) * prices.key.usd;
+export const hsmMonth = ({ present }: HsmHours): number =>
+  cents((present * HOURS_PER_YEAR * prices.hsm.usd) / 12);
 
 /** Returns the cost of the metered HSM hours so far, and of the existing HSMs for a year. */
 export const hsmCosts = ({ total, present }: HsmHours): readonly Figure[] => [

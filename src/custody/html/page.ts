@@ -1,11 +1,13 @@
 /** The custody report as an HTML page. */
 import { crosswalk } from '../report/crosswalk.ts';
+import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
 import { groupAlike } from '../report/overview.ts';
 import type { Report } from '../report/report.ts';
 import { assumedWords, before, HOW_TO_DECLARE, shortName, supposition, UNDECLARED } from '../report/words.ts';
 import { type Html, html } from './escape.ts';
 import { overview } from './overview.ts';
+import { pathPictures } from './picture.ts';
 import { style } from './style.ts';
 import { figureList, folded, list, subjectSection } from './subject.ts';
 
@@ -26,6 +28,7 @@ export function reportPage(report: Report): string {
 ${report.warnings.map((warning) => html`<p class="warning">${warning}</p>\n`)}${supposition(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
 ${overview(subjects, idOf)}
+${easiestPath(report)}
 ${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1 }))}
 ${list(
   'Not judged',
@@ -60,6 +63,14 @@ ${notices.map((notice) => html`<p class="soft">${notice}</p>\n`)}
 <p class="soft">${validity(report)}</p></footer></body></html>
 `;
   return page.toString();
+}
+
+/** Sections are folded if there are several, so the path of the first finding is shown above them. */
+function easiestPath({ subjects, validAt }: Report): Html {
+  const subject = findingsOf(subjects)[0]?.subjects[0] ?? subjects[0];
+  if (subject === undefined || subjects.length < 2) return html``;
+  const [picture] = pathPictures(subject, validAt.time, shortName(subject));
+  return picture ? html`<h2>One path to ${shortName(subject)}</h2>${picture}` : html``;
 }
 
 const dateOf = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 16)} UTC`;

@@ -2,12 +2,14 @@
 import { remediesAgainstOperator } from '../ask/remedies.ts';
 import type { Figure } from '../cost/cost.ts';
 import { type AnswerRow, answerRows, namesOf } from '../report/answer-rows.ts';
+import { findingsOf } from '../report/findings.ts';
 import { headline } from '../report/headline.ts';
 import { abilityOf } from '../report/read-access.ts';
 import type { CellReport, LineageReport, RowReport, SubjectReport } from '../report/report.ts';
 import { cellWords } from '../report/verdict-words.ts';
 import { aboutWords, exposureLines, origins, received, shortName } from '../report/words.ts';
 import { type Html, html } from './escape.ts';
+import { pathPictures } from './picture.ts';
 import { tones } from './tone.ts';
 
 /**
@@ -26,16 +28,26 @@ export function subjectSection(
     ...subject.notes,
   ];
   const about = html`<p class="soft">${aboutWords(subject).join(', ')}</p>`;
+  const names = namesOf(alike.map(shortName));
+  const [picture = '', ...pictures] = pathPictures(subject, at, names);
+  const tags = new Set([
+    ...aboutWords(subject),
+    ...findingsOf([subject])
+      .slice(0, 1)
+      .map(({ title }) => title),
+  ]);
   const body = html`<p class="answer">${answer}</p>
+${picture}
 ${more.map((line) => html`<p>${line}</p>\n`)}
 <table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it</th><th scope="col">Who would notice</th></tr></thead><tbody>
 ${answerRows(subject.rows).map(answerRow)}
 </tbody></table>
+${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
 ${folded('Each question separately', questionsTable(subject))}
 ${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
   return isOnly
     ? html`<section>${about}${body}</section>`
-    : html`<details class="subject"><summary><b>${namesOf(alike.map(shortName))}</b> ${answer}</summary><div id="${id}">${about}${body}</div></details>\n`;
+    : html`<details class="subject"><summary><b>${names}</b> <span class="soft">${[...tags].join(' · ')}</span></summary><div id="${id}">${body}</div></details>\n`;
 }
 
 const answerRow = ({ who, isOwner, ability, answer, noticed }: AnswerRow): Html =>

@@ -1,14 +1,14 @@
 /** One subject's part of the report. */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { sameMaterial } from '../../services/kms/index.ts';
+import { isToBeDeleted, sameMaterial } from '../../services/kms/index.ts';
 import { type Actor, UNDECLARED_LAW } from '../actors.ts';
 import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
 import type { HsmFacts } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { clusterState, keyStateNow } from '../collect/key-use.ts';
-import { type Figure, hsmCosts, keyCosts } from '../cost/cost.ts';
+import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../cost/cost.ts';
 import { type Facts, factsOfKind } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import { custodyTable, exposuresOfSubject, type Table } from '../table.ts';
@@ -57,9 +57,11 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     group: id,
     rows: withExposures(group.rows, exposed),
     exposed,
+    paths: collected.paths.filter(({ origin }) => origin !== found.account),
     lineage: await lineages(found, collected, parts),
     ...outputCounts(found, collected),
     cost: found.cluster ? hsmCosts(await parts.hsm.hours(found.cluster)) : await costOf(key, parts),
+    monthlyUsd: await monthlyCosts(found, parts),
     facts: group.facts,
     judged: group.judged,
   };
@@ -181,4 +183,19 @@ async function costOf(key: KeyHistory | undefined, { hsm, now }: BuildParts): Pr
   const hours = wantsHsms ? await hsm.hours(key.name) : undefined;
   const rotations = record.materials.filter(({ rotation }) => rotation !== undefined).length;
   return keyCosts({ created: record.created, now, rotations, hours });
+}
+
+/** AWS does not bill a key that is pending deletion. */
+async function monthlyCosts(
+  { keys, cluster }: FoundSubject,
+  { hsm }: BuildParts,
+): Promise<Record<string, number>> {
+  const costs: Record<string, number> = {};
+  for (const { record, name, nameInFacts, materials } of keys) {
+    if (record !== undefined && record.manager !== 'AWS' && !isToBeDeleted(record))
+      costs[nameInFacts] = keyMonth(record.materials.filter(({ rotation }) => rotation !== undefined).length);
+    const at = cluster ?? (record && materials.some(({ inHsm }) => inHsm !== undefined) ? name : undefined);
+    if (at !== undefined) costs[`HSMs of ${at.account} in ${at.region}`] = hsmMonth(await hsm.hours(at));
+  }
+  return costs;
 }

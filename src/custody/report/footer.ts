@@ -28,8 +28,7 @@ export const notices: readonly string[] = [
 
 /** States the time and the journal head for which the report is valid. */
 export function validity({ validAt: { time, journalEntries, logHead } }: Report): string {
-  const head = logHead === '' ? 'empty' : `${journalEntries} entries, head ${logHead}`;
-  return `Valid at ${time}; journal: ${head}.`;
+  return `Valid at ${time}${logHead === '' ? '' : `; journal: ${journalEntries} entries, head ${logHead}`}.`;
 }
 
 /** Principals that received plaintext or data keys, summed over the subjects. */

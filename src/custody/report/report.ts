@@ -1,5 +1,6 @@
 /** The data model of the report (docs/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
 import type { NoticedBy, Verdict, Way } from '../answers.ts';
+import type { AccessPath } from '../collect/access-path.ts';
 import type { Cost, Figure } from '../cost/cost.ts';
 import type { Fact } from '../facts.ts';
 import type { Question, Subject } from '../judge.ts';
@@ -89,6 +90,8 @@ export interface SubjectReport {
   readonly group: string;
   readonly rows: readonly RowReport[];
   readonly exposed: readonly Exposure[];
+  /** How parties outside the account get to it through the API. */
+  readonly paths: readonly AccessPath[];
   readonly lineage: readonly LineageReport[];
   /** The outputs of the subject's KMS keys, counted from the journal. Absent if it has no KMS key. */
   readonly handedOut?: {
@@ -100,6 +103,8 @@ export interface SubjectReport {
     }[];
   };
   readonly cost: readonly Figure[];
+  /** AWS's list price for a month of each key and set of HSMs that the subject needs. */
+  readonly monthlyUsd: Readonly<Record<string, number>>;
   /** The facts of the first subject of the group, which is `judged`. */
   readonly facts: readonly Fact[];
   readonly judged: Subject;

@@ -1,12 +1,14 @@
 /** The entry point of the custody report on a running server. */
 
 import { setImmediate as turn } from 'node:timers/promises';
+import type { Step } from '../../core/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import { leafHash } from '../../platform/audit/entry.ts';
-import { actorsOf } from '../actors.ts';
 import { cellText, fullText } from '../answers.ts';
-import { type Answer, ask } from '../ask/ask.ts';
+import { type Answer, ask, mostCapable } from '../ask/ask.ts';
+import { findActors } from '../ask/find-actors.ts';
+import { findCaller } from '../ask/find-caller.ts';
 import { toIsoTime } from '../basis.ts';
 import { backupExists } from '../collect/backups.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
@@ -17,9 +19,10 @@ import { type Permitted, whoCan } from '../collect/who-can.ts';
 import { allPrices, classicCosts } from '../cost/cost.ts';
 import { missingDeclarations } from '../declarations.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
-import { explain, pathText } from '../explain.ts';
+import { explain } from '../explain.ts';
 import { type Fact, factText } from '../facts.ts';
-import { judge, type Question, questions } from '../judge.ts';
+import type { Question } from '../judge.ts';
+import { pathSteps } from '../sentences.ts';
 import { factsWhileStopped } from '../stopped-server.ts';
 import { verdictsOf } from '../table.ts';
 import { assumptionsOf } from './assumptions.ts';
@@ -45,6 +48,8 @@ export interface ReporterParts extends Sources {
   readonly journal: Pick<Journal, 'size' | 'read'>;
   /** Whether to answer as if this machine were switched off. */
   readonly isStopped?: boolean;
+  /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
+  readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;
 }
 
 export interface Explanation {
@@ -62,7 +67,7 @@ export interface Explanation {
 }
 export interface ExplainedPath {
   readonly others: readonly string[];
-  readonly lines: readonly string[];
+  readonly steps: readonly Step[];
 }
 
 /** The number of subjects processed concurrently, so that their waits for the store overlap. */
@@ -131,6 +136,7 @@ export class Reporter {
   #collecting(collector: Collector) {
     return async (found: FoundSubject): Promise<Collected> => {
       const collected = await collector.collect(found);
+      await this.#parts.admit?.(found, collected);
       if (this.#parts.isStopped !== true) return collected;
       return { ...collected, facts: factsWhileStopped(collected.facts, collector.machine.host) };
     };
@@ -165,7 +171,7 @@ export class Reporter {
       try {
         return { subject: await subjectReport(each, parts) };
       } catch (error) {
-        if (!(error instanceof TooManyWays)) throw error;
+        if (!(error instanceof TooManyWays || error instanceof SubjectError)) throw error;
         return { omitted: { name: each.name, reason: error.message, empty: false } };
       }
     };
@@ -178,29 +184,28 @@ export class Reporter {
   }
 
   /** Returns the derivation of one cell. Rejects like `about`, and also for an unknown actor or question. */
-  async explain(name: string, actorId: string, question: string): Promise<Explanation> {
-    const asked = questions.find((known) => known === question);
-    if (asked === undefined) throw new SubjectError(`a question is one of ${questions.join(', ')}`);
-    const collector = await Collector.open(this.#parts);
-    const found = await findSubject(this.#parts.rows, name);
-    const { facts } = await this.#collecting(collector)(found);
-    const judged = judge(facts, found.subject);
-    const actors = actorsOf(judged);
-    const actor = actors.find(({ id }) => id === actorId);
-    if (actor === undefined)
-      throw new SubjectError(
-        `the report has no actor ${actorId}: it has ${actors.map(({ id }) => id).join(', ')}`,
-      );
+  async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
+    const { collector, found, who } = await this.#openQuestion(actorId, name);
+    const { facts, paths: calls } = await this.#collecting(collector)(found);
+    const named = findActors(facts, found.subject, who);
+    const { judged } = named;
+    const { actor, access } = mostCapable(named);
+    const asked = question ?? access.by;
     const cell = verdictsOf(judged)(actor, asked);
     const { now, fromNextStart } = cell;
     const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
-      explain(judged, actor, asked, from).map(({ others, step }) => ({ others, lines: pathText(step) }));
+      explain(judged, actor, asked, from).map(({ others, step }) => ({
+        others,
+        steps: pathSteps(step, calls),
+      }));
     return {
       subject: found.name,
       actor: actorId,
       question: asked,
       cell: cellText(now, actor),
-      answer: accessWords(readAccessBy(cellReport(cell, actor), asked)),
+      answer: [accessWords(readAccessBy(cellReport(cell, actor), asked)), named.unsure ?? []]
+        .flat()
+        .join('. '),
       inFull: fullText(now),
       paths: paths('now'),
       ...(fromNextStart && { fromNextStart: paths('nextStart') }),
@@ -208,9 +213,8 @@ export class Reporter {
   }
 
   /** Answers whether `who` can read a subject. Rejects like `about`, and also for an unknown actor. */
-  async ask(who: string, name: string): Promise<Answer & { readonly subject: string }> {
-    const collector = await Collector.open(this.#parts);
-    const found = await findSubject(this.#parts.rows, name);
+  async ask(actorName: string, name: string): Promise<Answer & { readonly subject: string }> {
+    const { collector, found, who } = await this.#openQuestion(actorName, name);
     const { facts, paths } = await this.#collecting(collector)(found);
     const answer = ask(facts, found.subject, who, shortName(found), paths);
     return { subject: found.name, ...answer, notes: [...collector.warnings, ...answer.notes] };
@@ -219,6 +223,15 @@ export class Reporter {
   /** Lists who can perform an action on a key, bucket or object, or give itself permission to. */
   whoCan(action: string, name: string): Promise<Permitted> {
     return whoCan(this.#parts, action, name);
+  }
+
+  async #openQuestion(actorName: string, name: string) {
+    const collector = await Collector.open(this.#parts);
+    const found = {
+      ...(await findSubject(this.#parts.rows, name)),
+      caller: await findCaller(this.#parts, actorName),
+    };
+    return { collector, found, who: collector.callers.askedParty(found) ?? actorName };
   }
 
   #missing({ history }: Collector): readonly Omitted[] {

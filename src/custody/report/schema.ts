@@ -51,6 +51,22 @@ const lineage = object({
   sameAs: list(text),
   objects: Type.Optional(count),
 });
+const permit = object({
+  kind: text,
+  on: text,
+  id: text,
+  position: Type.Optional(count),
+  policy: Type.Optional(text),
+});
+const step = object({
+  from: text,
+  to: text,
+  action: text,
+  effect: Type.Enum(['reads', 'becomes', 'resource', 'account']),
+  permits: list(permit),
+  conditions: list(text),
+  isCertain: flag,
+});
 const subject = object({
   kind: Type.Enum(subjectKinds),
   name: text,
@@ -61,6 +77,7 @@ const subject = object({
   notes: list(text),
   group: text,
   exposed: list(ref('exposure')),
+  paths: list(object({ party: text, origin: text, steps: list(step), isCertain: flag })),
   lineage: list(ref('lineage')),
   handedOut: Type.Optional(
     object({
@@ -69,6 +86,7 @@ const subject = object({
     }),
   ),
   cost: list(ref('figure')),
+  monthlyUsd: { type: 'object', additionalProperties: money },
 });
 /** The data that equivalent subjects share. `facts` are about the first subject, `judged`. */
 const group = object({

@@ -16,6 +16,7 @@ import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { bucketName, customerKeysName, objectName } from '../collect/names.ts';
 import { contentsOf, keyNameOf } from '../collect/objects.ts';
+import { abbreviatedKeyId, normalizeSubject } from '../subject-name.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { findInHsms } from './hsm-subjects.ts';
 import { suggestNames } from './name-suggestions.ts';
@@ -26,7 +27,8 @@ import { distinctKeys, findResource } from './resource-subjects.ts';
  * cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix `alias/` is optional unless a bucket has the same name. Rejects
  * with SubjectError.
  */
-export async function findSubject(rows: Rows, text: string): Promise<FoundSubject> {
+export async function findSubject(rows: Rows, given: string): Promise<FoundSubject> {
+  const text = normalizeSubject(given);
   if (text.startsWith('s3://')) return findStored(rows, text.slice('s3://'.length));
   if (text.startsWith('sse-s3:')) return findRoot(rows, text.slice('sse-s3:'.length));
   const found = (await findResource(rows, text)) ?? (await findInHsms(rows, text));
@@ -58,6 +60,8 @@ async function keyNames(rows: Rows, text: string): Promise<readonly KeyName[]> {
   if (text.startsWith('arn:')) return [keyNameOf(text)].filter((name) => name !== undefined);
   const id = parseKeyId(text);
   if (id !== undefined) return keysOfId(rows, id);
+  const start = abbreviatedKeyId(text);
+  if (start !== undefined) return keysStartingWith(rows, start);
   if (!text.startsWith('alias/')) return [];
   const found = await Array.fromAsync(scanAll(rows, aliasTable, ''));
   return found
@@ -87,6 +91,15 @@ async function keysOfId(rows: Rows, id: KeyId): Promise<readonly KeyName[]> {
   for await (const { id: row } of scanAll(rows, lineageIds, ''))
     if (row.split('/')[2] === id) return keyInRow(row, id);
   return [];
+}
+
+async function keysStartingWith(rows: Rows, start: string): Promise<readonly KeyName[]> {
+  const ids = new Set<KeyId>();
+  for await (const { id: row } of scanAll(rows, lineageIds, '')) {
+    const id = parseKeyId(row.split('/')[2] ?? '');
+    if (id?.startsWith(start)) ids.add(id);
+  }
+  return (await Array.fromAsync(ids, (id) => keysOfId(rows, id))).flat();
 }
 
 async function findKey(rows: Rows, name: KeyName): Promise<FoundSubject> {

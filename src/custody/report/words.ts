@@ -12,7 +12,7 @@ const SHORT_ID_LENGTH = 8;
 /** Returns a subject's first alias, else its abbreviated key id, else its full name. */
 export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'aliases' | 'name'>): string {
   if (alias !== undefined) return alias;
-  const id = name.startsWith('arn:') ? name.slice(name.lastIndexOf('/') + 1) : undefined;
+  const id = name.startsWith('arn:aws:kms:') ? name.slice(name.lastIndexOf('/') + 1) : undefined;
   return id === undefined ? name : `key ${id.slice(0, SHORT_ID_LENGTH)}…`;
 }
 

@@ -1,8 +1,8 @@
 import type { Operation } from '../../core/call.ts';
+import { refuseUnknown } from '../../custody/api.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
-import { subject } from './report-custody.ts';
 
 export type ListedAccess = ValueOf<typeof output>;
 
@@ -18,6 +18,7 @@ const output = structure({
     }),
   ),
 });
+const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3):[A-Za-z0-9]+' } as const;
 
 /** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
@@ -29,7 +30,7 @@ export const listAccess = (reporter: Reporter): Operation =>
     readOnly: true,
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
-      const { arn, paths } = await reporter.whoCan(Action, Subject);
+      const { arn, paths } = await reporter.whoCan(Action, Subject).catch(refuseUnknown);
       call.record.resources.push(arn);
       const Access = Array.from(paths, ([Principal, steps]) => ({
         Principal,

@@ -77,6 +77,24 @@ export const accountCallers = (account: AccountId, isMember: (id: string) => boo
   arnPrefixes: [`arn:aws:iam::${account}:`, `arn:aws:sts::${account}:federated-user/`],
 });
 
+/** Every principal outside the account `own`. `other` is the id of some other account. */
+export const callersOutside = (
+  own: AccountId,
+  other: AccountId,
+  isMember: (id: string) => boolean,
+): CallerSet => ({
+  principal: { account: other, isRoot: true, names: [], source: [] },
+  mayBeNamed: (name) => name.startsWith('AWS:') && !accountCallers(own, isMember).mayBeNamed(name),
+  keys: fixed({ 'aws:principalisawsservice': ['false'] }),
+  typicalValue({ operator, key, values }) {
+    const isOwn = (value: string) =>
+      value === own || (value.startsWith(`arn:aws:iam::${own}:`) && !value.includes('$'));
+    if (!/^(?:String|Arn)(?:Not)?(?:Equals|Like)$/.test(operator) || !values.every(isOwn)) return undefined;
+    if (/^(?:aws:principal|kms:caller)account$/i.test(key)) return other;
+    return /^aws:principalarn$/i.test(key) ? rootArn(other) : undefined;
+  },
+});
+
 export const userOrRoleArn = (entity: User | Role): string =>
   entityArn('trust' in entity ? 'role' : 'user', entity);
 

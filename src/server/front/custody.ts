@@ -1,16 +1,17 @@
 /** Connects the custody report with the services of this front. */
 
 import type { Operation } from '../../core/call.ts';
+import { custodyApi } from '../../custody/api.ts';
 import { Clusters } from '../../custody/collect/clusters.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
 import { Reporter } from '../../custody/report/reporter.ts';
+import { Pacer } from '../../custody/tenant/pacer.ts';
+import { type ServerSources, tenantSources } from '../../custody/tenant/sources.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { modes } from '../../hsm/protocol/values.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from '../../operator/custody-sources.ts';
-import { askCustody } from '../../operator/operations/ask-custody.ts';
-import { explainCustody } from '../../operator/operations/explain-custody.ts';
+import { custodyOperations } from '../../operator/operations/custody.ts';
 import { listAccess } from '../../operator/operations/list-access.ts';
-import { reportCustody } from '../../operator/operations/report-custody.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { dueTimeOf, jobTable, kindPrefix } from '../../platform/database/job-record.ts';
@@ -32,16 +33,20 @@ export interface CustodyParts {
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
 }
 
-/** Returns the operator's custody operations, which share one reporter. */
-export function custodyOperations(...of: Parameters<typeof custodyReporter>): readonly Operation[] {
-  const reporter = custodyReporter(...of);
-  return [reportCustody(reporter), explainCustody(reporter), askCustody(reporter), listAccess(reporter)];
+/** Connects the report with the service `lockholm`, and returns the same operations for the operator. */
+export function bindCustody(parts: CustodyParts, server: ServerFacts): readonly Operation[] {
+  const sources = sourcesOf(parts, server);
+  parts.services.questions.connect(async (account) =>
+    custodyApi(new Reporter(await tenantSources(sources, account))),
+  );
+  const reporter = new Reporter(sources.all);
+  return [...custodyOperations(custodyApi(reporter)), listAccess(reporter)];
 }
 
-function custodyReporter(
+function sourcesOf(
   { settings, storage, unsealed, services, isBucketKeyOpen }: CustodyParts,
   server: ServerFacts,
-): Reporter {
+): ServerSources {
   const { listen, data } = settings;
   const { audit, events } = storage;
   const { rows, domain } = unsealed;
@@ -49,7 +54,20 @@ function custodyReporter(
   const { clock } = events;
   const now = () => clock.now();
   const machine = () => machineOf(server, listen.host);
-  return new Reporter({
+  const clusters: ServerSources['clusters'] = {
+    rows,
+    now,
+    machine,
+    copied: () => copiedHsmBackups(rows),
+    serverBackups: () => knownBackups(rows, data),
+    otherMachine: cloudHsm.host.machine,
+    isOtherHere: () => cloudHsm.host.isAtOwnAddress,
+    stateOf: (id) => cloudHsm.host.state(id),
+    isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
+    refreshStatus: (hsmId) => refreshHsmStatus(hsmId, cloudHsm),
+    recordExports: (cluster) => recordedExports(cluster, cloudHsm),
+  };
+  const all: ServerSources['all'] = {
     rows,
     now,
     machine,
@@ -67,21 +85,10 @@ function custodyReporter(
     keyOutputs: audit.keyOutputs,
     receipts: audit.receipts,
     checksNoSignatures: () => settings.dev,
-    hsm: new Clusters({
-      rows,
-      now,
-      machine,
-      copied: () => copiedHsmBackups(rows),
-      serverBackups: () => knownBackups(rows, data),
-      otherMachine: cloudHsm.host.machine,
-      isOtherHere: () => cloudHsm.host.isAtOwnAddress,
-      stateOf: (id) => cloudHsm.host.state(id),
-      isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
-      refreshStatus: (hsmId) => refreshHsmStatus(hsmId, cloudHsm),
-      recordExports: (cluster) => recordedExports(cluster, cloudHsm),
-    }),
+    hsm: new Clusters(clusters),
     journal: audit.journal,
-  });
+  };
+  return { all, clusters, pace: new Pacer().wait };
 }
 
 async function refreshHsmStatus(hsmId: string, { host }: CloudHsm): Promise<void> {

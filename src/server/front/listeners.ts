@@ -32,7 +32,7 @@ import { prepareClients } from '../first-account.ts';
 import { authorityPath } from '../tls/authority-files.ts';
 import { storeAuthority } from '../tls/stored-authority.ts';
 import { openTls, type TlsCertificate } from '../tls/tls.ts';
-import { type CustodyParts, custodyOperations } from './custody.ts';
+import { bindCustody, type CustodyParts } from './custody.ts';
 import { devProtocol } from './dev.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { type Monitoring, startMonitoring } from './monitoring.ts';
@@ -209,6 +209,6 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     eraseStorage(rows, services.erase, () => events.clock.now()),
     reloadSettings(() => live.reload()),
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
-    ...custodyOperations(bound, server),
+    ...bindCustody(bound, server),
   ]);
 }

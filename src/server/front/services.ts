@@ -21,6 +21,7 @@ import type { SharedPlatform } from '../../platform/service/platform.ts';
 import { cloudHsmService } from '../../services/cloudhsm/index.ts';
 import { services } from '../../services/index.ts';
 import { kmsService } from '../../services/kms/index.ts';
+import { lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
 import { restoreAuthority } from '../tls/stored-authority.ts';
 import { bindBackup } from './backup.ts';
@@ -109,6 +110,7 @@ export async function startServices(
   using _ = { [Symbol.dispose]: () => removals.resolve(async () => false) };
   for (const service of services) await host.use(service);
   const { s3 } = await host.use(s3Service);
+  const questions = await host.use(lockholmService);
   const backup = await bindBackup(opening, storage, unsealed, {
     host,
     clusters: cloudHsm.images,
@@ -154,7 +156,20 @@ export async function startServices(
   else await goLive();
   removals.resolve(backup.mayRemove);
   const backups = { ...backup, goLive };
-  return { host, pipeline, budget, kms, cloudHsm, s3, backups, guard, runner, erase, erasureProblem };
+  return {
+    host,
+    pipeline,
+    budget,
+    kms,
+    cloudHsm,
+    s3,
+    questions,
+    backups,
+    guard,
+    runner,
+    erase,
+    erasureProblem,
+  };
 }
 
 export type Services = Awaited<ReturnType<typeof startServices>>;

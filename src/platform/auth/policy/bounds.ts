@@ -31,6 +31,8 @@ export interface CallerSet {
   readonly keys: FixedKeys;
   /** Every member's `aws:PrincipalArn` begins with one of these. */
   readonly arnPrefixes?: readonly string[];
+  /** Returns a value of an open key with which a condition has the result that it has for every member. */
+  readonly typicalValue?: (condition: Condition) => string | undefined;
 }
 
 export interface RequestSet {
@@ -171,7 +173,11 @@ class Rounding {
     if (covered === false) return undefined;
     const open = covered === OPEN ? [`the resource is ${not ? 'not ' : ''}${values.join(' or ')}`] : [];
     for (const { condition, test } of partsOf(statement).conditions) {
-      const known = this.#run(test);
+      const typical = this.#set.callers.typicalValue?.(condition);
+      const known =
+        typical === undefined
+          ? this.#run(test)
+          : test({ ...this.request, context: { get: () => [typical] } });
       const truth = known === OPEN ? this.#byArnPrefix(condition, test) : known;
       if (truth === false) return undefined;
       if (truth === OPEN) open.push(conditionText(condition));

@@ -1,0 +1,35 @@
+import { didYouMean } from '../core/did-you-mean.ts';
+import { isPerson, PERSON_HELP, parsePerson } from '../custody/person-name.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import { askServer } from './operator-client.ts';
+
+interface Listed {
+  readonly Accounts: readonly { readonly AccountId: string; readonly Name: string }[];
+}
+
+/**
+ * Returns the entries of the person that `--who` names. A declared party has the name of its account, which only a
+ * running server can look up. Rejects with a Failure for an unknown name.
+ */
+export async function entriesOfPerson<Entry extends { readonly Principal: string }>(
+  data: string,
+  who: string | undefined,
+  entries: readonly Entry[],
+): Promise<readonly Entry[]> {
+  if (who === undefined) return entries;
+  const person = parsePerson(who);
+  if (person !== undefined) return entries.filter(({ Principal }) => isPerson(person, Principal));
+  const printed = entries.filter(({ Principal }) => Principal === who);
+  if (printed.length > 0) return printed;
+  const { Accounts = [] } = (await askServer<Listed>(data, 'ListAccounts')) ?? {};
+  const named = Accounts.filter(({ Name }) => who === Name || who.startsWith(`${Name} (`));
+  if (named.length > 0)
+    return entries.filter(({ Principal }) =>
+      named.some(({ AccountId }) => isPerson({ account: AccountId }, Principal)),
+    );
+  const hint = didYouMean(
+    who,
+    Accounts.map(({ Name }) => Name),
+  );
+  throw new Failure(`No account is called ${who}${hint}. Name ${PERSON_HELP}.`, EXIT_USAGE);
+}

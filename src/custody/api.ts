@@ -1,0 +1,59 @@
+/** The custody operations, which the operator's socket and the service `lockholm` share. */
+
+import { validationError } from '../core/errors.ts';
+import type { Path } from '../core/shapes/lockholm.ts';
+import type { CustodyApi } from '../services/lockholm/index.ts';
+import { TooManyWays } from './evaluate/fixpoint.ts';
+import { SubjectError } from './report/found-subject.ts';
+import { packReport } from './report/packed.ts';
+import type { ExplainedPath, Reporter } from './report/reporter.ts';
+
+/** Subjects per page. Equivalent subjects of a page are evaluated only once. */
+const PAGE = 200;
+
+export function custodyApi(reporter: Reporter): CustodyApi {
+  const asked = (isStopped: boolean) => (isStopped ? reporter.whenStopped() : reporter);
+  return {
+    async AskCustody({ Who, Subject, Stopped = false }) {
+      const found = await asked(Stopped).ask(Who, Subject).catch(refuseUnknown);
+      return {
+        Subject: found.subject,
+        Actor: found.actor,
+        Stopped,
+        Ability: found.ability,
+        Answer: found.answer,
+        Because: found.because,
+        Noticed: found.noticed,
+        Stops: found.stops,
+        Notes: found.notes,
+      };
+    },
+
+    async ExplainCustody({ Subject, Actor, Question, Stopped = false }) {
+      const found = await asked(Stopped).explain(Subject, Actor, Question).catch(refuseUnknown);
+      return {
+        Subject: found.subject,
+        Stopped,
+        Cell: found.cell,
+        Answer: found.answer,
+        InFull: found.inFull,
+        Paths: found.paths.map(pathOf),
+        FromNextStart: found.fromNextStart?.map(pathOf),
+      };
+    },
+
+    async ReportCustody({ Subject, After, Stopped = false }) {
+      const page = Subject === undefined ? asked(Stopped).page(After, PAGE) : asked(Stopped).about(Subject);
+      const { next, ...report } = await page.catch(refuseUnknown);
+      return { Report: JSON.stringify(packReport(report)), Next: next };
+    },
+  };
+}
+
+const pathOf = ({ others, steps }: ExplainedPath): Path => ({ Others: others, Steps: steps });
+
+/** Rethrows an error, as a validation error if the subject does not exist or cannot be evaluated. */
+export function refuseUnknown(error: unknown): never {
+  const isRefused = error instanceof SubjectError || error instanceof TooManyWays;
+  throw isRefused ? validationError(error.message) : error;
+}

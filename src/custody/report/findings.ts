@@ -1,0 +1,120 @@
+/** The findings that open a report, most serious first. */
+
+import type { AccessPath } from '../collect/access-path.ts';
+import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL } from '../collect/names.ts';
+import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
+import { namesOf } from './answer-rows.ts';
+import { joinWords, partyWords } from './party-names.ts';
+import { readAccessOf } from './read-access.ts';
+import type { SubjectReport } from './report.ts';
+import { shortName } from './words.ts';
+
+export interface Finding {
+  readonly title: string;
+  /** A sentence that names the subjects. */
+  readonly text: string;
+  readonly subjects: readonly SubjectReport[];
+}
+
+interface Check {
+  readonly title: string;
+  /** Whether every subject is named, however many there are. */
+  readonly namesAll?: true;
+  /** Returns the starts of sentences, which the subjects' names complete. */
+  readonly find: (subject: SubjectReport) => readonly string[];
+}
+
+const when = (holds: boolean, text: string): readonly string[] => (holds ? [text] : []);
+
+const checks: readonly Check[] = [
+  {
+    title: 'Public',
+    namesAll: true,
+    find: ({ paths }) => paths.filter(isPublic).map((path) => `${path.party} ${reads(path)}`),
+  },
+  { title: 'Shared with another jurisdiction', namesAll: true, find: (subject) => sharing(subject, true) },
+  {
+    title: 'Exported from an HSM',
+    find: ({ arrangements, kind }) =>
+      when(
+        kind === 'hsm-key' || arrangements.includes('HSM key exported to KMS'),
+        'the HSMs are not the only place that has held the key of',
+      ),
+  },
+  {
+    title: 'Seal beside the data',
+    find: ({ facts, rows }) =>
+      when(
+        onDataDisk(facts).includes(SEAL) &&
+          rows.some(({ actor, cells }) => actor.id === THIEF && cells.M.answer === 'alone'),
+        'one stolen disk has all that is needed to decrypt',
+      ),
+  },
+  {
+    title: 'Access key beside the data',
+    find: (subject) =>
+      when(
+        onDataDisk(subject.facts).includes(credentialName(subject.account)) &&
+          readers(subject).includes(THIEF),
+        'the file credentials in the data folder gives access to',
+      ),
+  },
+  {
+    title: 'Destroyed, but in a backup',
+    find: ({ lineage }) =>
+      when(
+        lineage.some((each) => each.outlivedByBackup),
+        'a restore brings back key material of',
+      ),
+  },
+  { title: 'Shared', find: (subject) => sharing(subject, false) },
+];
+
+export const findingsOf = (all: readonly SubjectReport[]): readonly Finding[] =>
+  checks.flatMap(({ title, namesAll, find }) => {
+    // An S3 root only repeats the findings of its buckets.
+    const found = all
+      .filter(({ kind }) => kind !== 's3-root')
+      .flatMap((subject) => [...new Set(find(subject))].map((start) => ({ start, subject })));
+    return [...Map.groupBy(found, ({ start }) => start)].map(([start, same]) => {
+      const subjects = same.map(({ subject }) => subject);
+      return { title, subjects, text: `${start} ${namesOf(subjects.map(shortName), namesAll && Infinity)}.` };
+    });
+  });
+
+const THIEF = 'thief-of-disk';
+const isPublic = ({ origin }: AccessPath): boolean => origin === ANYBODY || origin === ANY_ACCOUNT;
+const reads = ({ isCertain }: AccessPath): string => (isCertain ? 'can read' : 'may be able to read');
+
+const readers = ({ rows }: SubjectReport): readonly string[] =>
+  rows.filter(({ cells }) => readAccessOf(cells).ability === 'yes').map(({ actor }) => actor.id);
+
+/** Describes the outsiders who have access through the API. One without a declared law counts as abroad. */
+function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
+  const { facts, account, paths } = subject;
+  if (paths.some(isPublic)) return [];
+  const lawsOf = (party: string) =>
+    factsOfKind(facts, 'law').flatMap((fact) => (fact.party === party ? fact.law : []));
+  const isTenant = (party: string) =>
+    subject.rows.some(({ actor }) => actor.id === party && actor.kind === TENANT);
+  const owner = factsOfKind(facts, 'keeper').find(
+    ({ party, secret }) => secret === credentialName(account) && isTenant(party),
+  )?.party;
+  const home = lawsOf(owner ?? TENANT);
+  const named = paths.filter(({ origin }) => origin !== HIDDEN_ACCOUNT);
+  return (named.length > 0 ? named : paths).flatMap((path) => {
+    const { party } = path;
+    const laws = lawsOf(party);
+    const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
+    const under = laws.length === 0 ? 'whose law is not known' : `under ${joinWords(laws)} law`;
+    return when(isAbroad === abroad, `${partyWords(party)}, ${under}, ${reads(path)}`);
+  });
+}
+
+/** Returns the secrets that are unencrypted on the disk of the data folder. */
+function onDataDisk(facts: readonly Fact[]): readonly string[] {
+  const places = factsOfKind(facts, 'reader').flatMap(({ party, place }) => (party === THIEF ? place : []));
+  return factsOfKind(facts, 'stored').flatMap(({ secret, place, under }) =>
+    under === CLEAR && places.includes(place) ? secret : [],
+  );
+}

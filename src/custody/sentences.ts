@@ -1,0 +1,151 @@
+/** Puts the steps of a proof into words, for `custody explain` and for the pictures of paths. */
+
+import type { Step as PathStep } from '../core/shapes/lockholm.ts';
+import { type AccessPath, type AccessStep, stepSentence } from './collect/access-path.ts';
+import { ANYBODY, credentialName } from './collect/names.ts';
+import type { Step } from './explain.ts';
+import { basisText, CLEAR, type Fact, factText } from './facts.ts';
+import { capitalize, joinWords, partyWords } from './report/party-names.ts';
+
+/** Returns the steps in the order in which an actor would take them, each once. `calls` detail the uses of the API. */
+export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): readonly PathStep[] {
+  const steps = new Map<string, PathStep>();
+  const visit = ({ conclusion, rule, facts, because }: Step): void => {
+    const accepts = facts.find((fact) => fact.fact === 'accepts');
+    const path = calls.find(({ origin }) => credentialName(origin) === accepts?.credential);
+    if (path?.origin !== ANYBODY) because.forEach(visit);
+    for (const call of path?.steps ?? []) steps.set(call.to, callStep(call, rule));
+    if (path?.steps.length) return;
+    const [atom = ''] = conclusion.split(' by opening ');
+    if (facts.length === 0 || steps.has(atom)) return;
+    const reasons = facts.map((fact) => ({
+      Text: `${capitalize(factWords(fact))}.`,
+      Basis: basisText(fact.basis),
+    }));
+    steps.set(atom, { Gain: gainWords(atom), Rule: rule, Because: reasons });
+  };
+  visit(proof);
+  return [...steps.values()];
+}
+
+const callStep = (call: AccessStep, Rule: number): PathStep => ({
+  Gain: `${call.isCertain ? '' : 'possibly '}${call.action === '' ? 'use these credentials' : `call ${call.action}`}`,
+  Rule,
+  Because: [{ Text: stepSentence(call), Basis: 'recorded in the store' }],
+});
+
+/** Formats steps as a numbered list. */
+export const stepLines = (steps: readonly PathStep[]): readonly string[] =>
+  steps.flatMap(({ Gain, Rule, Because }, index) => [
+    `${index + 1}. They can ${Gain}.${Rule === 0 ? '' : ` [rule ${Rule}]`}`,
+    ...Because.map(({ Text, Basis }) => `   ${Text} (${Basis})`),
+  ]);
+
+const verbs = new Map([
+  ['at', 'control the machine'],
+  ['inside', 'read the memory of'],
+  ['reach', 'connect to'],
+  ['reads', 'read'],
+  ['has', 'get'],
+  ['use', 'decrypt with'],
+  ['pass', 'see the plaintext of'],
+  ['next', 'replace the program of'],
+]);
+
+function gainWords(atom: string): string {
+  const open = atom.indexOf('(');
+  const verb = verbs.get(atom.slice(0, open));
+  return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;
+}
+
+/** By the part of a name before its colon: docs/custody.md, "Names". */
+const things = new Map([
+  ['front', 'the server’s front process'],
+  ['engine', 'the key engine'],
+  ['data-folder', 'the data folder'],
+  ['seal-file', 'the seal’s file'],
+  ['seal', 'the seal'],
+  ['command', 'the lockholm command'],
+  ['domain-key', 'domain key'],
+  ['session-key', 'the key that signs sessions'],
+  ['object-key', 'the object’s own key'],
+  ['credential', 'the credentials of'],
+  ['s3-root', 'the S3 root of account'],
+  ['backup', 'backup'],
+  ['hsm', 'HSM'],
+  ['hsm-backup', 'HSM backup'],
+  ['hsm-keys', 'the keys of'],
+  ['storage-key', 'the storage key of'],
+  ['unlock', 'the unlock code of'],
+  ['hsm-administrator', 'the administrator’s password of'],
+  ['crypto-user', 'a user’s password of'],
+  ['kmsuser', 'the password of key store'],
+]);
+
+/** Keys are not named, because all subjects of a group share one picture. */
+function thing(name: string): string {
+  if (/^(?:[0-9a-f]{64}$|hsm-key:|customer-keys:)/.test(name)) return 'the key material';
+  if (/^(?:arn:aws:kms:|sse-)/.test(name)) return 'the key';
+  const [kind = '', ...id] = name.split(':');
+  return things.has(kind) ? `${things.get(kind)} ${id.join(':')}`.trim() : name;
+}
+
+const states = { run: 'runs', locked: 'is locked', stop: 'is stopped' } as const;
+
+function factWords(fact: Fact): string {
+  const who = 'party' in fact ? (fact.party === 'tenant' ? 'the tenant' : partyWords(fact.party)) : '';
+  const process = 'process' in fact ? thing(fact.process) : '';
+  switch (fact.fact) {
+    case 'party':
+      return `${who} takes part`;
+    case 'root':
+      return `${who} is root on ${fact.host}`;
+    case 'provider':
+      return `${who} provides the machine ${fact.host}`;
+    case 'account':
+      return `${who} can act as the user ${fact.user}`;
+    case 'net':
+      return `${who} can reach ${process} over the network`;
+    case 'reachable':
+      return `everybody can reach ${process}`;
+    case 'keeper':
+      return `${who} has ${thing(fact.secret)}`;
+    case 'share':
+      return `${who} has a share of ${thing(fact.secret)}`;
+    case 'quorum':
+      return `${fact.k} shares yield ${thing(fact.secret)}`;
+    case 'approve':
+      return `${fact.k} of ${joinWords(fact.group)} can approve it`;
+    case 'sole':
+      return `${who} has the only outside copy`;
+    case 'proc':
+      return `${process} ${states[fact.state]} on ${fact.host} as the user ${fact.user}`;
+    case 'unlocks':
+      return `${thing(fact.secret)} unlocks ${process}`;
+    case 'mem':
+      return `${process} has ${thing(fact.secret)} in memory`;
+    case 'live':
+      return `${process} has ${thing(fact.key)} ready for use`;
+    case 'passes':
+      return `plaintext passes through ${process}`;
+    case 'accepts':
+      return `${process} ${fact.for === 'use' ? 'uses' : 'exports'} ${thing(fact.key)} for a caller with ${thing(fact.credential)}`;
+    case 'chooses':
+      return `${who} chooses the program of ${process}${fact.mode === 'auto' ? '' : ', with the tenant’s consent'}`;
+    case 'place':
+      return `the machine ${fact.host} holds ${thing(fact.place)}`;
+    case 'reader':
+      return `${who} can read ${thing(fact.place)}`;
+    case 'stored':
+      return `there is a copy in ${thing(fact.place)}, ${fact.under === CLEAR ? 'unencrypted' : `encrypted under ${thing(fact.under)}`}`;
+    case 'material':
+    case 'object':
+      return `the data is encrypted under ${thing(fact.material)}`;
+    case 'came':
+      return `${thing(fact.material)} came from ${fact.from}`;
+    case 'ever':
+      return `${who} could once have copied ${thing(fact.material)}`;
+    default:
+      return `the facts include ${factText(fact)}`;
+  }
+}

@@ -1,0 +1,18 @@
+import type { Operation } from '../../core/call.ts';
+import type { StructureShape } from '../../core/shape.ts';
+import { operations } from '../../core/shapes/lockholm.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { CustodyApi, CustodyOperation } from '../../services/lockholm/index.ts';
+
+/** Returns the operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
+export const custodyOperations = (api: CustodyApi): readonly Operation[] =>
+  Object.values(operations).map(({ name, input, output }) =>
+    operatorOperation({
+      name,
+      input,
+      output: output as StructureShape,
+      readOnly: true,
+      audit: Object.keys(input.members),
+      run: async (given) => ({ ...(await api[name as CustodyOperation](given as never)) }),
+    }),
+  );

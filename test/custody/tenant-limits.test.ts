@@ -1,0 +1,50 @@
+/** The limits that keep one tenant's custody questions from delaying other calls. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { AccountId } from '../../src/core/ids.ts';
+import { Pacer } from '../../src/custody/tenant/pacer.ts';
+import { rowsOfAccount } from '../../src/custody/tenant/rows.ts';
+import { jobTable } from '../../src/platform/database/job-record.ts';
+import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import { Questions } from '../../src/services/lockholm/questions.ts';
+
+const [busy, other] = ['111111111111', '222222222222'] as [AccountId, AccountId];
+
+test('an account with two open questions is throttled, and others are answered', async () => {
+  const questions = new Questions();
+  const slow = Promise.withResolvers<void>();
+  questions.connect(async (account) => {
+    if (account === busy) await slow.promise;
+    return {
+      ReportCustody: async () => ({ Report: account }),
+      AskCustody: () => assert.fail(),
+      ExplainCustody: () => assert.fail(),
+    };
+  });
+  const ask = (account: AccountId) => questions.answer(account, 'ReportCustody', {});
+  const outcomes = Promise.allSettled([ask(busy), ask(busy), ask(busy)]);
+  assert.deepEqual(await ask(other), { Report: other });
+  slow.resolve();
+  assert.deepEqual(
+    (await outcomes).map((each) => ('reason' in each ? each.reason.code : 'ok')),
+    ['ok', 'ok', 'ThrottlingException'],
+  );
+  assert.deepEqual(await ask(busy), { Report: busy });
+});
+
+test('other work runs between the steps of concurrent reports', async () => {
+  const { wait } = new Pacer();
+  let turns = 0;
+  let next = setImmediate(function count() {
+    turns += 1;
+    next = setImmediate(count);
+  });
+  const seen = await Promise.all(Array.from({ length: 20 }, () => wait().then(() => turns)));
+  clearImmediate(next);
+  assert.equal(new Set(seen).size, 20);
+});
+
+test('a tenant’s view refuses a table whose owners are not defined', async () => {
+  const view = rowsOfAccount({} as Rows, busy, async () => undefined);
+  await assert.rejects(view.get(jobTable, 'any'), /owners of the rows of table job/);
+});

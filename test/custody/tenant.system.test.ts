@@ -1,0 +1,293 @@
+/** Custody questions under a tenant's own credentials, on a server with three accounts. The tests run in order. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { usersOf } from '../../src/cli/audit/who.ts';
+import { registerCustody } from '../../src/cli/custody.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { reportPage } from '../../src/custody/html/page.ts';
+import { answerRows } from '../../src/custody/report/answer-rows.ts';
+import { overviewOf } from '../../src/custody/report/overview.ts';
+import { unpackReport } from '../../src/custody/report/packed.ts';
+import { actorWords } from '../../src/custody/report/party-names.ts';
+import { shortName } from '../../src/custody/report/words.ts';
+import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
+import type { Credentials } from '../clients/environment.ts';
+import { s3Caller } from '../s3/s3-raw.ts';
+import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { inThisProcess } from '../support/command-line.ts';
+import { type RunningServer, startRunning } from './running.ts';
+
+const ids = { acme: '111111111111', rival: '222222222222', third: '333333333333' };
+const credentials = new Map<string, Credentials>();
+const as = (name: string) => ({ credentials: credentials.get(name) ?? assert.fail(name) });
+let server: RunningServer;
+
+const call = async (name: string, action: string, input?: object) =>
+  succeeded(await anyCaller(server)(action, input, as(name)));
+const s3 = async (name: string, method: string, path: string, body = '', headers = {}) =>
+  succeeded(await s3Caller(server)(method, path, { ...as(name), body, headers }));
+const allow = (AWS: string, Action: string, more: object = { Resource: '*' }) => ({
+  Effect: 'Allow',
+  Principal: { AWS },
+  Action,
+  ...more,
+});
+
+async function createKey(
+  name: keyof typeof ids,
+  alias?: string,
+  ...statements: readonly object[]
+): Promise<string> {
+  const Policy = policyOf(allow(ids[name], 'kms:*'), ...statements);
+  const { Arn } = JSON.parse(await call(name, 'kms:CreateKey', { Policy })).KeyMetadata;
+  if (alias) await call(name, 'kms:CreateAlias', { AliasName: `alias/${alias}`, TargetKeyId: Arn });
+  return Arn;
+}
+
+async function createBucket(name: string, bucket: string, key?: string): Promise<void> {
+  await s3(name, 'PUT', `/${bucket}`);
+  const sse = 'x-amz-server-side-encryption';
+  await s3(
+    name,
+    'PUT',
+    `/${bucket}/a`,
+    'text',
+    key ? { [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: key } : {},
+  );
+}
+
+/** Runs `lockholm custody` as on another machine, without the data folder. */
+const remote = (...args: readonly string[]) =>
+  inThisProcess(registerCustody, ['custody', ...args, '--profile', 'acme', '--data', '/nowhere'], {
+    env: {
+      AWS_CONFIG_FILE: join(server.folder, 'config'),
+      AWS_SHARED_CREDENTIALS_FILE: join(server.folder, 'credentials'),
+    },
+  });
+
+async function remoteReport() {
+  const { code, stdout, stderr } = await remote('report', '--json');
+  assert.equal(code, 0, stderr);
+  return unpackReport(JSON.parse(stdout));
+}
+
+before(async () => {
+  const facts = [
+    { fact: 'party', party: 'acme', kind: 'tenant', owner: 'tenant' },
+    { fact: 'law', party: 'acme', law: 'EU' },
+    { fact: 'party', party: 'rival', kind: 'tenant', owner: 'tenant' },
+    { fact: 'law', party: 'rival', law: 'Ruritanian' },
+    { fact: 'party', party: 'rival’s officer', kind: 'hsm-administrator', owner: 'tenant' },
+    { fact: 'sole', party: 'rival’s notary', material: 'ab'.repeat(32) },
+    { fact: 'party', party: 'Hosting Inc', kind: 'host-provider', owner: 'Hosting Inc' },
+    { fact: 'provider', party: 'Hosting Inc', host: 'this' },
+    { fact: 'law', party: 'Hosting Inc', law: 'US' },
+  ];
+  server = await startRunning(
+    facts.map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' })),
+  );
+  for (const [Name, AccountId] of Object.entries(ids)) {
+    const { AccessKey } = await callOperator<{
+      AccessKey: Record<'AccessKeyId' | 'SecretAccessKey', string>;
+    }>(server.data, 'CreateAccount', { Name, AccountId });
+    credentials.set(Name, { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey });
+  }
+  await writeFile(join(server.folder, 'config'), configSection('acme', server.endpoint, 'us-east-1'));
+  await writeFile(join(server.folder, 'credentials'), credentialsSection('acme', as('acme').credentials));
+  await createBucket('acme', 'invoices', await createKey('acme', 'payroll'));
+  await createKey(
+    'acme',
+    'private',
+    allow('*', 'kms:Decrypt', {
+      Resource: '*',
+      Condition: { StringEquals: { 'kms:CallerAccount': ids.acme } },
+    }),
+  );
+});
+after(() => server.stop());
+
+test('a tenant gets the operator’s answers about its own data', async () => {
+  for (const who of ['Hosting Inc', 'US authority', 'thief of a backup', 'anybody']) {
+    const [own, operators] = [
+      await remote('ask', who, 'invoices'),
+      await server.custody('ask', who, 'invoices'),
+    ];
+    assert.notEqual(own.code, 1, own.stderr);
+    assert.deepEqual(
+      [own.code, own.stdout.split('\n')[0]],
+      [operators.code, operators.stdout.split('\n')[0]],
+    );
+  }
+  assert.equal((await remote('ask', ids.rival, 'private')).code, 0);
+  assert.match(
+    (await remote('explain', 'payroll', '--actor', 'hosting company')).stdout,
+    /^1\. They can .*\n.*Hosting Inc provides the machine/ms,
+  );
+});
+
+test('nothing that another tenant does changes a tenant’s report or errors', async () => {
+  const names = [
+    'merger',
+    'alias/merger',
+    'mergers',
+    's3://mergers/a',
+    `sse-s3:${ids.rival}`,
+    `arn:aws:kms:us-east-1:${ids.rival}:alias/merger`,
+  ];
+  const view = async () => {
+    const { validAt, ...report } = await remoteReport();
+    const errors = await Array.fromAsync(names, (name) => remote('report', name));
+    const people = await Array.fromAsync(['rivel', `arn:aws:iam::${ids.rival}:role/spy`], (who) =>
+      remote('ask', who, 'payroll'),
+    );
+    return { report: { ...report, ...validAt, time: '' }, errors, people };
+  };
+  const earlier = await view();
+  await createKey('rival', 'merger');
+  await createKey('rival', 'payroll');
+  await createBucket('rival', 'mergers');
+  await call('rival', 'iam:CreateRole', {
+    RoleName: 'spy',
+    AssumeRolePolicyDocument: policyOf(allow(ids.third, 'sts:AssumeRole', {})),
+  });
+  await call('rival', 'iam:PutRolePolicy', {
+    RoleName: 'spy',
+    PolicyName: 'all',
+    PolicyDocument: policyOf({ Effect: 'Allow', Action: 'kms:*', Resource: '*' }),
+  });
+  await call('third', 'sts:AssumeRole', {
+    RoleArn: `arn:aws:iam::${ids.rival}:role/spy`,
+    RoleSessionName: 'visit',
+  }).catch(() => '');
+  assert.deepEqual(await view(), earlier);
+  assert.doesNotMatch(
+    JSON.stringify([earlier.report, earlier.people[0]]),
+    /rival|Ruritan|abababab|222222222222|333333333333/,
+  );
+  for (const After of ['key:0', `key:${ids.rival}`, 'bucket:j', 'lineage:2'])
+    assert.doesNotMatch(await call('acme', 'lockholm:ReportCustody', { After }), /merger|222222222222/);
+});
+
+test('what another account passes on is hidden, and is never answered with "No"', async () => {
+  const byPattern = { Resource: '*', Condition: { StringLike: { 'aws:PrincipalAccount': '22*' } } };
+  for (const statement of [
+    allow(ids.rival, 'kms:Decrypt'),
+    allow(`arn:aws:iam::${ids.rival}:role/spy`, 'kms:Decrypt'),
+    allow('*', 'kms:Decrypt', byPattern),
+  ]) {
+    const key = await createKey('acme', undefined, statement);
+    assert.equal((await server.custody('ask', ids.third, key)).code, 3);
+    for (const who of [ids.third, ids.rival]) {
+      const { code, stdout, stderr } = await remote('ask', who, key);
+      assert.ok(code === 3 || code === 4, stdout + stderr);
+    }
+  }
+  assert.doesNotMatch(JSON.stringify(await remoteReport()), /rival|333333333333/);
+});
+
+test('a bucket under the key of another account is listed as not judged', async () => {
+  await createBucket('acme', 'borrowed', await createKey('rival', undefined, allow(ids.acme, 'kms:*')));
+  const [omitted] = (await remoteReport()).omitted;
+  assert.deepEqual([omitted?.name, omitted?.empty], ['s3://borrowed', false]);
+  assert.match((await remote('ask', 'anybody', 'borrowed')).stderr, /under a key of another account/);
+});
+
+test('each operation needs its own permission', async () => {
+  await call('acme', 'iam:CreateUser', { UserName: 'auditor' });
+  credentials.set(
+    'auditor',
+    credentialsIn(await call('acme', 'iam:CreateAccessKey', { UserName: 'auditor' })),
+  );
+  const PolicyDocument = policyOf({ Effect: 'Allow', Action: 'lockholm:AskCustody', Resource: '*' });
+  await call('acme', 'iam:PutUserPolicy', { UserName: 'auditor', PolicyName: 'ask', PolicyDocument });
+  assert.match(
+    await call('auditor', 'lockholm:AskCustody', { Who: 'operator', Subject: 'payroll' }),
+    /"Ability":"yes"/,
+  );
+  await assert.rejects(call('auditor', 'lockholm:ReportCustody'), /AccessDenied/);
+});
+
+test('a user is answered for by its own permissions, and by what it has received', async () => {
+  const code = async () => (await remote('ask', 'user/auditor', 'payroll')).code;
+  const policy = { UserName: 'auditor', PolicyName: 'use' };
+  assert.equal(await code(), 0);
+  await call('acme', 'iam:PutUserPolicy', {
+    ...policy,
+    PolicyDocument: policyOf({ Effect: 'Allow', Action: 'kms:*', Resource: '*' }),
+  });
+  assert.equal(await code(), 3);
+  await call('auditor', 'kms:GenerateDataKey', { KeyId: 'alias/payroll', KeySpec: 'AES_256' });
+  await call('acme', 'iam:DeleteUserPolicy', policy);
+  assert.equal(await code(), 4);
+  assert.match((await remote('ask', 'user/auditer', 'payroll')).stderr, /there is no user\/auditer/);
+});
+
+test('the overview opens with ranked findings, and has the parties, their laws and the cost', async () => {
+  await createBucket('acme', 'website');
+  await s3('acme', 'DELETE', '/website?publicAccessBlock');
+  await s3(
+    'acme',
+    'PUT',
+    '/website?policy',
+    policyOf(allow('*', 's3:GetObject', { Resource: 'arn:aws:s3:::website/*' })),
+  );
+  const { stdout } = await server.custody('report');
+  assert.match(
+    stdout,
+    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under Ruritanian law.*Seal beside the data/s,
+  );
+  assert.match(stdout, /would\s+cost\s+\$8\.00/);
+  const report = await server.report();
+  const { columns } = overviewOf(report.subjects);
+  for (const column of ['Hosting Inc', 'rival', 'an authority under US law'])
+    assert.ok(columns.includes(column), column);
+  assert.match(reportPage(report), /<ol class="path"><li class="end open"><strong>Anybody.*s3:GetObject/);
+});
+
+test('every printed name is accepted as input', async () => {
+  const { subjects } = await server.report();
+  const unnamed = subjects.filter(({ kind, aliases }) => kind === 'key' && aliases.length === 0);
+  const shared =
+    unnamed.find(({ rows }) => rows.some(({ actor }) => actor.id === `account ${ids.third}`)) ??
+    assert.fail();
+  const names = new Set([
+    ...overviewOf(subjects).columns,
+    ...shared.rows.flatMap(({ actor }) => [actor.id, actorWords(actor)]),
+    ...answerRows(shared.rows)
+      .flatMap(({ who }) => who.split(/, | and /))
+      .filter((who) => !who.endsWith(' more')),
+    ...[
+      'third',
+      'role/spy',
+      `arn:aws:sts::${ids.rival}:assumed-role/spy/visit`,
+      `arn:aws:iam::${ids.rival}:root`,
+    ],
+  ]);
+  for (const Actor of names)
+    await callOperator(server.data, 'ExplainCustody', { Actor, Subject: shortName(shared) });
+  assert.notDeepEqual(await usersOf({ data: server.data, key: shortName(shared) }), []);
+  for (const [action, subject] of [
+    ['kms:Decrypt', shortName(shared)],
+    ['s3:GetObject', 'arn:aws:s3:::mergers/a'],
+  ] as const) {
+    const { stdout, stderr } = await server.command('policy', 'who-can', action, subject, '--who', 'rival');
+    assert.match(stdout, /^arn:aws:iam::222222222222:/m, stderr);
+    assert.doesNotMatch(stdout, /^arn:aws:iam::111111111111:/m);
+  }
+});
+
+test('audit who counts the reads of a bucket and of an object', async () => {
+  await (await fetch(`${server.endpoint}/website/a`)).text();
+  await s3('rival', 'GET', '/website/a');
+  await s3('acme', 'PUT', '/invoices/website', 'text');
+  const operations = async (key: string, who: string) =>
+    (await usersOf({ data: server.data, key, who })).map((user) => user.Operations);
+  for (const subject of ['website', 's3://website', 's3://website/a', 'arn:aws:s3:::website'])
+    for (const who of ['anybody', 'rival', `account ${ids.rival}`])
+      assert.deepEqual(await operations(subject, who), [{ GetObject: 1 }], `${subject} ${who}`);
+  assert.equal((await operations('website', 'acme'))[0]?.PutObject, 1);
+  assert.deepEqual(await operations('payroll', 'acme'), await operations('alias/payroll', 'acme'));
+  await assert.rejects(operations('website', 'rivel'), /did you mean "rival"/);
+});
