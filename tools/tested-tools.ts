@@ -16,6 +16,11 @@ export const testedTools: readonly TestedTool[] = [
     test: 'test/clients/aws-command.system.test.ts',
   },
   {
+    name: 'AWS CLI',
+    version: '1.46.3',
+    ran: '`s3 presign`, and `s3 sync --exact-timestamps`',
+  },
+  {
     name: 'AWS Encryption SDK for Python',
     version: '4.0.7',
     ran: 'encrypt and decrypt under KMS keys',
@@ -28,10 +33,25 @@ export const testedTools: readonly TestedTool[] = [
     test: 'test/clients/javascript.test.ts',
   },
   {
+    name: 'aws4fetch',
+    version: '1.0.20',
+    ran: 'KMS, IAM, STS and S3, with `service` set',
+  },
+  {
     name: 'boto3',
     version: '1.44.8',
     ran: 'IAM and STS, with KMS and S3 under policies',
     test: 'test/clients/iam.system.test.ts',
+  },
+  {
+    name: 'deltalake',
+    version: '1.7.0',
+    ran: 'append, compact, vacuum and query a table with a space in its name, with `AWS_ALLOW_HTTP`',
+  },
+  {
+    name: 'django-storages',
+    version: '1.14.6, boto3 1.45.8',
+    ran: 'save, open, list, delete and `url()`',
   },
   {
     name: 'Prowler',
@@ -39,9 +59,34 @@ export const testedTools: readonly TestedTool[] = [
     ran: 'the checks of IAM; it logs errors for EC2, Organizations and two AWS managed policies, which do not exist here',
   },
   {
+    name: 'Rails Active Storage',
+    version: '6.1.7.10, aws-sdk-s3 1.117.2',
+    ran: 'its S3 service alone: upload, direct upload, URLs and delete; `public: true` needs a public bucket policy',
+  },
+  {
+    name: 'rclone',
+    version: '1.73.3',
+    ran: 'sync, check, move, link and purge, with the provider `Other`',
+  },
+  {
+    name: 'restic',
+    version: '0.18.1',
+    ran: 'backup, and `check --read-data` after the server was lost and restored',
+  },
+  {
     name: 'Terraform',
     version: '1.15.5, AWS provider 6.46.0',
     ran: 'apply, plan, update and destroy of [an example](../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
     test: 'test/examples/terraform.system.test.ts',
+  },
+  {
+    name: 'terraform-aws-modules/kms',
+    version: '4.2.0',
+    ran: 'apply and destroy of its `complete` example, after creating the service-linked role of Auto Scaling',
+  },
+  {
+    name: 'Vault',
+    version: '2.0.1',
+    ran: '`login -method=aws` as an IAM user, with `sts_endpoint`, `sts_region` and `iam_endpoint`',
   },
 ];

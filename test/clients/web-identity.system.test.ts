@@ -81,16 +81,17 @@ async function iam(Action: string, members: Form): Promise<void> {
 const unsigned = async (members: Form): Promise<string | undefined> =>
   /<Code>(.*?)<\/Code>/.exec(await exchange(members))?.[1];
 
-async function exchange(members: Form): Promise<string> {
-  const body = new URLSearchParams({
+const formWith = (members: Form): URLSearchParams =>
+  new URLSearchParams({
     Action: 'AssumeRoleWithWebIdentity',
     Version: '2011-06-15',
     RoleArn: 'arn:aws:iam::000000000000:role/ci',
     RoleSessionName: 'build',
     ...members,
   });
-  return (await fetch(server.endpoint, { method: 'POST', body })).text();
-}
+
+const exchange = async (members: Form): Promise<string> =>
+  (await fetch(server.endpoint, { method: 'POST', body: formWith(members) })).text();
 
 test("a job assumes a role with its issuer's token and no access key", async () => {
   const token = await issuer.token({});
@@ -110,6 +111,15 @@ test("a job assumes a role with its issuer's token and no access key", async () 
     sessionToken: SessionToken,
   };
   await kmsClient(server, session).send(new ListKeysCommand({}));
+});
+
+test('the parameters may be in the query of a GET or a POST', async () => {
+  for (const method of ['GET', 'POST'])
+    for (const forged of [false, true]) {
+      const query = formWith({ WebIdentityToken: await issuer.token({}, { forged }) });
+      const response = await fetch(`${server.endpoint}/?${query}`, { method });
+      assert.match(await response.text(), forged ? /InvalidIdentityToken/ : /<SessionToken>/);
+    }
 });
 
 test("a token must satisfy the issuer, the operator's settings, the account and the role", async () => {

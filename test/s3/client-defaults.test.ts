@@ -12,7 +12,7 @@ let server: TestServer;
 let s3: S3Call;
 let client: AwsClient;
 before(async () => {
-  server = await startServer();
+  server = await startServer({ args: ['--regions', 'us-east-1,eu-west-1'] });
   s3 = s3Caller(server);
   client = new AwsClient({ ...readCredentials(server.credentialsFile), region: 'us-east-1', retries: 0 });
   await s3('PUT', '/bucket');
@@ -77,6 +77,33 @@ test('aws4fetch does not sign Content-Type, and Vault signs for / but posts to /
       const response = await fetch(server.endpoint + path, { method: 'POST', body, headers: signed.headers });
       assert.equal(response.status, 200, await response.text());
     }
+});
+
+test('a POST may have its parameters in the query, which never overrides a body', async () => {
+  const post = async (query: string, body = '') => {
+    const request = { method: 'POST', body, aws: { service: 'iam' } };
+    return (await client.fetch(`${server.endpoint}/${query}`, request)).text();
+  };
+  assert.match(await post('?Action=CreateUser&UserName=ann'), /<UserName>ann</);
+  assert.match(await post('?Action=DeleteUser&UserName=ann', 'Action=GetUser'), /<GetUserResult>.*:root</);
+  assert.match(await post('', 'Action=GetUser'), /MissingAction.*x-www-form-urlencoded/);
+  for (const method of ['GET', 'POST']) {
+    const unsigned = await fetch(`${server.endpoint}/?Action=GetSessionToken`, { method });
+    assert.match(await unsigned.text(), /MissingAuthenticationToken/);
+  }
+});
+
+test('a client that could not infer the service from the host is told to set it', async () => {
+  assert.match(await (await client.fetch(`${server.endpoint}/bucket/a`)).text(), /names no service/);
+});
+
+test('a bucket can be created only in a Region that the server serves', async () => {
+  const create = (region: string) =>
+    s3('PUT', `/${region}`, {
+      body: `<CreateBucketConfiguration><LocationConstraint>${region}</LocationConstraint></CreateBucketConfiguration>`,
+    });
+  assert.match((await create('eu-west-2')).text, /InvalidLocationConstraint/);
+  assert.equal((await create('eu-west-1')).status, 200);
 });
 
 test('an STS URL without an expiry is valid for 15 minutes', async () => {

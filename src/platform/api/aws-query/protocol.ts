@@ -1,6 +1,6 @@
 /**
  * The AWS query protocol, used by IAM and STS. A request is a form with `Action` and the input members, in the body of
- * POST / or the query of GET /. The response is XML, or JSON if the client accepts only that.
+ * POST / or, without a body, in the query. The response is XML, or JSON if the client accepts only that.
  */
 import type { Service } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
@@ -51,13 +51,14 @@ export class AwsQuery implements Protocol {
   route(head: HttpHead): BufferedRoute | NamedInBody | ServiceError | undefined {
     if (!head.isForRoot) return undefined;
     const addressed = serviceInSignature(head);
-    if (addressed === undefined) return isForm(head) ? this.#unsigned(head) : undefined;
+    const hasForm = isForm(head) || hasActionInQuery(head);
+    if (addressed === undefined) return hasForm ? this.#unsigned(head) : undefined;
     const served = this.#services.get(addressed);
     if (served === undefined) return undefined;
     if (head.method === 'GET') return find(served, head.query, head);
-    if (!isForm(head)) return undefined;
+    if (!hasForm) return head.get('x-amz-target') === undefined ? missingAction() : undefined;
     const { bodyLimit } = served;
-    return { streamed: false, bodyLimit, find: (body) => find(served, body.toString('latin1'), head) };
+    return { streamed: false, bodyLimit, find: (body) => find(served, formOf(head, body), head) };
   }
 
   /** Routes an unsigned request. It can reach only the operations that need no signature. */
@@ -72,7 +73,7 @@ export class AwsQuery implements Protocol {
       streamed: false,
       bodyLimit,
       find(body) {
-        const form = body.toString('latin1');
+        const form = formOf(head, body);
         const served = services.find(({ unsigned }) => unsigned?.has(actionOf(form) ?? ''));
         return served === undefined
           ? new ServiceError('MissingAuthenticationTokenException', 'Request is missing Authentication Token')
@@ -88,6 +89,22 @@ export class AwsQuery implements Protocol {
 
 const isForm = (head: HttpHead): boolean =>
   head.method === 'POST' && (head.get('content-type')?.startsWith(FORM) ?? false);
+
+const hasActionInQuery = ({ method, query }: HttpHead): boolean =>
+  (method === 'GET' || method === 'POST') && actionOf(query) !== undefined;
+
+/**
+ * Returns the parameters. The query never adds to a body or overrides it, because relays such as Vault check the body
+ * before they forward a request.
+ */
+const formOf = (head: HttpHead, body: Buffer): string =>
+  head.method === 'GET' || body.length === 0 ? head.query : body.toString('latin1');
+
+const missingAction = (): ServiceError =>
+  new ServiceError(
+    'MissingAction',
+    `The request names no Action. Send all parameters in the query, or all in a POST body of type ${FORM}.`,
+  );
 
 function serve(given: QueryService): Served {
   const bound = bindOperations(given.service);
@@ -106,7 +123,7 @@ function queryRoute(bound: BoundOperation, { xmlNamespace }: QueryService): Quer
     bound,
     streamed: false,
     bodyLimit: jsonBodyLimit(input),
-    decode: (head, body) => read(parseForm(head.method === 'GET' ? head.query : body.toString('latin1'))),
+    decode: (head, body) => read(parseForm(formOf(head, body))),
     encode: compileResult(name, output, xmlNamespace),
     encodeJson: compileJsonResult(name, output),
   };
@@ -126,6 +143,6 @@ function find(
   if (known !== undefined && identify !== undefined)
     return { ...known, authenticator: { authenticate: async () => identify(parseForm(form, 'unsigned')) } };
   if (known !== undefined) return known;
-  if (action === undefined) return new ServiceError('MissingAction', 'The request names no Action.');
+  if (action === undefined) return missingAction();
   return new ServiceError('InvalidAction', `Could not find operation ${action} for version ${apiVersion}`);
 }

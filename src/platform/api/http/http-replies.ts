@@ -30,7 +30,11 @@ export function unknownPath(head: HttpHead): Reply | PlainReply {
   if (unserved !== undefined) return unserved;
   const allow = head.path === '/' ? 'POST' : head.path === '/healthz' ? 'GET, HEAD' : undefined;
   if (allow === undefined || allow === head.method) {
-    return { status: 404, contentType: JSON_TYPE, body: '{"message":"Nothing is served here."}' };
+    const message =
+      head.get('authorization') === undefined
+        ? 'Nothing is served here.'
+        : 'The signature names no service. Set one, such as s3, in the client: it cannot tell from this host name.';
+    return { status: 404, contentType: JSON_TYPE, body: JSON.stringify({ message }) };
   }
   const body = JSON.stringify({ message: `Served here: ${allow}.` });
   return { status: 405, contentType: JSON_TYPE, body, allow };

@@ -3,6 +3,7 @@
 import type { Call } from '../../../core/call.ts';
 import type { Clock } from '../../../core/clock.ts';
 import type { ServiceError } from '../../../core/errors.ts';
+import type { Region } from '../../../core/ids.ts';
 import type { LruCache } from '../../../core/lru-cache.ts';
 import type { Authorizer } from '../../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -50,6 +51,8 @@ export interface S3 {
    * wrong, this is the last trusted time (platform/database/clock-guard.ts).
    */
   readonly trustedTime: () => Promise<number>;
+  /** Returns whether the server accepts requests for the Region (the setting `regions`). */
+  readonly serves: (region: Region) => boolean;
   /** The URL scheme with which clients reach the server. */
   readonly scheme: 'http' | 'https';
 }

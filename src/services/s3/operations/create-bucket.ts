@@ -71,10 +71,11 @@ export const createBucket = operation<Input>('CreateBucket', {
     CreateBucketConfiguration: { LocationConstraint: location ?? null },
     ...(isLockable && { [LOCK]: true }),
   }),
-  async run(input, { name }, call, { rows, keys }) {
+  async run(input, { name }, call, { rows, keys, serves }) {
     const { location, tags, isLockable, ownership } = input;
     if (!isBucketName(name)) throw invalidBucketName(name);
     const region = regionOf(location, call);
+    if (!serves(region)) throw wrongLocation(region, true);
     const existing = await getBucket(rows, name);
     if (existing !== undefined) return present(name, existing.value, input, region, call);
     const row: BucketRow = {
