@@ -5,8 +5,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { messageOf } from '../core/errors.ts';
 import { addressText } from '../hsm/client/address.ts';
+import type { Status } from '../operator/operations/get-status.ts';
 import { addProfileOptions, findServer, type ProfileOptions, selectProfile } from './api-profile.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import { callOperator } from './operator-client.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
 
@@ -31,16 +33,21 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
     .description('wait until a server is ready, for scripts')
     .addOption(new Option('--endpoint <url>').hideHelp())
     .option('--timeout <seconds>', 'fail if the server is not ready by then', '60');
+  // `data` gets a default before the action runs, so the action cannot see whether the flag was given.
+  let hasData = false;
+  command.on('option:data', () => {
+    hasData = true;
+  });
   addProfileOptions(addServerOptions(command)).action(async (options: Options) => {
     const { listen, tls, tlsCert } = settingsFor(givenFlags(command));
     const configured = `${tls === 'off' && tlsCert === null ? 'http' : 'https'}://${addressText(listen)}`;
-    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured);
+    const Endpoint = await untilReady({ endpointUrl: options.endpoint, ...options }, configured, hasData);
     if (options.json) printJson({ Endpoint });
   });
 }
 
 /** Returns the server's URL. It is looked up for each attempt, because a starting server has yet to write it. */
-async function untilReady(options: Options, configured: string): Promise<string> {
+async function untilReady(options: Options, configured: string, hasData: boolean): Promise<string> {
   const { env } = process;
   const seconds = Number(options.timeout);
   if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
@@ -48,9 +55,12 @@ async function untilReady(options: Options, configured: string): Promise<string>
   if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
   // The user's default profile may be that of another service.
   const hasProfile = Boolean(options.profile || env.AWS_PROFILE || env.AWS_CONFIG_FILE);
-  let endpoint = given || configured;
+  // A restored folder has no `config`, and the settings and the environment still point at the old server.
+  const usesSocket = hasData && !options.endpointUrl && !options.profile;
+  let endpoint = usesSocket ? options.data : given || configured;
   for (const deadline = performance.now() + seconds * 1000; ; await delay(POLL_MS)) {
     try {
+      if (usesSocket) return await requireReady(options.data, deadline - performance.now());
       const { url, ca } = await findServer(options, env, hasProfile ? await selectProfile(options, env) : {});
       endpoint = url || configured;
       await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
@@ -70,4 +80,17 @@ async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: numbe
   });
   const body = await text(reply);
   if (reply.statusCode !== 200) throw new Error(body);
+}
+
+/** Returns the URL of the server that runs on the folder. Rejects if there is none, or if it is not ready. */
+async function requireReady(data: string, timeoutMs: number): Promise<string> {
+  const { Endpoint, Problems } = await callOperator<Status>(
+    data,
+    'GetStatus',
+    {},
+    Math.max(1, Math.ceil(timeoutMs)),
+  );
+  const problem = Problems.find(({ Level }) => Level === 'unready');
+  if (problem !== undefined) throw new Failure(problem.Detail);
+  return Endpoint;
 }

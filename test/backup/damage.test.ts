@@ -209,3 +209,8 @@ test('the undone calls include one whose event had only reached the outbox', asy
   assert.match(await undone(1), /DisableKey/);
   assert.equal(await undone(2), '');
 });
+
+test('a time before the first point is refused with the earliest one that works', async (t) => {
+  const { restore } = await withPoints(t, 2);
+  await assert.rejects(restore(0), /begins at 1970-01-01T00:00:00.001Z/);
+});

@@ -7,12 +7,9 @@ import { temporaryFolder } from '../operator/node.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 
-/** Stops the previous server, starts one, and waits for it. */
+/** Stops the previous server and starts one. The page has to wait for it. */
 const SERVE = `stop() { if [ -n "\${pid:-}" ]; then kill $pid; wait $pid; pid=; fi; }; trap stop EXIT
-serve() {
-  stop; : > out; '${process.execPath}' '${lockholmMain}' serve "$@" > out & pid=$!
-  until grep -q serves out; do kill -0 $pid; sleep 0.1; done
-}`;
+serve() { stop; '${process.execPath}' '${lockholmMain}' serve "$@" & pid=$!; }`;
 
 test('set-up, drill, disaster and going back in time work, and keep the certificate authority', async (t) => {
   const { path: cwd, remove } = await temporaryFolder();
@@ -21,6 +18,8 @@ test('set-up, drill, disaster and going back in time work, and keep the certific
   const page = shellBlocks('docs/backup.md')
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)
+    .replace('account resume', '$& --yes')
+    .replace(/^lockholm wait --data drill$/m, '$&\nlockholm status --data drill')
     .replace(/^lockholm (serve .*) &$/gm, '$1');
   const env = {
     ...programEnvironment,
@@ -31,6 +30,9 @@ test('set-up, drill, disaster and going back in time work, and keep the certific
   const { code, stdout, stderr } = await runShell([lockholmFunction, SERVE, page].join('\n'), { cwd, env });
   assert.equal(code, 0, stderr);
   assert.match(stdout, /All accounts are resumed.*is resumed.*now begins at/s);
+  assert.match(stdout, /serve --data \S+drill --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
+  assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);
+  assert.doesNotMatch(stdout + stderr, /BackupStale|did not shut down cleanly/);
   for (const name of ['tls/ca.pem', 'tls/ca.key'])
     assert.deepEqual(await readFile(join(cwd, 'new', name)), await readFile(join(cwd, 'data', name)));
 });

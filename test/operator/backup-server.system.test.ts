@@ -74,7 +74,7 @@ test('a lost server is restored from a lone snapshot and the seal', async () => 
   await server.kill();
   const args = ['backup', 'restore', path('backup'), '--data', path('restored')];
   const said = await succeeds(...args);
-  assert.match(said, /seal at \S+\/restored\/seal,.*lockholm serve --data \S+\/restored\n/s);
+  assert.match(said, /seal at \S+\/restored\/seal,.*lockholm serve --data \S+\/restored --listen /s);
   assert.match((await lockholm(args)).stderr, /not empty/);
 
   await assert.rejects(startServer({ data: path('restored') }), /seal/);
@@ -122,6 +122,7 @@ test('commands print JSON, and fail with a message that says what to do', async 
       server.data,
     ],
     [/make that folder first/, 'backup', 'create', path('no/where'), '--data', server.data],
+    [/not ready after 0.1 s/, 'wait', '--timeout', '0.1', '--data', path('data')],
     [/No server runs/, 'backup', 'create', path('x'), '--data', path('data')],
   ];
   for (const [message, ...args] of failing) {

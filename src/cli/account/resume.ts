@@ -1,11 +1,10 @@
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { printable } from '../../core/printable.ts';
+import { describeLaterCalls } from '../../operator/backup/restore/later-calls.ts';
 import { laterCallsPath } from '../../operator/data-files.ts';
 import type { ResumeFacts } from '../../operator/operations/resume-account.ts';
-import type { Envelope } from '../../platform/audit/entry.ts';
 import { ignoreMissing } from '../../platform/database/missing-files.ts';
-import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { callOperator } from '../operator-client.ts';
@@ -50,8 +49,6 @@ async function* laterCalls(
     return;
   }
   yield 'These later calls of the account and of the operator are undone, including any revocations:';
-  for await (const line of file.readLines()) {
-    const { account, time, name, resources } = JSON.parse(line) as Envelope;
-    if (account === id || account === OPERATOR_ACCOUNT) yield `  ${time} ${name} ${resources.join(' ')}`;
-  }
+  for await (const line of describeLaterCalls(file.readLines(), id)) yield `  ${line}`;
+  yield `The full list is in ${laterCallsPath(data)}.`;
 }

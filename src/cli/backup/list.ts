@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { BackupDescription } from '../../operator/operations/describe-backup.ts';
 import { callOperator } from '../operator-client.ts';
-import { print, printJson, printTable } from '../output.ts';
+import { print, printJson, printTable, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
 interface Options {
@@ -17,22 +17,29 @@ export function registerList(backup: Command): void {
       'ListBackups',
       {},
     );
-    if (json) printJson(listed);
-    else if (listed.Backups.length === 0) print('No backup was made: lockholm backup create FOLDER');
-    else
-      printTable(
-        ['BACKUP', 'KIND', 'FROM', 'STATUS', 'DOMAIN KEYS', 'PATH'],
-        listed.Backups.map((each) => [
-          each.BackupId,
-          each.Kind,
-          each.Created,
-          statusOf(each),
-          each.DomainKeys.join(' '),
-          each.Path,
-        ]),
+    if (json) return printJson(listed);
+    if (listed.Backups.length === 0) return print('No backup was made. To set one up, see docs/backup.md.');
+    printTable(
+      ['BACKUP', 'KIND', 'FROM', 'STATUS', 'DOMAIN KEYS', 'PATH'],
+      listed.Backups.map((each) => [
+        each.BackupId,
+        each.Kind,
+        each.Created,
+        isPlaceholder(each) ? 'May exist' : statusOf(each),
+        each.DomainKeys.join(' '),
+        each.Path,
+      ]),
+    );
+    for (const { BackupId, Created } of listed.Backups.filter(isPlaceholder))
+      print(
+        `\nThis server was restored to ${Created}, and has no record of the old server's later backups.\n` +
+          `If none is left: lockholm backup delete ${BackupId} --gone --data ${quoteForShell(data)}`,
       );
   });
 }
+
+const isPlaceholder = ({ Kind, Status }: BackupDescription): boolean =>
+  Kind === 'unknown' && Status === 'Complete';
 
 function statusOf({ Status, Failure, FilesCopied, Losses }: BackupDescription): string {
   if (Failure !== undefined) return `Failed: ${Failure}`;

@@ -20,7 +20,7 @@ export function registerPromote(backup: Command): void {
     .description('make a restored server the real one: it starts its HSMs and writes to its repository')
     .option(
       '--up-to-date',
-      'declare that the old server stopped at the restored time, and resume all accounts',
+      'declare that the old server stopped within a minute of the restored time, and resume all accounts',
     );
   addServerOptions(command).action(async ({ data, json, upToDate = false }: Options) => {
     const promoted = await callOperator<Promoted>(data, 'PromoteServer', { UpToDate: upToDate });

@@ -95,18 +95,23 @@ function nextSteps(
   return [
     `Restored into ${data}.`,
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
-    'Start it. All accounts are suspended, so only new access keys work:',
+    'All accounts are suspended, so only new access keys work.',
+    '',
+    'For a drill, or to copy data out, start it beside the old server, and erase the folder afterwards:',
+    `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
+    '',
     ...(newestPoint === null
       ? [
-          serve,
           'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
-          'Copy out what you need and erase the folder. To keep it instead, start it with a new repository and run:',
+          'To keep it, stop the old server, start this one with a new repository (docs/backup.md), and run:',
           `  lockholm backup promote ${where}`,
         ]
       : [
-          `${serve} --backup ${quoteForShell(path)}`,
-          `If this is not a drill, and the old server stopped at ${isoTime(time)}:`,
+          `To replace the old server, if that stopped within a minute of ${isoTime(time)}:`,
+          `${serve} --backup ${quoteForShell(path)} &`,
+          `  lockholm wait ${where}`,
           `  lockholm backup promote --up-to-date ${where}`,
+          'If it ran for longer, leave out --up-to-date: later revocations may be missing.',
         ]),
   ];
 }

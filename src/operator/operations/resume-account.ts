@@ -42,7 +42,8 @@ export const resumeAccount = ({ rows, suspension }: BackupParts): Operation =>
       const restore = suspension.restore?.value;
       if (account === undefined || restore === undefined)
         throw validationError(`Account ${AccountId} is not suspended.`);
-      if (suspension.isDrill()) throw validationError('Promote this server first: lockholm backup promote');
+      if (suspension.isDrill())
+        throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
       const Overdue = await Array.fromAsync(overdue(rows, AccountId, call.time));
       if (!DryRun) {
         call.record.resources.push(rootArn(account.value.id));

@@ -75,7 +75,9 @@ function detectorsOf(
     UploadsRefused: () => services.s3.disk.problem,
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     BackupStale: (stored) =>
-      settings.dev ? undefined : stored && staleBackup(stored, clock.now() - staleMs),
+      settings.dev || backups.suspension.isDrill()
+        ? undefined
+        : stored && staleBackup(stored, clock.now() - staleMs),
     HsmUnavailable: (stored) => idsWhere(stored?.hsms, ({ isFaulty }) => isFaulty),
     DiskLow: () =>
       idsWhere(measureDisks(settings.data), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),

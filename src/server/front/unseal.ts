@@ -35,7 +35,10 @@ export async function unseal(
   const restore = await readRestoreMark(settings.data);
   await domain.load();
   if (restore !== undefined) await verifyRestored(restore, authenticator);
-  logRecovery(await audit.begin(authenticator), audit, log);
+  const recovery = await audit.begin(authenticator);
+  logTruncation(audit, log);
+  // A backup is taken while the server runs, so a restored folder always needs recovery.
+  if (restore === undefined) logRecovery(recovery, log);
   const { journal } = audit;
   const warn = (error: Error) => log.warn('the list of changed declarations was not stored', { error });
   const declarations = closing.adopt(
@@ -47,14 +50,17 @@ export async function unseal(
   return { engine, authenticator, pendingCalls, watch, domain, rows, restore, declarations };
 }
 
-/** Logs what the last run left unfinished. An empty journal is reported by the domain. */
-function logRecovery(left: StartupRecovery, { missingEntries, lastTimeFound }: Audit, log: Log): void {
+/** An empty journal is reported by the domain. */
+function logTruncation({ missingEntries, lastTimeFound }: Audit, log: Log): void {
   if (missingEntries > 0 && lastTimeFound > 0)
     log.warn('the journal was truncated: entries that the database refers to are missing from its end', {
       missingEntries,
       advice: 'if you have its files, stop the server and put them back; otherwise find out who removed them',
     });
-  const { appended, dropped, closedSessions } = left;
+}
+
+/** Logs what the last run left unfinished. */
+function logRecovery({ appended, dropped, closedSessions }: StartupRecovery, log: Log): void {
   if (appended + dropped + closedSessions.length > 0)
     log.warn('the last run did not shut down cleanly; recovery is complete', {
       appended,

@@ -63,9 +63,10 @@ export async function planRestore(
     else chain.changes.push({ name, hash: point.hash });
   }
   const when = Number.isFinite(at) ? ` up to ${isoTime(at)}` : '';
+  const oldest = later !== undefined && later.time > at ? `: it begins at ${isoTime(later.time)}` : '';
   throw new BackupError(
     'damaged',
-    [`the repository has no point${when} that can be restored`, ...damage].join('; '),
+    [`the repository has no point${when} that can be restored${oldest}`, ...damage].join('; '),
   );
 }
 

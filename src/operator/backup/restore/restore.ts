@@ -5,7 +5,6 @@ import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { canonicalJson } from '../../../core/canonical-json.ts';
 import { HSM_BACKUPS_FOLDER } from '../../../hsm-host/files.ts';
-import { parseEnvelope } from '../../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../../platform/audit/journal/read-files.ts';
 import type { RetentionStart } from '../../../platform/audit/journal/retention.ts';
 import { SegmentReader } from '../../../platform/audit/journal/segment-reader.ts';
@@ -38,6 +37,7 @@ import { copyName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
 import type { WantedContent, WantedRef } from './content.ts';
 import { findWanted, restoreContent } from './content.ts';
+import { toLaterCall } from './later-calls.ts';
 import type { RestoreMark } from './mark.ts';
 import { markProof } from './mark.ts';
 import type { RestorePlan } from './plan.ts';
@@ -231,14 +231,14 @@ async function saveLaterCalls(
   async function* events() {
     for await (const entry of readJournalFiles(journalPath(files.folder), { from: point.journal.size })) {
       outbox.delete(entry.id);
-      yield parseEnvelope(entry);
+      yield entry;
     }
-    for (const event of outbox.values()) if (!restored.has(event.id)) yield parseEnvelope(event);
+    for (const event of outbox.values()) if (!restored.has(event.id)) yield event;
   }
   async function* lines(): AsyncGenerator<string> {
-    for await (const { readOnly, errorCode, account, time, name, resources } of events()) {
-      if (!readOnly && errorCode === undefined)
-        yield `${JSON.stringify({ account, time, name, resources })}\n`;
+    for await (const event of events()) {
+      const call = toLaterCall(event);
+      if (call !== undefined) yield `${JSON.stringify(call)}\n`;
     }
   }
   await writeFile(laterCallsPath(data), lines(), { mode: 0o600 });
