@@ -145,6 +145,15 @@ test('a server that has been replaced removes no segment of its successor', asyn
   await check();
 });
 
+test('a server stops at its first point after a promotion, instead of assuming an outage', async (t) => {
+  const { change, open, save, forgeArchive } = await withPoints(t, 1);
+  const replaced = await open();
+  await change();
+  await save();
+  await forgeArchive(pointName(2), ['file', ''], { timeline: 'restore' });
+  await assert.rejects(replaced.save(false), { code: 'behind' });
+});
+
 test('a lone snapshot is not used as a repository', async (t) => {
   const { change, open, maintain } = await withPoints(t, 0);
   await change();

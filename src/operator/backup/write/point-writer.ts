@@ -253,11 +253,24 @@ export class PointWriter {
     for (const path of closedSegments({ ...extent, closed })) await repository.remove(copyName(path));
   }
 
+  /** If a promotion were mistaken for an outage, this server would continue to acknowledge changes. */
+  async #checkNotReplaced({ number, timeline }: Point): Promise<void> {
+    const { repository, source } = this.#parts;
+    const name = pointName(number);
+    if ((await repository.size(name)) === undefined) return;
+    if ((await openAuthentic<Point>(repository, name, source)).summary.timeline !== timeline)
+      throw new BackupError(
+        'behind',
+        `${name} was written by another process, which has replaced this server`,
+      );
+  }
+
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
     // The disk may have been exchanged, or another server may have continued and pruned the repository.
     if (this.head && (await openArchive(repository, this.head.name)).hash !== this.head.hash)
       throw damagedFile(this.head.name);
+    await this.#checkNotReplaced(point);
     this.head = await archive.publish(
       pointName(point.number),
       { ...point, pending: [...this.#pending] },
