@@ -151,6 +151,12 @@ test('an export to KMS warns first, needs consent, and leaves the HSM once even 
   assert.equal(receipts.match(/RSA_AES_KEY_WRAP_SHA_256/g)?.length, 2, receipts);
 });
 
+test('wrapping a key prints the same warning', async () => {
+  const shown = await run(`${ALICE}lockholm hsm key generate-symmetric aes --label envelope --usage wrap
+lockholm hsm key wrap aes-kw --payload-filter attr.label=archive --wrapping-filter attr.label=envelope --path wrapped`);
+  assert.match(shown, /You give up[\s\S]*Wrapped into/);
+});
+
 test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
   const [create = '', forbid = ''] = shellBlocks('docs/keys.md');
   assert.match(await run(create), /^alias\/payroll .* Enabled .* key store vault$/m);
@@ -244,6 +250,15 @@ test('the creation of a store continues after interruptions, and trusts no machi
     [2, 2],
   );
   assert.match(await run('lockholm hsm user list', 2), /Several clusters[\s\S]*key store other/);
+});
+
+test('a server cannot have a cluster connected by naming it for another store', async () => {
+  const forge = (body: string) =>
+    body.replace(/cluster-\w+(?=.*"CONNECTED")/, clusterId).replace('"CONNECTED"', '"DISCONNECTED"');
+  assert.match(
+    await runWith({ forge }, 'lockholm key-store connect other'),
+    /you created for the key store vault/,
+  );
 });
 
 test('a cluster that the server could decrypt is not activated', async () => {

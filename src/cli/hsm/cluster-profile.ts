@@ -13,8 +13,9 @@ export interface ClusterProfile {
   readonly clusterId: string;
   /** Addresses, as `host:port`. */
   readonly hsms: readonly string[];
-  /** The name of its key store. */
+  /** The name of its key store, and the URL of that store's server. */
   readonly keyStore?: string;
+  readonly server?: string;
   /** The machine of the HSMs as the user named it. It replaces the one that the server reports. */
   readonly host?: string | undefined;
   /** Absolute paths. The files are missing while the user keeps them elsewhere. */

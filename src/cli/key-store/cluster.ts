@@ -16,6 +16,7 @@ import {
 import { type Credentials, credentials, type HsmSession, withSession } from '../hsm/login.ts';
 import { parseAddress, type Selection } from '../hsm/selection.ts';
 import { HSM_PASSWORD } from '../hsm/variables.ts';
+import { quoteForShell } from '../output.ts';
 import { poll, type TaskOptions } from '../task.ts';
 
 export interface AdminOptions extends TaskOptions {
@@ -88,17 +89,36 @@ export async function selectHsms(
 export type AsAdmin = <T>(work: (hsm: HsmSession) => Promise<T>) => Promise<T>;
 
 /** The password is read when it is first needed, and only once. */
-export function adminSessions(api: ApiClient, clusterId: string, options: AdminOptions): AsAdmin {
+export function adminSessions(
+  api: ApiClient,
+  name: string,
+  clusterId: string,
+  options: AdminOptions,
+): AsAdmin {
   const { user = ADMIN, data } = options;
   let who: Credentials | undefined;
   return async (work) => {
     const profile = await requireProfile(clusterId);
     const selection = await selectHsms(api, profile, data);
     const passwordFile =
-      options.passwordFile ?? (user === ADMIN ? existingFile(profile.passwordFile) : undefined);
+      options.passwordFile ?? (user === ADMIN ? savedPassword(profile, api, name) : undefined);
     who ??= await credentials({ ...selection, user, ...(passwordFile !== undefined && { passwordFile }) });
     return withSession(selection, who, work);
   };
+}
+
+/** The server says which cluster a store has. A hostile one could name another, to have that one connected. */
+function savedPassword(
+  { clusterId, keyStore, server, passwordFile }: ClusterProfile,
+  api: ApiClient,
+  name: string,
+): string | undefined {
+  const file = existingFile(passwordFile);
+  if (file === undefined || (keyStore === name && server === api.endpoint.origin)) return file;
+  throw new Failure(
+    `The server names ${clusterId}, which you created for the key store ${keyStore} at ${server}. ` +
+      `If that store was renamed or moved, add --password-file ${quoteForShell(file)}`,
+  );
 }
 
 export const PASSWORD_HELP = `the administrator’s password, or - for a line of standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;

@@ -16,7 +16,7 @@ export function registerConnect(keyStore: Command): void {
     .option('--password-file <file>', PASSWORD_HELP);
   addTaskOptions(command).action(async (name: string, options: AdminOptions) => {
     const api = await ApiClient.open(options);
-    const asAdmin = adminSessions(api, (await requireStore(api, name)).CloudHsmClusterId, options);
+    const asAdmin = adminSessions(api, name, (await requireStore(api, name)).CloudHsmClusterId, options);
     const store = await withTaskLock(api, `the key store ${name}`, () => connectStore(api, name, asAdmin));
     await finishTask(options, storeResult(store, 'KMS can use its keys while its HSMs are unlocked.'));
   });

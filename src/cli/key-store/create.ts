@@ -52,7 +52,7 @@ async function createStore(
   const found = await findStore(api, name);
   if (found !== undefined && !existsSync(unfinished)) return found;
   const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name));
-  const asAdmin = adminSessions(api, clusterId, options);
+  const asAdmin = adminSessions(api, name, clusterId, options);
   if (found === undefined) {
     await writeState(unfinished, {});
     await setUpCluster({ api, name, clusterId, options, asAdmin });

@@ -108,7 +108,7 @@ const certificatePath = (clusterId: string): string =>
   join(dirname(anchorPath(clusterId)), 'customerHsmCertificate.crt');
 
 async function createProfile(
-  { name, clusterId, options }: Setup,
+  { api, name, clusterId, options }: Setup,
   { Hsms = [], Certificates }: cloudhsm.Cluster,
 ): Promise<void> {
   const { hsmsOn: host, secrets = join(homedir(), 'lockholm-secrets') } = options;
@@ -128,6 +128,7 @@ async function createProfile(
   await saveClusterProfile({
     clusterId,
     keyStore: name,
+    server: api.endpoint.origin,
     hsms,
     host,
     passwordFile,
