@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import { messageOf } from '../core/errors.ts';
 import { lockFile } from '../platform/database/sqlite/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
-import { addProfileOptions, type ProfileOptions } from './api-profile.ts';
+import { addProfileOptions, loadProfile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 import { warnOfSecrets } from './hsm/cluster-profile.ts';
 import { print, printJson, printNotice, quoteForShell } from './output.ts';
@@ -19,20 +19,19 @@ export interface TaskOptions extends ProfileOptions {
 
 export const addTaskOptions = (command: Command): Command => addProfileOptions(addServerOptions(command));
 
-/** Returns a command line that reaches the same server as the current command, with the same credentials. */
-export function commandLine(
-  { data, profile, endpointUrl, region }: TaskOptions,
-  ...words: readonly string[]
-): string {
+function serverFlags({ data, profile, endpointUrl, region }: TaskOptions): readonly string[] {
   const flags = {
     '--data': data === resolve('data') ? undefined : data,
     '--profile': profile,
     '--endpoint-url': endpointUrl,
     '--region': region,
   };
-  const given = Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
-  return ['lockholm', ...words, ...given].map(quoteForShell).join(' ');
+  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
 }
+
+/** Returns a command line that reaches the same server as the current command, with the same credentials. */
+export const commandLine = (options: TaskOptions, ...words: readonly string[]): string =>
+  ['lockholm', ...words, ...serverFlags(options)].map(quoteForShell).join(' ');
 
 /** Announces a step on standard error. */
 export const showStep = (step: string): void => printNotice(`${step}...`);
@@ -115,8 +114,10 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
   if (result.clusterId !== undefined) await warnOfSecrets(result.clusterId);
 }
 
-async function printCustody({ data }: TaskOptions, subject: string): Promise<void> {
+/** With an endpoint, the report is requested as the tenant, from the server that the task has called. */
+async function printCustody(options: TaskOptions, subject: string): Promise<void> {
+  const flags = serverFlags({ ...options, endpointUrl: (await loadProfile(options)).endpoint.origin });
   const custody = newProgram();
   (await import('./custody/report.ts')).registerReport(custody);
-  await custody.parseAsync(['report', '--data', data, '--', subject], { from: 'user' });
+  await custody.parseAsync(['report', '--data', options.data, ...flags, '--', subject], { from: 'user' });
 }

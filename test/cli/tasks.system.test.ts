@@ -191,7 +191,10 @@ test('users and administrators get their rights, and the documented policy requi
     assert.match(await run(`${as} ${command}`, 1), /AccessDeniedException.*explicit deny/);
   await assert.rejects(encrypt('alias/invoices', billing), denied);
   await billing.call(kms, 'Decrypt', { CiphertextBlob });
-  await run(`${as} key create hard --key-store vault --json`);
+  assert.match(
+    await run(`${as} key create hard --key-store vault`),
+    /custody answer is not available: AccessDenied/,
+  );
   await encrypt('alias/hard', billing);
 });
 
