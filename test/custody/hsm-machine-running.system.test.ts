@@ -52,6 +52,11 @@ test("the operator's unaided access to HSMs on the tenant's machine", async () =
       both(onlyThrough('tenant')),
       both(needs('tenant')),
     ]);
+    assert.deepEqual(
+      await server.cells(arn, actors, '--endpoint-url', server.endpoint),
+      await server.cells(arn, actors),
+      'as the tenant',
+    );
   } finally {
     user.close();
     await server.stop();

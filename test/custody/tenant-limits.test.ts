@@ -1,7 +1,8 @@
-/** The limits that keep one tenant's custody questions from delaying other calls. */
+/** The limits on what a tenant's custody questions can cost and see. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { AccountId } from '../../src/core/ids.ts';
+import { declarationsFor } from '../../src/custody/tenant/declarations.ts';
 import { Pacer } from '../../src/custody/tenant/pacer.ts';
 import { rowsOfAccount } from '../../src/custody/tenant/rows.ts';
 import { jobTable } from '../../src/platform/database/job-record.ts';
@@ -47,4 +48,17 @@ test('other work runs between the steps of concurrent reports', async () => {
 test('a tenant’s view refuses a table whose owners are not defined', async () => {
   const view = rowsOfAccount({} as Rows, busy, async () => undefined);
   await assert.rejects(view.get(jobTable, 'any'), /owners of the rows of table job/);
+});
+
+test('hiding a declared party never removes its role, nor gives the role a milder law', () => {
+  const declared = [
+    { party: 'rival', kind: 'tenant', owner: 'tenant' },
+    { party: 'Carol', kind: 'hsm-administrator', owner: 'tenant' },
+    { party: 'Support Inc', kind: 'staff', owner: 'Support Inc' },
+  ].map((about) => ({ fact: 'party', about, declaredBy: 'A', declaredAt: '2026-11-24' }));
+  const viewer = { id: busy, name: 'acme', others: new Set([other, 'rival']), isForeign: () => false };
+  assert.deepEqual(
+    declarationsFor(viewer, declared).map(({ about }) => about.party),
+    ['Support Inc', 'an unnamed hsm-administrator'],
+  );
 });

@@ -166,7 +166,14 @@ test('nothing that another tenant does changes a tenant’s report or errors', a
     JSON.stringify([earlier.report, earlier.people[0]]),
     /rival|Ruritan|abababab|222222222222|333333333333/,
   );
-  for (const After of ['key:0', `key:${ids.rival}`, 'bucket:j', 'lineage:2'])
+  for (const After of [
+    'key:0',
+    `key:${ids.rival}`,
+    'bucket:j',
+    'lineage:2',
+    'key:\0',
+    `key:${'x'.repeat(2000)}`,
+  ])
     assert.doesNotMatch(await call('acme', 'lockholm:ReportCustody', { After }), /merger|222222222222/);
 });
 

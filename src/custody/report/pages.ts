@@ -48,7 +48,9 @@ export async function pageOfSubjects(
 function parseCursor(cursor = ''): readonly [Stage, string] {
   const colon = cursor.indexOf(':');
   const stage = stages.find((known) => known === cursor.slice(0, colon));
-  return stage === undefined ? ['key', ''] : [stage, cursor.slice(colon + 1)];
+  return stage === undefined || !/^[ -~]{1,1024}$/.test(cursor)
+    ? ['key', '']
+    : [stage, cursor.slice(colon + 1)];
 }
 
 function nextStageCursor(stage: Stage): string | undefined {

@@ -14,6 +14,10 @@ export interface Viewer {
   readonly isForeign: (name: string) => boolean;
 }
 
+const SERVER_ROLES = ['staff', 'service-account', 'root', 'keeper', 'build'];
+/** The kinds to which the collectors give powers. */
+const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential'];
+
 const THINGS = ['host', 'user', 'process', 'place', 'secret', 'material', 'key'];
 const thingsIn = ({ about }: Declared): readonly string[] => THINGS.flatMap((field) => about[field] ?? []);
 
@@ -23,11 +27,12 @@ export function declarationsFor(viewer: Viewer, all: readonly Declared[]): reado
   const shown = visibleParties(viewer, all, concerning);
   const isShown = ({ about: { party } }: Declared) => party === undefined || shown.has(party);
   const parties = all.filter(({ fact }) => fact === 'party');
-  // All declared parties of a kind share its role, so a placeholder without a law stands for the hidden ones.
-  const placeholders = [...Map.groupBy(parties, ({ about }) => about.kind ?? '')].flatMap(([kind, same]) => {
-    const first = same.find(isShown);
-    if (first === undefined || same.every(isShown) || kind === TENANT) return [];
-    return [{ ...first, about: { ...first.about, party: `another ${kind}` } }];
+  // All declared parties of a kind share its role, so one placeholder without a law stands for the hidden ones.
+  const placeholders = ROLES.flatMap((kind) => {
+    const hidden = parties.find((fact) => fact.about.kind === kind && !isShown(fact));
+    if (hidden === undefined) return [];
+    const owner = hidden.about.owner === TENANT ? TENANT : OPERATOR;
+    return { ...hidden, declaredBy: 'the operator', about: { party: `an unnamed ${kind}`, kind, owner } };
   });
   return [...concerning.filter(isShown), ...placeholders];
 }
@@ -45,9 +50,13 @@ function visibleParties(
   const withPower = (facts: readonly Declared[]) =>
     new Set(facts.flatMap((fact) => (thingsIn(fact).length > 0 ? (fact.about.party ?? []) : [])));
   const powerful = withPower(all);
+  // A party without declared powers has those of its kind.
+  const hasRole = (kind: string, owner: string) =>
+    owner === TENANT ? isOnlyTenant : SERVER_ROLES.includes(kind) || kind.endsWith('-provider');
   const byOwner = parties
     .filter(
-      ({ party, owner }) => owner === OPERATOR || (owner === TENANT && isOnlyTenant && !powerful.has(party)),
+      ({ party, kind, owner }) =>
+        !viewer.others.has(party) && (owner === OPERATOR || (hasRole(kind, owner) && !powerful.has(party))),
     )
     .map(({ party }) => party);
   const shown = new Set([

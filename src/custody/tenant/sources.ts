@@ -148,6 +148,8 @@ async function viewerOf(
     id,
     name: accounts.find((each) => each.id === id)?.name ?? '',
     others: new Set(accounts.flatMap((each) => (each.id === id ? [] : [each.id, each.name]))),
-    isForeign: (name) => foreign.has(name) || (OWNED.test(name) && !ids.has(name.split(/[:/]/).at(-1) ?? '')),
+    isForeign: (name) =>
+      foreign.has(name) ||
+      (OWNED.test(name) && !name.endsWith(`:${id}`) && !ids.has(name.split(/[:/]/).at(-1) ?? '')),
   };
 }
