@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { clientEnvironment, root } from '../clients/environment.ts';
+import { clientEnvironment, python, root } from '../clients/environment.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -30,6 +30,8 @@ aws s3api create-bucket --bucket invoices > /dev/null
 ln -s '${root}/schemas' schemas
 echo plain > plain
 aws s3api put-object --bucket invoices --key 2026/11 --body plain > /dev/null
+# The preloaded aws command has already read its models, and would write to the real home folder.
+aws() { '${python}' -m awscli "$@"; }
 `;
 
 test('every command on the page works', async () => {
