@@ -1,7 +1,9 @@
 /** npm run bench: see options.ts. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release, type as systemType } from 'node:os';
 import { type Comparison, checkOut, compareGroup, renderComparison } from './against.ts';
+import { custody } from './groups/custody.ts';
 import type { Group } from './groups/group.ts';
 import { hostile } from './groups/hostile.ts';
 import { hsm } from './groups/hsm.ts';
@@ -18,7 +20,7 @@ import type { Report, Table } from './results.ts';
 import { measureGroup } from './rounds.ts';
 import { logProgress, Workbench } from './workbench.ts';
 
-const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy, hostile];
+const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy, custody, hostile];
 const choices: Choices = Object.fromEntries(groups.map(({ name, contenders }) => [name, contenders]));
 
 const isWanted = ({ contenders, operations }: Group, bench: Workbench): boolean =>

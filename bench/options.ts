@@ -15,6 +15,8 @@ export const operationNames = [
   'CopyObject',
   'ListObjectVersions',
   'Decide',
+  'AskCustody',
+  'ReportCustody',
   'HealthCheck',
 ] as const;
 export type OperationName = (typeof operationNames)[number];
@@ -65,6 +67,7 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
              100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO if there are
              programs weed and minio
   policy     decisions by policies of different sizes, in the benchmark's own process
+  custody    one question and the whole report, with 10,000 keys and 2,000 roles; the aims are 2 s and 60 s
   hostile    how long a health check waits while the server handles a request that was made to be expensive; the aim
              is 100 ms at most for signed requests, and 20 ms for unsigned ones
 

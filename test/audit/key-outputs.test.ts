@@ -98,3 +98,25 @@ test('a write that fails after it was stored is not counted twice', async (t) =>
   view.abortFlush();
   assert.equal((await view.get(store, keyArn(1))).ciphertexts, 3);
 });
+
+test('who received plaintext is known after a kill, after a stop, and from rows of an earlier version', async (t) => {
+  const folder = await temporaryFolder(t);
+  const first = await serve(t, folder);
+  await first.append();
+  // The second key is only the source of a ReEncrypt.
+  const receipts = await first.audit.receipts(keyArn(2));
+  assert.equal(receipts.length, 1);
+  await first.end(false);
+  const second = await serve(t, folder);
+  assert.deepEqual(await second.audit.receipts(keyArn(2)), receipts);
+  await second.end(true);
+  const { audit, store, end } = await serve(t, folder);
+  assert.deepEqual(await audit.receipts(keyArn(2)), receipts);
+  const rows = await store.scan('last-usage', 'receipt/', { limit: 10 });
+  await writeViewRows(store, [
+    ...rows.map(({ id }) => [id, undefined] as const),
+    [`position/${NODE}`, { index: audit.journal.size, since: 0 }],
+  ]);
+  await end(false);
+  assert.deepEqual(await (await serve(t, folder)).audit.receipts(keyArn(2)), receipts);
+});

@@ -1,10 +1,13 @@
 /** Tests who can get a key used, according to key policies and grants. */
+
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { rootArn } from '../../src/core/ids.ts';
+import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
 import { enforcementFrom } from '../../src/platform/auth/enforcement.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
-import { reporterOf, withCredential } from './collected.ts';
+import { overwriteRow } from '../support/rows.ts';
+import { declare, reporterOf, withCredential } from './collected.ts';
 import { reportedCells } from './running.ts';
 
 let kms: TestKms;
@@ -78,4 +81,21 @@ test('an owner excluded by the policy cannot use the key, but staff can reset th
   const owner = (await judged(locked)).rows.find(({ actor }) => actor.kind === 'tenant');
   assert.notEqual(owner?.cells.U.text, 'alone');
   assert.equal(reportedCells(await judged(locked), ['staff'])[0]?.use, 'alone');
+});
+
+test('anybody can use a key while the server checks no signatures', async () => {
+  const reporter = reporterOf(kms, { sources: { checksNoSignatures: () => true } });
+  assert.equal((await reporter.ask('thief of a backup', await newKey())).ability, 'yes');
+});
+
+test('a gap in the journal leaves other accounts unproven for the keys of that time', async () => {
+  await overwriteRow(kms.rows, 'account', OTHER_ACCOUNT, { name: 'partner', created: 0 });
+  const declared = [declare('party', { party: 'partner', kind: 'other-account', owner: 'partner' })];
+  const arn = await newKey();
+  const withGapUntil = async (last: number) => {
+    const receipts = async (topic: string) =>
+      topic === ISSUED ? [{ holder: UNKNOWN_HOLDER, of: '', first: 0, last }] : [];
+    return (await reporterOf(kms, { declared, sources: { receipts } }).ask('partner', arn)).ability;
+  };
+  assert.deepEqual([await withGapUntil(kms.clock.time), await withGapUntil(1)], ['not known', 'no']);
 });
