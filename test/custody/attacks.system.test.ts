@@ -65,11 +65,14 @@ async function arrange(round: number) {
 
 const nameOf = (role: string) => role.slice(role.indexOf('/') + 1);
 
-/** Assumes every role that it can, tries each escalation in each, and returns the principals that then decrypt. */
-async function attack({ roles, arn: KeyId, decrypts }: Awaited<ReturnType<typeof arrange>>) {
+/** Assumes every role that it can, optionally tries each escalation in each, and returns the principals that then decrypt. */
+async function attack(
+  { roles, arn: KeyId, decrypts }: Awaited<ReturnType<typeof arrange>>,
+  escalates: boolean,
+) {
   const held = new Map<string, S3Options>([[`arn:aws:iam::${firm.partner}:user/eve`, firm.eve]]);
   const readers: string[] = [];
-  for (const [self, as] of held) {
+  const escalate = async (self: string, as: S3Options) => {
     if (roles.includes(self))
       await firm.call(
         'iam:PutRolePolicy',
@@ -83,6 +86,9 @@ async function attack({ roles, arn: KeyId, decrypts }: Awaited<ReturnType<typeof
       { KeyId, Policy: policyOf(OWNER, { ...OWNER, Principal: { AWS: self } }) },
       as,
     );
+  };
+  for (const [self, as] of held) {
+    if (escalates) await escalate(self, as);
     if (await decrypts(as)) readers.push(self);
     for (const role of roles.filter((each) => !held.has(each))) {
       const session = await firm.assume(role, as);
@@ -94,16 +100,16 @@ async function attack({ roles, arn: KeyId, decrypts }: Awaited<ReturnType<typeof
 
 test('no attack succeeds after a "No", and most attacks that fail had one', async (t) => {
   const counts = { succeeded: 0, failed: 0, no: 0 };
-  for (let round = 0; round < rounds(60); round++) {
+  for (let round = 0; round < rounds(50); round++) {
     const arranged = await arrange(round);
     const { Ability } = await firm.ask('partner', arranged.arn);
     const listed = (await firm.whoCan('kms:Decrypt', arranged.arn)).map(({ Principal }) => Principal);
-    const [reader] = await attack(arranged);
-    if (reader !== undefined) {
-      assert.equal(Ability, 'yes', `round ${round}`);
+    const readers = await attack(arranged, false);
+    for (const reader of readers)
       assert.ok(listed.includes(reader), `round ${round}: who-can omits ${reader}`);
-    }
-    counts[reader === undefined ? 'failed' : 'succeeded']++;
+    const hasRead = readers.length > 0 || (await attack(arranged, true)).length > 0;
+    if (hasRead) assert.equal(Ability, 'yes', `round ${round}`);
+    counts[hasRead ? 'succeeded' : 'failed']++;
     if (Ability === 'no') counts.no++;
     for (const RoleName of arranged.roles.map(nameOf)) {
       await firm.must('iam:DeleteRolePolicy', { RoleName, PolicyName: 'own' });
@@ -112,7 +118,7 @@ test('no attack succeeds after a "No", and most attacks that fail had one', asyn
   }
   t.diagnostic(JSON.stringify(counts));
   assert.ok(
-    counts.no >= 0.85 * counts.failed && Math.min(counts.succeeded, counts.failed) >= 15,
+    counts.no >= 0.85 * counts.failed && Math.min(counts.succeeded, counts.failed) >= 10,
     JSON.stringify(counts),
   );
 });

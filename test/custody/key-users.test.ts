@@ -89,7 +89,7 @@ test('anybody can use a key while the server checks no signatures', async () => 
 });
 
 test('a gap in the journal leaves other accounts unproven for the keys of that time', async () => {
-  await overwriteRow(kms.rows, 'account', OTHER_ACCOUNT, { name: 'partner', created: 0 });
+  await overwriteRow(kms.rows, 'account', OTHER_ACCOUNT, { id: OTHER_ACCOUNT, name: 'partner', created: 0 });
   const declared = [declare('party', { party: 'partner', kind: 'other-account', owner: 'partner' })];
   const arn = await newKey();
   const withGapUntil = async (last: number) => {

@@ -1,6 +1,5 @@
 /** A running server with a firm under EU law, and a partner's account and an identity provider under US law. */
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { CustodyAnswer } from '../../src/operator/operations/ask-custody.ts';
 import type { ListedAccess } from '../../src/operator/operations/list-access.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
@@ -57,7 +56,10 @@ export async function startPartners() {
   );
   await must('iam:CreateOpenIDConnectProvider', { Url: `https://${provider}`, ClientIDList: ['lockholm'] });
   const ask = (Who: string, Subject: string) =>
-    callOperator<CustodyAnswer>(server.data, 'AskCustody', { Who, Subject });
+    callOperator<Record<'Ability' | 'Answer' | 'Because', string>>(server.data, 'AskCustody', {
+      Who,
+      Subject,
+    });
   const setPolicy = (RoleName: string, ...statements: readonly object[]) =>
     must('iam:PutRolePolicy', { RoleName, PolicyName: 'own', PolicyDocument: policyOf(...statements) });
   return {

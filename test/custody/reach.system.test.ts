@@ -91,7 +91,7 @@ test('an issuer of web identities is a party, and a trust that limits no claim i
   });
   const reply = await fetch(firm.server.endpoint, { method: 'POST', body });
   await endTrust('job');
-  assert.equal(await firm.verdict('US authority', arn), 'Possibly');
+  for (const who of [firm.provider, 'anybody']) assert.equal(await firm.verdict(who, arn), 'Possibly', who);
   assert.ok(await decrypts({ credentials: credentialsIn(await reply.text()) }));
 });
 
@@ -150,6 +150,7 @@ test('who-can includes those who can give themselves access', async () => {
     [granter]: ['kms:CreateGrant'],
     [editor]: ['iam:PutRolePolicy'],
     [`arn:aws:iam::${firm.partner}:root`]: [`as ${granter}`, 'kms:CreateGrant'],
+    [`arn:aws:iam::${firm.partner}:user/administrator`]: [`as ${granter}`, 'kms:CreateGrant'],
     [`arn:aws:iam::${firm.partner}:user/eve`]: [`as ${granter}`, 'kms:CreateGrant'],
   });
 });

@@ -72,7 +72,9 @@ function declaredProviders(
   if (actors.length > 0) return { actors, notes: [] };
   return {
     actors: [outsider('host-provider')],
-    notes: ['The machine is declared to have no hosting company.'],
+    notes: [
+      'The machine is declared to belong to its administrators, with no hosting company. Ask about them too.',
+    ],
   };
 }
 

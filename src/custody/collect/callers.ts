@@ -60,6 +60,10 @@ export class Callers {
     this.#declared = parts.reach.registered.filter((origin) => this.#declaredAs(origin).length > 0);
   }
 
+  get reach(): Reach {
+    return this.#parts.reach;
+  }
+
   /** Returns the party that an origin belongs to: the one that is declared under its id or name, or a placeholder. */
   partyOf(origin: string): string {
     const placeholder =

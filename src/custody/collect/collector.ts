@@ -98,7 +98,7 @@ export class Collector {
   }
 
   /** Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again. */
-  static async open(sources: Sources, again = false): Promise<Collector> {
+  static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
     const { rows } = sources;
     const [machine, domainKeys, backups, credentials, accounts, erasurePending, history] = await Promise.all([
       sources.machine(),
@@ -138,7 +138,7 @@ export class Collector {
         sources,
         people,
         accountNames,
-        reach: await Reach.open(sources),
+        reach: reach ?? (await Reach.open(sources)),
         policiesBindRoot: (await openEnforcement(rows)).isOn,
       }),
     };

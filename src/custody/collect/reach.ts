@@ -2,6 +2,7 @@
  * The graph of principals: anybody, each issuer, account, user and role, and who can act as whom. An account stands for
  * all its present and future principals. See docs/decisions/custody-reach.md.
  */
+
 import { type AccountId, parseAccountId, rootArn } from '../../core/ids.ts';
 import { TimeSlice } from '../../core/time-slice.ts';
 import { ISSUED } from '../../platform/audit/views/receipts.ts';
@@ -29,6 +30,7 @@ import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import { Issued, originOf } from './issued.ts';
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from './names.ts';
+import { NodeIndex } from './node-index.ts';
 import type { Sources } from './sources.ts';
 import { type PrincipalNode, Steps } from './steps.ts';
 
@@ -39,8 +41,14 @@ export const isCertain = (path: Path): boolean => path.every((step) => step.isCe
 const isBetter = (path: Path, than: Path | undefined): boolean =>
   than === undefined || (isCertain(path) === isCertain(than) ? path.length < than.length : isCertain(path));
 
+/** Whether an extension of `path` could be the first path to a node, or the first certain one. */
+const mayImprove = (path: Path, known: Path | undefined): boolean =>
+  known === undefined || (!isCertain(known) && isCertain(path));
+
 /** Stands for an account that no policy mentions. */
 const UNNAMED_ACCOUNT = '999999999998' as AccountId;
+
+const LOADS_AT_ONCE = 20;
 
 type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts' | 'viewer'>;
 
@@ -51,9 +59,15 @@ interface Snapshot {
   readonly entities: ReadonlyMap<string, User | Role>;
   readonly providers: readonly OidcProvider[];
   readonly issued: Issued;
-  /** Credentials that are still valid: by the id of a node that holds them, then of the node whose they are. */
+  /** Credentials that are still valid: by the id of the node whose they are, then of a node that holds them. */
   readonly held: ReadonlyMap<string, ReadonlyMap<string, readonly Permit[]>>;
   readonly permissions: CallerPermissions;
+}
+
+/** The nodes that an origin can act as. */
+interface Closure {
+  readonly paths: ReadonlyMap<PrincipalNode, Path>;
+  readonly index: NodeIndex;
 }
 
 export class Reach {
@@ -66,7 +80,7 @@ export class Reach {
   readonly #accounts = new Set<string>();
   /** The nodes that another can become, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
-  readonly #closures = new Map<PrincipalNode, Promise<ReadonlyMap<PrincipalNode, Path>>>();
+  readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
 
   private constructor(snapshot: Snapshot, cuts: Cuts) {
     this.#snapshot = snapshot;
@@ -97,7 +111,7 @@ export class Reach {
       );
     }
     // Sessions outlive the provider that they were issued through.
-    for (const id of snapshot.held.keys())
+    for (const id of new Set(snapshot.held.values().flatMap((holders) => holders.keys())))
       if (id.startsWith('issuer '))
         this.#origins.push({ kind: 'issuer', id, name: id, account: undefined, callers: anonymousCallers });
     this.#addAccounts(snapshot.accounts);
@@ -138,88 +152,75 @@ export class Reach {
     const found = new Map<string, Path>();
     for (const gate of gates) {
       this.#addAccounts(accountsIn(gate));
-      for (const origin of this.#origins)
-        for (const [node, before] of await this.#closures.getOrInsertComputed(origin, () =>
+      for (const origin of this.#origins) {
+        const { paths, index } = await this.#closures.getOrInsertComputed(origin, () =>
           this.#closure(origin),
-        )) {
-          const known = found.get(origin.id);
-          if (known && (isCertain(known) || !isCertain(before))) continue;
-          if (!this.#steps.mayPass(node, gate)) continue;
-          await this.#slice.yieldIfDue();
-          const last = this.#steps.find(node, gate);
+        );
+        for (const node of await index.candidates(gate, this.#steps.policyOf(gate))) {
+          const [before = [], known] = [paths.get(node), found.get(origin.id)];
+          const last = mayImprove(before, known) && (await this.#step(node, gate));
           if (last && isBetter([...before, last], known)) found.set(origin.id, [...before, last]);
         }
+      }
     }
     return found;
   }
 
-  /** Returns the best path through the gate for every node that has one, by the node's name. */
-  async whoCan(gate: Gate): Promise<ReadonlyMap<string, Path>> {
-    this.#addAccounts(accountsIn(gate));
-    const nodes = [...new Set([...this.#origins, ...this.#gates.keys()])];
-    const paths = new Map<PrincipalNode, Path>();
-    for (const node of nodes) {
-      await this.#load(node);
-      const step = this.#steps.mayPass(node, gate) && this.#steps.find(node, gate);
-      if (step) paths.set(node, [step]);
-    }
-    await this.#search(paths, nodes, 'backwards');
-    const byName = new Map<string, Path>();
-    for (const [{ name }, path] of paths) if (isBetter(path, byName.get(name))) byName.set(name, path);
-    return byName;
+  /** Searches backwards from a gate. Returns the best path of every node that has one, by the node's name. */
+  async whoCan(last: Gate): Promise<ReadonlyMap<string, Path>> {
+    this.#addAccounts(accountsIn(last));
+    const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
+    const found = new Map<string, Path>();
+    const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: last, rest: [] }];
+    for (const { gate, rest, to } of queue)
+      for (const node of await this.#candidates(index, gate, to)) {
+        const known = found.get(node.name);
+        const step = mayImprove(rest, known) && (await this.#step(node, gate, to));
+        if (!step || !mayImprove([step, ...rest], known)) continue;
+        found.set(node.name, [step, ...rest]);
+        const own = this.#gates.get(node);
+        if (own !== undefined) queue.push({ gate: own, rest: [step, ...rest], to: node });
+      }
+    return found;
   }
 
-  /** Returns every node that an origin can act as. Its own users and roles are omitted, because it stands for them. */
-  async #closure(origin: PrincipalNode): Promise<ReadonlyMap<PrincipalNode, Path>> {
+  /** Searches forwards, once for all subjects. An account's own users and roles are omitted, because it stands for them. */
+  async #closure(origin: PrincipalNode): Promise<Closure> {
     const paths = new Map<PrincipalNode, Path>([[origin, []]]);
-    await this.#search(
-      paths,
-      [...this.#gates.keys()].filter(({ account }) => account !== origin.id),
-      'forwards',
-    );
-    return paths;
-  }
-
-  /** Extends `paths` breadth first. A node is visited a second time if its path becomes certain. */
-  async #search(
-    paths: Map<PrincipalNode, Path>,
-    nodes: readonly PrincipalNode[],
-    direction: 'forwards' | 'backwards',
-  ): Promise<void> {
-    const isForwards = direction === 'forwards';
-    const queue = [...paths];
-    const unreached = new Set(nodes.filter((node) => !paths.has(node)));
-    const uncertain = new Set(
-      nodes.filter((node) => unreached.has(node) || !isCertain(paths.get(node) ?? [])),
-    );
-    for (const [node, path] of queue) {
-      await this.#load(node);
-      for (const next of isCertain(path) ? uncertain : unreached) {
-        const [from, to] = isForwards ? [node, next] : [next, node];
-        const gate = this.#gates.get(to);
-        if (gate === undefined) continue;
-        let step: AccessStep | undefined;
-        if (this.#steps.mayPass(from, gate)) {
-          await this.#slice.yieldIfDue();
-          step = this.#steps.find(from, gate);
+    const frontier = new Set([origin]);
+    while (frontier.size > 0) {
+      const index = await this.#indexOf(frontier);
+      frontier.clear();
+      for (const [to, gate] of this.#gates) {
+        if (to.account === origin.id || !mayImprove([], paths.get(to))) continue;
+        for (const from of await this.#candidates(index, gate, to)) {
+          const [before = [], known] = [paths.get(from), paths.get(to)];
+          const step = mayImprove(before, known) && (await this.#step(from, gate, to));
+          if (!step || !mayImprove([...before, step], known)) continue;
+          paths.set(to, [...before, step]);
+          frontier.add(to);
         }
-        step ??= this.#heldStep(from, to);
-        if (step === undefined) continue;
-        const longer = isForwards ? [...path, step] : [step, ...path];
-        if (isCertain(longer)) uncertain.delete(next);
-        else if (!unreached.has(next)) continue;
-        unreached.delete(next);
-        paths.set(next, longer);
-        queue.push([next, longer]);
       }
     }
+    return { paths, index: await this.#indexOf(paths.keys()) };
+  }
+
+  async #candidates(index: NodeIndex, gate: Gate, to?: PrincipalNode): Promise<Iterable<PrincipalNode>> {
+    await this.#slice.yieldIfDue();
+    return index.candidates(gate, this.#steps.policyOf(gate), to && this.#snapshot.held.get(to.id)?.keys());
+  }
+
+  /** `to` is the node behind the gate, unless that is the subject. */
+  async #step(from: PrincipalNode, gate: Gate, to?: PrincipalNode): Promise<AccessStep | undefined> {
+    await this.#slice.yieldIfDue();
+    return this.#steps.find(from, gate) ?? (to && this.#heldStep(from, to));
   }
 
   /** Credentials remain valid after the permission to obtain them has ended. */
   #heldStep(from: PrincipalNode, to: PrincipalNode): AccessStep | undefined {
     const permit = this.#snapshot.held
-      .get(from.id)
-      ?.get(to.id)
+      .get(to.id)
+      ?.get(from.id)
       ?.map((each) => ({ ...each, on: to.name }))
       .find((each) => !isCut(this.#cuts, each));
     if (permit === undefined) return undefined;
@@ -235,10 +236,17 @@ export class Reach {
     };
   }
 
-  async #load(node: PrincipalNode): Promise<void> {
-    const entity = this.#snapshot.entities.get(node.id);
-    if (entity !== undefined) node.own ??= await permissionsOf(entity, this.#snapshot.permissions);
-    await this.#slice.yieldIfDue();
+  async #indexOf(given: Iterable<PrincipalNode>): Promise<NodeIndex> {
+    const nodes = [...given];
+    const load = async (node: PrincipalNode): Promise<void> => {
+      const entity = this.#snapshot.entities.get(node.id);
+      if (entity !== undefined) node.own ??= await permissionsOf(entity, this.#snapshot.permissions);
+    };
+    for (let at = 0; at < nodes.length; at += LOADS_AT_ONCE) {
+      await Promise.all(nodes.slice(at, at + LOADS_AT_ONCE).map(load));
+      await this.#slice.yieldIfDue();
+    }
+    return new NodeIndex(nodes, this.#slice);
   }
 
   #addAccounts(accounts: readonly AccountId[]): void {
@@ -298,7 +306,7 @@ async function readSnapshot({ rows, now, receipts, viewer }: GraphSources): Prom
         : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
     for (const holder of issued.holdersOf(receipt))
       for (const id of [idOf(holder), originOf(holder)])
-        held.getOrInsert(id, new Map()).getOrInsert(idOf(of), []).push(permit);
+        held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);
   }
   return {
     viewer,

@@ -1,10 +1,8 @@
 /** The edges of the graph of principals: whether a set of callers can pass one gate. */
-import { BudgetExceeded, StepBudget } from '../../core/step-budget.ts';
 import { compileStored, type Permissions } from '../../platform/auth/permissions.ts';
-import { bounds, type CallerSet, literalBeginning } from '../../platform/auth/policy/bounds.ts';
+import { bounds, type CallerSet } from '../../platform/auth/policy/bounds.ts';
 import type { CompiledPolicy, CompiledStatement } from '../../platform/auth/policy/compile.ts';
-import type { Condition } from '../../platform/auth/policy/document.ts';
-import { lowerCase } from '../../platform/auth/policy/pattern.ts';
+import { limitsClaim } from '../../platform/auth/policy/open-trust.ts';
 import { type PrincipalMatch, principalName } from '../../platform/auth/policy/principal.ts';
 import type { GrantRecord } from '../../services/kms/index.ts';
 import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
@@ -25,7 +23,7 @@ export interface PrincipalNode {
 }
 
 /** A gate's policy, and whom its Allows name. */
-interface GatePolicy {
+export interface GatePolicy {
   readonly compiled: CompiledPolicy | undefined;
   readonly names: readonly string[];
   readonly namesAll: boolean;
@@ -38,34 +36,27 @@ export class Steps {
   readonly #cuts: Cuts;
   readonly #byText = new Map<string, GatePolicy>();
   readonly #byGate = new WeakMap<Gate, GatePolicy>();
-  readonly #beginnings = new Map<PrincipalNode, Map<string, readonly string[]>>();
 
   constructor(cuts: Cuts) {
     this.#cuts = cuts;
   }
 
-  /** Rules out most pairs without an evaluation: some Allow or grant must concern the caller. */
-  mayPass(node: PrincipalNode, gate: Gate): boolean {
+  /** Applies the rules that no policy can change, and rules out accounts and issuers that nothing names. */
+  #mayPass(node: PrincipalNode, gate: Gate): boolean {
     const isOwn = node.account === gate.account;
     if (gate.isPrivate && !isOwn) return false;
     // Only S3 accepts unsigned calls, and a token is good only for the roles of the account that registered its issuer.
     if (node.kind === 'anonymous' && gate.kind !== 'bucket') return false;
     if (hasToken(node) && !(isOwn && gate.kind === 'role')) return false;
-    if (node.kind === 'account' && (isOwn || gate.grants?.size)) return true;
-    const { names, namesAll } = this.#policyOf(gate);
-    if (namesAll || gate.grants?.has(node.id)) return true;
+    if (node.kind === 'entity' || (node.kind === 'account' && (isOwn || gate.grants?.size))) return true;
+    const { names, namesAll } = this.policyOf(gate);
     const { principal, mayBeNamed } = node.callers;
-    if (
-      names.some(
-        (name) => principal.names.includes(name) || principal.source.includes(name) || mayBeNamed(name),
-      )
-    )
-      return true;
-    return node.own !== undefined && gate.attempts.some((attempt) => this.#identityMayAllow(node, attempt));
+    return namesAll || names.some((name) => principal.names.includes(name) || mayBeNamed(name));
   }
 
-  /** Returns a certain step if there is one, else a possible one. Requires `mayPass`. */
+  /** Returns a certain step if there is one, else a possible one. */
   find(node: PrincipalNode, gate: Gate): AccessStep | undefined {
+    if (!this.#mayPass(node, gate)) return undefined;
     if (gate.admitsOwner && node.kind === 'account' && node.account === gate.account) {
       const effect = gate.attempts[0]?.effect ?? 'reads';
       return {
@@ -93,7 +84,7 @@ export class Steps {
 
   #evaluate(node: PrincipalNode, gate: Gate, attempt: Attempt, grant?: GrantRecord): AccessStep | undefined {
     const { action, effect } = attempt;
-    const { compiled } = this.#policyOf(gate);
+    const { compiled } = this.policyOf(gate);
     const counts = (each: CompiledStatement) =>
       !isCut(this.#cuts, resourcePermit(gate, each)) &&
       !(node.kind === 'stranger' && each.source.conditions.some(limitsClaim));
@@ -143,14 +134,7 @@ export class Steps {
     return best.values();
   }
 
-  #identityMayAllow(node: PrincipalNode, { action, resource }: Attempt): boolean {
-    return this.#beginnings
-      .getOrInsertComputed(node, () => new Map())
-      .getOrInsertComputed(action, () => allowedBeginnings(node.own?.identity ?? [], lowerCase(action)))
-      .some((literal) => resource.startsWith(literal) || literal.startsWith(resource));
-  }
-
-  #policyOf(gate: Gate): GatePolicy {
+  policyOf(gate: Gate): GatePolicy {
     return this.#byGate.getOrInsertComputed(gate, () =>
       this.#byText.getOrInsertComputed(`${gate.kind} ${gate.policy}`, () => compileGatePolicy(gate)),
     );
@@ -171,21 +155,6 @@ function compileGatePolicy({ kind, policy }: Gate): GatePolicy {
   };
 }
 
-/** Returns how the resources begin on which these policies could allow an action. */
-function allowedBeginnings(policies: readonly CompiledPolicy[], action: string): readonly string[] {
-  const budget = new StepBudget();
-  try {
-    return policies
-      .flatMap(({ allow }) => allow.filter((statement) => statement.coversAction(action, budget)))
-      .flatMap(({ source: { resource } }) =>
-        resource?.not === false ? resource.values.map(literalBeginning) : [''],
-      );
-  } catch (error) {
-    if (!(error instanceof BudgetExceeded)) throw error;
-    return [''];
-  }
-}
-
 const hasToken = ({ kind }: PrincipalNode): boolean => kind === 'issuer' || kind === 'stranger';
 const isDirect = ({ effect }: Attempt): boolean => effect === 'reads' || effect === 'becomes';
 
@@ -193,16 +162,6 @@ const only = (policy: CompiledPolicy, counts: (statement: CompiledStatement) => 
   ...policy,
   allow: policy.allow.filter(counts),
 });
-
-/** Claims that tell one customer of an issuer from another. The audience does not: a client can ask for any. */
-const IDENTIFYING =
-  /:(?:sub|email|groups|job_workflow_ref|repository|repository_id|repository_owner|repository_owner_id|project_path|namespace_id)$/;
-
-/** Whether a condition admits only certain customers of an issuer. `repo:*` admits all, `*@example.com` does not. */
-const limitsClaim = ({ operator, key, values }: Condition): boolean =>
-  /^(?:ForAnyValue:)?String(?:Equals|Like|EqualsIgnoreCase)$/.test(operator) &&
-  IDENTIFYING.test(lowerCase(key)) &&
-  values.every((value) => /^\*@\w/.test(value) || !/^(?:\w+:?)?[*?$]/.test(value));
 
 /** Mirrors `findGrant` in services/kms/rules/grant-matching.ts, for the best member of a set. */
 function grantMatch(

@@ -14,6 +14,7 @@ import { backupExists } from '../collect/backups.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
 import { declaredFacts } from '../collect/declared.ts';
 import { countObjects } from '../collect/objects.ts';
+import type { Reach } from '../collect/reach.ts';
 import type { KnownBackup, Sources } from '../collect/sources.ts';
 import { type Permitted, whoCan } from '../collect/who-can.ts';
 import { allPrices, classicCosts } from '../cost/cost.ts';
@@ -88,11 +89,15 @@ async function mapInBatches<In, Out>(
  * by name.
  */
 const MAX_SUBJECTS = 500;
+/** A page that is requested later than this after the one before it gets a new graph of principals. */
+const NEXT_PAGE_MS = 5000;
 const TOO_MANY = 'too many at once: ask for it by its name';
 
 /** Builds reports, explains their cells and answers single questions. Each call collects fresh facts. */
 export class Reporter {
   readonly #parts: ReporterParts;
+  /** The graph of the report in progress, and the cursor of its next page. */
+  #continued: { readonly cursor: string; readonly reach: Reach; readonly until: number } | undefined;
 
   constructor(parts: ReporterParts) {
     this.#parts = parts;
@@ -119,14 +124,22 @@ export class Reporter {
   /** Returns the page of the full report that starts at `cursor`, with about `limit` subjects. */
   async page(cursor: string | undefined, limit: number): Promise<ReportPage> {
     const { rows, now } = this.#parts;
-    const collector = await Collector.open(this.#parts, cursor !== undefined);
+    const collector = await Collector.open(this.#parts, cursor !== undefined, this.#takeGraph(cursor));
     const { names, next } = await pageOfSubjects(rows, cursor, limit);
     const parts = { ...this.#buildParts(collector), now: now(), objects: undefined };
     const { found, missing } = await this.#find(names);
     const { subjects, omitted } = await this.#evaluateAll(found, parts);
+    if (next !== undefined)
+      this.#continued = { cursor: next, reach: collector.callers.reach, until: now() + NEXT_PAGE_MS };
     const lost = next === undefined ? this.#missing(collector) : [];
     const page = await this.#page(collector, subjects, [...missing, ...omitted, ...lost]);
     return { ...page, ...(next === undefined ? {} : { next }) };
+  }
+
+  #takeGraph(cursor: string | undefined): Reach | undefined {
+    const kept = this.#continued;
+    this.#continued = undefined;
+    return kept && kept.cursor === cursor && this.#parts.now() <= kept.until ? kept.reach : undefined;
   }
 
   #buildParts(collector: Collector) {

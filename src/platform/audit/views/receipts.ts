@@ -4,7 +4,7 @@
  */
 import type { Store } from '../../database/contract.ts';
 import type { JournalEntry } from '../contract.ts';
-import { type EntryFacts, parseBody } from '../entry.ts';
+import { type Body, type EntryFacts, parseBody } from '../entry.ts';
 import { readViewRow, scanViewRows, type ViewRowChange } from './view-rows.ts';
 
 export type Receipt = {
@@ -81,7 +81,7 @@ export class ReceiptsView {
     const identity = facts.caller ?? (parseBody(entry)?.userIdentity as Identity | undefined);
     if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
     const receipt = { holder: holderOf(identity), of: 'direct', first: facts.time, last: facts.time };
-    if (kind === 'credentials') this.#record(ISSUED, { ...receipt, ...issuedBy(entry, facts) });
+    if (kind === 'credentials') this.#recordIssued(receipt, parseBody(entry), facts);
     // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
     else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
     else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, receipt);
@@ -126,6 +126,13 @@ export class ReceiptsView {
     this.#flushing = new Map();
   }
 
+  #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {
+    const issued = { ...receipt, ...issuedBy(body, facts) };
+    this.#record(ISSUED, issued);
+    if (body?.additionalEventData?.openTrust === true)
+      this.#record(ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
+  }
+
   #record(topic: string | undefined, receipt: Receipt): void {
     if (topic === undefined) return;
     const pair = `${receipt.holder}/${receipt.accessKeyId ?? receipt.of}`;
@@ -151,12 +158,8 @@ function holderOf(identity: Identity | undefined): string {
 const MAX_SESSION_MS = 36 * 3_600_000;
 
 /** Credentials whose user or role the event does not name count as the whole account's. */
-function issuedBy(entry: JournalEntry, { name, account, time }: EntryFacts): Partial<Receipt> {
-  const {
-    credentials,
-    assumedRoleUser: role,
-    accessKey,
-  } = (parseBody(entry)?.responseElements ?? {}) as IssuedElements;
+function issuedBy(body: Body | undefined, { name, account, time }: EntryFacts): Partial<Receipt> {
+  const { credentials, assumedRoleUser: role, accessKey } = (body?.responseElements ?? {}) as IssuedElements;
   if (name === 'CreateAccessKey')
     return {
       of: `${account}/${accessKey?.userId ?? account}`,

@@ -1,4 +1,5 @@
 import type { ConditionValues } from '../../../core/call.ts';
+import { isOpenTrust } from '../../../platform/auth/policy/open-trust.ts';
 import { cannotCall, invalid } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
 import { operation } from '../sts.ts';
@@ -30,7 +31,7 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
     const target = trustTarget(ACTION, input.RoleArn, role, undefined, (key) => values.get(key));
     return { resolved: () => role, targets: [target] };
   },
-  async run(input, { caller, time }, role, sts) {
+  async run(input, { caller, time, record }, role, sts) {
     const { webIdentity } = caller;
     if (role === undefined || webIdentity === undefined)
       throw cannotCall(`Not authorized to perform ${ACTION}`);
@@ -43,6 +44,8 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
     const { account, id, name, maxSession } = role.value;
     if (duration > maxSession)
       throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
+    // The custody report counts such a session as anybody's, also after the trust is narrowed.
+    if (isOpenTrust(role.value.trust)) record.additionalEventData = { openTrust: true };
     const limits = await sessionLimits(input, account, sts);
     const { issuer, provider, audience, subject } = webIdentity;
     const amr = webIdentity.claims.get('amr');

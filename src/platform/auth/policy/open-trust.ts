@@ -1,0 +1,22 @@
+/** Recognises trust policies that admit anybody who can get a token from an issuer. */
+import { type Condition, parsePolicy } from './document.ts';
+import { lowerCase } from './pattern.ts';
+
+/** Claims that tell one customer of an issuer from another. The audience does not: a client can ask for any. */
+const IDENTIFYING =
+  /:(?:sub|email|groups|job_workflow_ref|repository|repository_id|repository_owner|repository_owner_id|project_path|namespace_id)$/;
+
+/** Whether a condition admits only certain customers of an issuer. `repo:*` admits all, `*@example.com` does not. */
+export const limitsClaim = ({ operator, key, values }: Condition): boolean =>
+  /^(?:ForAnyValue:)?String(?:Equals|Like|EqualsIgnoreCase)$/.test(operator) &&
+  IDENTIFYING.test(lowerCase(key)) &&
+  values.every((value) => /^\*@\w/.test(value) || !/^(?:\w+:?)?[*?$]/.test(value));
+
+/** Whether some Allow could apply to a token, and limits no claim that identifies its bearer. */
+export const isOpenTrust = (policy: string): boolean =>
+  parsePolicy(policy, 'trust').statements.some(
+    ({ effect, principal, conditions }) =>
+      effect === 'Allow' &&
+      (principal?.not || principal?.values.some(({ kind, name }) => kind === 'Federated' || name === '*')) &&
+      !conditions.some(limitsClaim),
+  );
