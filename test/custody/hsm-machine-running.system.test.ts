@@ -57,6 +57,7 @@ test("the operator's unaided access to HSMs on the tenant's machine", async () =
       await server.cells(arn, actors),
       'as the tenant',
     );
+    assert.match((await server.custody('ask', 'operator', arn)).stdout, /^No, /);
   } finally {
     user.close();
     await server.stop();
