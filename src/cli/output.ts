@@ -29,6 +29,4 @@ export function printTable(head: readonly string[], rows: readonly (readonly str
   for (const line of textTable([head, ...rows], Number.POSITIVE_INFINITY, 0)) print(line);
 }
 
-/** Quotes a word for a POSIX shell, if it needs quoting. */
-export const quoteForShell = (word: string): string =>
-  /^[A-Za-z0-9_@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+export { quoteForShell } from '../core/printable.ts';

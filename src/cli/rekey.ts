@@ -11,13 +11,14 @@ import { printJson, printLines } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { progressLine } from './progress.ts';
 import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
-import { documentOf, listVersions } from './rekey/objects.ts';
+import { documentOf, listVersions, type Scope } from './rekey/objects.ts';
 import { findRemaining, isDefaultKey, remainingLines } from './rekey/remaining.ts';
 
 interface Options extends ProfileOptions {
   readonly key: string;
   readonly alsoBefore?: number;
   readonly acceptRetention?: true;
+  readonly exact?: true;
   readonly json?: boolean;
 }
 
@@ -38,6 +39,7 @@ export function registerRekey(program: Command): void {
       'include objects under that key that were written before this time',
       parseTime,
     )
+    .option('--exact', 'only the object with this name, not all with this prefix')
     .option('--accept-retention', 'let copies of unlocked objects get the bucket’s default retention')
     .addHelpText('after', '\nExit code 3 means that some current objects were not re-encrypted.');
   addProfileOptions(addServerOptions(command)).action(rekey);
@@ -52,7 +54,11 @@ async function rekey(objects: string, options: Options): Promise<void> {
   const [bucket = '', ...path] = objects.replace(/^s3:\/\//, '').split('/');
   const plan = await planCopies(bucket, options);
   const progress = progressLine();
-  const done = await copyAll(plan, bucket, path.join('/'), progress.show).finally(progress.end);
+  const done = await copyAll(
+    plan,
+    { bucket, prefix: path.join('/'), isExact: options.exact === true },
+    progress.show,
+  ).finally(progress.end);
   const [IsDefaultKey, Backups] = [await isDefaultKey(plan, bucket), await findBackups(options)];
   if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
     process.exitCode = EXIT_INCOMPLETE;
@@ -80,11 +86,11 @@ async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {
   return { api, keyArn, alsoBefore, hasLocks: lock !== undefined, wouldLock, partSize: PART_SIZE };
 }
 
-async function copyAll(plan: CopyPlan, bucket: string, prefix: string, show: (text: string) => void) {
+async function copyAll(plan: CopyPlan, scope: Scope, show: (text: string) => void) {
   const done = { Copied: 0, Unchanged: 0, Problems: [] as { Key: string; Problem: string }[] };
-  const versions = listVersions(plan.api, bucket, prefix);
+  const versions = listVersions(plan.api, scope);
   const work = async (): Promise<void> => {
-    for await (const { key, isLatest } of versions) {
+    for await (const { bucket, key, isLatest } of versions) {
       if (done.Problems.length >= MAX_PROBLEMS) return;
       if (!isLatest) continue;
       const outcome = await rekeyObject(plan, { bucket, key });
@@ -97,7 +103,7 @@ async function copyAll(plan: CopyPlan, bucket: string, prefix: string, show: (te
   let checked = 0;
   return {
     ...done,
-    Remaining: await findRemaining(plan, bucket, prefix, () => show(`${++checked} versions checked`)),
+    Remaining: await findRemaining(plan, scope, () => show(`${++checked} versions checked`)),
   };
 }
 

@@ -25,6 +25,7 @@ export function custodyApi(reporter: Reporter): CustodyApi {
         Because: found.because,
         Noticed: found.noticed,
         Stops: found.stops,
+        Steps: found.steps,
         Notes: found.notes,
       };
     },

@@ -239,7 +239,8 @@ test('a question is answered in four sentences: whether, why, who would notice, 
     ['release', 'release'],
     ['an authority under EU law', 'an authority under EU law'],
   ] as const) {
-    const { code, lines } = await ask(who);
+    const { code, lines: all } = await ask(who);
+    const lines = all.filter((line) => !/^ {2}\d+\. /.test(line));
     assert.equal(lines.length, 4, lines.join('\n'));
     assert.match(lines[0] ?? '', new RegExp(`^(Yes, ${called} can read alias/payroll|Not alone: |No, )`));
     assert.ok(lines.every((line) => line.endsWith('.') && line.length < 180));

@@ -30,7 +30,13 @@ export function registerAsk(custody: Command): void {
     const found = await callCustody(options, 'AskCustody', { Who: who, Subject: what });
     if (options.json) printJson(found);
     else {
-      printLines([found.Answer, found.Because, found.Noticed, found.Stops]);
+      printLines([
+        found.Answer,
+        found.Because,
+        found.Noticed,
+        found.Stops,
+        ...found.Steps.map((step, index) => `  ${index + 1}. ${step}`),
+      ]);
       for (const note of found.Notes) printNotice(`(${printable(note)})`);
     }
     process.exitCode = exitCodes[found.Ability];

@@ -1,8 +1,8 @@
 /** One subject on one screen: the answer, who else can read it, and who would notice. */
 import { printable } from '../../core/printable.ts';
-import { remediesAgainstOperator } from '../../custody/ask/remedies.ts';
+
 import { answerRows } from '../../custody/report/answer-rows.ts';
-import { headline } from '../../custody/report/headline.ts';
+import { adviceHint, headline } from '../../custody/report/headline.ts';
 import type { SubjectReport } from '../../custody/report/report.ts';
 import { aboutWords, shortName } from '../../custody/report/words.ts';
 import { paragraph, textTable, wrapText } from '../text-layout.ts';
@@ -10,17 +10,16 @@ import { paragraph, textTable, wrapText } from '../text-layout.ts';
 const HEAD = ['WHO', 'CAN READ IT', 'WHO WOULD NOTICE'];
 
 /**
- * Returns the lines for a subject. `at` is the time of the facts; `names` lists the subjects that share the answers.
+ * Returns the lines for a subject. `names` lists the subjects that share the answers.
  */
 export const subjectText = (
   subject: SubjectReport,
-  at: string,
   width: number,
   names = shortName(subject),
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
   '',
-  ...[...headline(subject), ...remediesAgainstOperator(subject, at), ...subject.notes].flatMap((line) =>
+  ...[...headline(subject), ...adviceHint(subject), ...subject.notes].flatMap((line) =>
     paragraph(line, width, '  '),
   ),
   '',

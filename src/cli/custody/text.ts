@@ -31,7 +31,7 @@ export function reportText(report: Report, columns: number, withDetails = false)
     ),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
-    ...(only !== undefined && others.length === 0 ? subjectText(only, report.validAt.time, width) : []),
+    ...(only !== undefined && others.length === 0 ? subjectText(only, width) : []),
     ...section(
       'Not judged',
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
@@ -57,10 +57,7 @@ function details(report: Report, width: number): readonly string[] {
     ...groupAlike(subjects).flatMap((same) => {
       const [first] = same;
       if (first === undefined) return [];
-      const answers =
-        subjects.length > 1
-          ? subjectText(first, report.validAt.time, width, namesOf(same.map(shortName)))
-          : [];
+      const answers = subjects.length > 1 ? subjectText(first, width, namesOf(same.map(shortName))) : [];
       return [
         ...answers,
         ...questionsText(first, width),

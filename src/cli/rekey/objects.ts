@@ -15,14 +15,20 @@ export interface Version {
   readonly versionId?: string | undefined;
 }
 
+export interface Scope {
+  readonly bucket: string;
+  readonly prefix: string;
+  /** Whether `prefix` is the whole name of one object. */
+  readonly isExact: boolean;
+}
+
 export const textOf = (node: XmlNode | undefined, name: string): string => node?.one(name)?.text ?? '';
 const decodeKey = (text: string): string => decodeURIComponent(text.replaceAll('+', ' '));
 
 /** Yields all versions under a prefix, except delete markers. */
 export async function* listVersions(
   api: ApiClient,
-  bucket: string,
-  prefix: string,
+  { bucket, prefix, isExact }: Scope,
 ): AsyncGenerator<Version & { readonly isLatest: boolean }> {
   for (let markers = {}; ; ) {
     const query = { versions: '', prefix, 'encoding-type': 'url', ...markers };
@@ -30,13 +36,16 @@ export async function* listVersions(
       (await api.s3({ method: 'GET', bucket, query })).body,
       'ListVersionsResult',
     );
-    for (const each of page.all('Version'))
+    for (const each of page.all('Version')) {
+      const key = decodeKey(textOf(each, 'Key'));
+      if (isExact && key !== prefix) return;
       yield {
         bucket,
-        key: decodeKey(textOf(each, 'Key')),
+        key,
         versionId: textOf(each, 'VersionId'),
         isLatest: textOf(each, 'IsLatest') === 'true',
       };
+    }
     if (textOf(page, 'IsTruncated') !== 'true') return;
     markers = {
       'key-marker': decodeKey(textOf(page, 'NextKeyMarker')),

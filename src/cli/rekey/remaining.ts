@@ -2,7 +2,7 @@
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiFailure } from '../api-client.ts';
 import type { CopyPlan } from './copy.ts';
-import { documentOf, HOLD, headOf, KEY_ID, listVersions, textOf, UNTIL } from './objects.ts';
+import { documentOf, HOLD, headOf, KEY_ID, listVersions, type Scope, textOf, UNTIL } from './objects.ts';
 
 /** The versions under one other key. */
 export interface Remaining {
@@ -19,14 +19,13 @@ export interface Remaining {
 /** Lists the versions again, so that objects which were written during the run are counted too. */
 export async function findRemaining(
   { api, keyArn }: CopyPlan,
-  bucket: string,
-  prefix: string,
+  scope: Scope,
   onVersion: () => void,
 ): Promise<readonly Remaining[]> {
   const byKey = new Map<string, Remaining>();
-  for await (const version of listVersions(api, bucket, prefix)) {
+  for await (const version of listVersions(api, scope)) {
     onVersion();
-    const head = await headOf(api, version.isLatest ? { bucket, key: version.key } : version).catch(
+    const head = await headOf(api, version.isLatest ? { ...version, versionId: undefined } : version).catch(
       (error: unknown): Record<string, string> => {
         if (error instanceof ApiFailure) return { [KEY_ID]: 'an unknown key' };
         throw error;

@@ -29,6 +29,7 @@ export interface AskCustodyResponse {
   readonly Because: string;
   readonly Noticed: string;
   readonly Stops: string;
+  readonly Steps: readonly string[];
   readonly Notes: readonly string[];
 }
 
@@ -106,9 +107,21 @@ const askCustodyResponse: StructureShape = {
     Because: text,
     Noticed: text,
     Stops: text,
+    Steps: texts,
     Notes: texts,
   },
-  required: ['Subject', 'Stopped', 'Actor', 'Ability', 'Answer', 'Because', 'Noticed', 'Stops', 'Notes'],
+  required: [
+    'Subject',
+    'Stopped',
+    'Actor',
+    'Ability',
+    'Answer',
+    'Because',
+    'Noticed',
+    'Stops',
+    'Steps',
+    'Notes',
+  ],
 };
 
 export const questionValues = ['M', 'U', 'P'] as const;

@@ -3,13 +3,12 @@ import type { AccessPath } from '../collect/access-path.ts';
 import type { Facts } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import { detectionSentences } from '../report/headline.ts';
-import { capitalize, partyWords } from '../report/party-names.ts';
-import { type Ability, abilities, type ReadAccess } from '../report/read-access.ts';
+import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
+import { type Ability, abilities, type ReadAccess, readAccessOfActor } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
 import { explainByPath, limitsOfNo } from './by-path.ts';
 import { type FoundActors, findActors } from './find-actors.ts';
 import { reasonSentence } from './reason.ts';
-import { readAccessOfActor, remedySentence } from './remedies.ts';
 
 export interface Answer {
   /** The actor's id in the report. */
@@ -20,6 +19,7 @@ export interface Answer {
   /** The calls by which the actor would read it, if its own credentials are enough. */
   readonly path?: AccessPath;
   readonly noticed: string;
+  /** advice.ts replaces this if it finds a remedy. */
   readonly stops: string;
   /** The assumptions behind the answer. */
   readonly notes: readonly string[];
@@ -44,7 +44,6 @@ export function ask(
   const unsure = isAble ? undefined : asked.unsure;
   const access: ReadAccess =
     unsure === undefined ? worst.access : { ability: 'not known', by: 'M', ways: [] };
-  const canNow = access.ability === 'yes' || access.ability === 'after restart';
   return {
     actor: actor.id,
     ability: access.ability,
@@ -56,9 +55,10 @@ export function ask(
     noticed:
       detectionSentences(access)[0] ??
       (access.ability === 'no' ? 'There is nothing to notice.' : 'Nobody would notice.'),
-    stops: canNow
-      ? remedySentence(asked.facts, subject, actor)
-      : safeguardSentence(access, unsure !== undefined),
+    stops:
+      tenantKinds.includes(actor.kind) && isAble
+        ? 'It acts for you, so your own policies and passwords decide.'
+        : safeguardSentence(access, unsure !== undefined),
     notes: [...asked.notes, ...(access.ability === 'no' ? limitsOfNo(actor) : [])],
     ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
   };
@@ -90,5 +90,5 @@ function safeguardSentence({ ability, ways }: ReadAccess, isLawUnknown: boolean)
   if (ability === 'with others') return `${capitalize(othersWords(ways))} can stop it by not helping.`;
   return ability === 'no'
     ? 'This holds until somebody gives it the key or an access key.'
-    : 'To stop it for certain, encrypt again under a new key that is made here.';
+    : 'No known step would stop it for certain.';
 }

@@ -1,116 +1,104 @@
-/**
- * Finds what would stop an actor. Each remedy is applied to the facts and re-evaluated, so the rules confirm all
- * advice.
- */
+/** The table of remedies: the steps of each, and what they change. advice.ts chooses among them. */
 
-import { type Actor, actorsOf } from '../actors.ts';
+import { quoteForShell } from '../../core/printable.ts';
 import { assumed, withBasis } from '../basis.ts';
-import { SEAL } from '../collect/names.ts';
-import { TooManyWays } from '../evaluate/fixpoint.ts';
+import type { Cuts, Permit } from '../collect/access-path.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { KeyHistory } from '../collect/key-history.ts';
 import {
-  CLEAR,
-  type Fact,
-  type FactOf,
-  type Facts,
-  type FactWithoutBasis,
-  factsOfKind,
-  TENANT,
-} from '../facts.ts';
-import { type Judged, judge, type Question, type Subject } from '../judge.ts';
-import { cell } from '../report/cell.ts';
-import { joinWords, OPERATOR_AS_ONE } from '../report/party-names.ts';
-import { type ReadAccess, readAccessOf } from '../report/read-access.ts';
-import type { SubjectReport } from '../report/report.ts';
-import { verdictsOf } from '../table.ts';
-import { authorityUnder } from './find-actors.ts';
+  COMMAND,
+  credentialName,
+  FRONT,
+  kmsUserName,
+  SEAL,
+  SESSION_KEY,
+  unlockName,
+} from '../collect/names.ts';
+import type { Credentials } from '../collect/sources.ts';
+import { CLEAR, type Fact, type FactOf, factsOfKind, TENANT } from '../facts.ts';
+import { trackedSecrets } from '../inventory.ts';
+import type { FoundSubject } from '../report/found-subject.ts';
 
-interface Remedy {
+export interface Remedy {
   readonly what: string;
-  readonly change: (facts: readonly Fact[]) => readonly Fact[];
+  /** Words in capitals are for the reader to fill in. */
+  readonly steps: readonly string[];
+  readonly cuts?: Cuts;
+  readonly changeSubject?: (found: FoundSubject) => FoundSubject;
+  readonly changeFacts?: (facts: readonly Fact[]) => readonly Fact[];
+}
+
+export interface Situation {
+  readonly found: FoundSubject;
+  readonly collected: Collected;
+  /** The active access keys of the subject's account. */
+  readonly credentials: readonly Credentials[];
 }
 
 const supposed = assumed('the remedy that is tried');
+const REVOKE_SESSIONS = 'lockholm domain revoke-sessions --yes';
 
-/**
- * Remedies that keep the existing keys and server. The cheapest is last, because unneeded ones are dropped in order.
- */
-const remedies: readonly Remedy[] = [
-  {
-    what: 'rent a machine whose memory its provider cannot read',
-    change: (facts) => [
-      ...facts,
-      ...[...new Set(factsOfKind(facts, 'provider').map(({ host }) => host))].flatMap((host) =>
-        withBasis(supposed, { fact: 'sealedmem', host }),
-      ),
-    ],
-  },
-  {
-    what: 'let no new software start without your consent',
-    change: (facts) => facts.map((fact) => (fact.fact === 'chooses' ? { ...fact, mode: 'tenant' } : fact)),
-  },
-  {
-    what: 'move the credentials file out of the data folder',
-    change: (facts) =>
-      facts.filter(
-        (fact) => !(fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith('credential:')),
-      ),
-  },
-  { what: 'take the seal out of the machine after each start', change: withoutSeal },
-  { what: 'keep the seal on another disk than the data', change: sealOnOtherDisk },
-];
+/** Tenants choose names and Sids, so every value in a command is quoted. */
+const sh = (text: TemplateStringsArray, ...values: readonly (string | readonly string[])[]): string =>
+  String.raw(text, ...values.map((value) => [value].flat().map(quoteForShell).join(' ')));
 
-/** Describes a minimal set of remedies that stops the actor, falling back to HSMs on the tenant's own machine. */
-export function remedySentence(facts: Facts, subject: Subject, actor: Actor): string {
-  if (actor.kind === 'tenant') return 'There is nothing to stop.';
-  const isStopped = (changed: readonly Fact[], about = subject) => {
-    const judged = judge({ at: facts.at, facts: changed }, about);
-    const same = sameActor(judged, actor);
-    return same === undefined || !isAble(readAccessOfActor(judged, same));
+const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
+  facts.filter((fact) => !isGone(fact));
+
+/** Whether the owner of the account can remove the permit. A bucket's ARN has no account. */
+export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
+  kind !== 'identity policy' && (kind === 'bucket policy' || on.split(':')[4] === account);
+
+/** Returns the remedy that removes permits of one kind from one resource. */
+export function cutRemedy(cuts: Cuts): readonly Remedy[] {
+  if (cuts[0] === undefined) return [];
+  const { kind, on } = cuts[0];
+  const ids = cuts.map(({ id }) => id);
+  const region = on.split(':')[3] ?? '';
+  if (kind === 'session')
+    return [{ what: trackedSecrets['session-key'].endedBy, steps: [REVOKE_SESSIONS], cuts }];
+  if (kind === 'access key') return [{ what: 'deactivate its access key', steps: ids.map(deactivate), cuts }];
+  if (kind === 'grant')
+    return [
+      {
+        what: 'revoke the grant',
+        steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
+        cuts,
+      },
+    ];
+  const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
+  return [
+    {
+      what: `remove statement ${ids.join(', ')} from the ${kind}`,
+      steps: [sh`lockholm policy remove-statement ${on} ${names}`],
+      cuts,
+    },
+  ];
+}
+
+const deactivate = (id: string): string => sh`lockholm access-key deactivate ${id}`;
+
+/** Returns the remedies that keep the present keys. The costliest is first, because unneeded ones are dropped in order. */
+export function remediesInPlace(situation: Situation): readonly Remedy[] {
+  const { found, collected, credentials } = situation;
+  const { facts } = collected.facts;
+  const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remedy[] => {
+    const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
+    return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const apply = (some: readonly Remedy[]) =>
-    some.reduce<readonly Fact[]>((changed, { change }) => change(changed), facts.facts);
-  if (isStopped(apply(remedies))) {
-    const needed = remedies.reduce<readonly Remedy[]>((kept, remedy) => {
-      const without = kept.filter((other) => other !== remedy);
-      return isStopped(apply(without)) ? without : kept;
-    }, remedies);
-    return `To stop it, ${joinWords(needed.map(({ what }) => what))}.`;
-  }
-  if (isStopped(inOwnHsms(facts.facts), { key: OWN_KEY }))
-    return 'To stop it, encrypt under a new key in HSMs on a machine of your own, and disconnect them when nobody needs the data.';
-  if (isStopped(underOtherLaw(inOwnHsms(facts.facts)), { key: OWN_KEY }))
-    return 'HSMs on a machine of your own would stop it, but only if you are under another law yourself.';
-  return 'Nothing technical would stop it.';
-}
-
-/** Returns the remedies against the party that runs the server, for a report. Empty if it cannot read the data. */
-export function remediesAgainstOperator(
-  { rows, facts, judged }: SubjectReport,
-  at: string,
-): readonly string[] {
-  const operator = rows.find(({ actor }) => actor.id === OPERATOR_AS_ONE);
-  if (operator === undefined || !isAble(readAccessOf(operator.cells))) return [];
-  try {
-    return [remedySentence({ at, facts }, judged, { ...operator.actor, isOperators: true })];
-  } catch (error) {
-    if (error instanceof TooManyWays) return [];
-    throw error;
-  }
-}
-
-const isAble = ({ ability }: ReadAccess): boolean => ability !== 'with others' && ability !== 'no';
-
-/** Finds the actor again after a remedy. Returns undefined if the remedy removed it. */
-const sameActor = (judged: Judged, { id, kind }: Actor): Actor | undefined =>
-  kind === 'authority'
-    ? authorityUnder(judged, id.slice('authority:'.length))
-    : actorsOf(judged).find((each) => each.id === id);
-
-/** Evaluates all three questions for an actor, and combines them into one answer. */
-export function readAccessOfActor(judged: Judged, actor: Actor): ReadAccess {
-  const verdicts = verdictsOf(judged);
-  const of = (question: Question) => cell(verdicts(actor, question), actor);
-  return readAccessOf({ M: of('M'), U: of('U'), P: of('P') });
+  return [
+    ...onTheMachine.slice(0, 2),
+    ...disconnectStores(situation),
+    ...removeCopies(situation),
+    ...onTheMachine.slice(2),
+    ...declareSoleHolder(facts),
+    ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
+      sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
+      'Give every application a new access key.',
+      ...credentials.map(({ accessKeyId }) => deactivate(accessKeyId)),
+    ]),
+    ...ifExposed(SESSION_KEY, trackedSecrets['session-key'].endedBy, [REVOKE_SESSIONS]),
+  ];
 }
 
 const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
@@ -118,9 +106,48 @@ const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
   fact.under === CLEAR &&
   (fact.secret === SEAL || fact.secret.startsWith(`${SEAL}:`));
 
-function withoutSeal(facts: readonly Fact[]): readonly Fact[] {
-  return facts.filter((fact) => !isOpenSeal(fact));
-}
+const onTheMachine: readonly Remedy[] = [
+  {
+    what: 'rent a machine whose memory its provider cannot read',
+    steps: ['Move the server to a confidential virtual machine, and declare the fact sealedmem for it.'],
+    changeFacts: (facts) => [
+      ...facts,
+      ...factsOfKind(facts, 'provider').flatMap(({ host }) =>
+        withBasis(supposed, { fact: 'sealedmem', host }),
+      ),
+    ],
+  },
+  {
+    what: 'let no new software start without your consent',
+    steps: ['Pin the release, and declare the fact chooses with the mode tenant.'],
+    // Root can replace the program whatever is agreed.
+    changeFacts: (facts) =>
+      facts.map((fact) =>
+        fact.fact === 'chooses' && fact.basis.basis !== 'enforced' ? { ...fact, mode: 'tenant' } : fact,
+      ),
+  },
+  {
+    what: 'move the credentials file out of the data folder',
+    steps: ['mv DATA_FOLDER/credentials REMOVABLE_DISK/'],
+    changeFacts: without(
+      (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
+    ),
+  },
+  {
+    what: 'take the seal out of the machine after each start',
+    steps: [
+      'Move the seal to a removable disk, restart the server with --seal and its path, and remove the disk.',
+      'lockholm custody declare --seal KEEPER',
+      'lockholm reload',
+    ],
+    changeFacts: without(isOpenSeal),
+  },
+  {
+    what: 'keep the seal on another disk than the data',
+    steps: ['Move the seal to another disk, and restart the server with --seal and its path.'],
+    changeFacts: sealOnOtherDisk,
+  },
+];
 
 /** Everyone who can read the old place can read the new one, except a thief of the data's disk. */
 function sealOnOtherDisk(facts: readonly Fact[]): readonly Fact[] {
@@ -134,37 +161,135 @@ function sealOnOtherDisk(facts: readonly Fact[]): readonly Fact[] {
   });
 }
 
-const OWN_KEY = 'a key in HSMs of your own';
-const OWN_MACHINE = 'a machine of your own';
+function disconnectStores({ collected: { holdings } }: Situation): readonly Remedy[] {
+  const connected = holdings.filter(({ cluster }) => cluster.store?.isConnected);
+  return [...Map.groupBy(connected, ({ cluster }) => cluster.store?.id ?? '')].map(([id, held]) => {
+    const keys = held.map(({ key }) => key.nameInFacts);
+    const region = held[0]?.key.name?.region ?? '';
+    const isEnded = ({ credential, process, key }: FactOf<'accepts'>) =>
+      credential === kmsUserName(id) ||
+      (process === FRONT && keys.includes(key) && !credential.startsWith(unlockName('')));
+    return {
+      what: trackedSecrets['store-credential'].endedBy,
+      steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
+      changeFacts: without((fact) => fact.fact === 'accepts' && isEnded(fact)),
+    };
+  });
+}
 
-/** Puts the tenant under a fictitious law, beyond the reach of any authority that a question can name. */
-const underOtherLaw = (facts: readonly Fact[]): readonly Fact[] => [
-  ...facts.filter((fact) => !(fact.fact === 'law' && tenantsIn(facts).includes(fact.party))),
-  ...tenantsIn(facts).flatMap((party) => withBasis(supposed, { fact: 'law', party, law: 'another law' })),
+/** Removes the copies of objects under their earlier keys, and those of deleted key material. */
+function removeCopies({ found, collected }: Situation): readonly Remedy[] {
+  const deleted = factsOfKind(collected.facts.facts, 'destroyed').map(({ secret }) => secret);
+  if (deleted.length === 0 && !found.earlier?.length) return [];
+  const keys = found.keys.filter(({ materials }) => materials.every(({ id }) => deleted.includes(id)));
+  const isRestored = (fact: Fact) =>
+    fact.fact === 'accepts' &&
+    fact.credential === COMMAND &&
+    keys.some(({ nameInFacts }) => nameInFacts === fact.key);
+  return [
+    {
+      what: 'remove the earlier copies',
+      steps: [...(found.earlier?.length ? ERASE_OBJECTS : []), ...replaceBackups(collected)],
+      changeSubject: (subject) => ({
+        ...subject,
+        earlier: subject.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [],
+      }),
+      changeFacts: without(
+        (fact) => isRestored(fact) || (fact.fact === 'stored' && deleted.includes(fact.secret)),
+      ),
+    },
+  ];
+}
+
+const ERASE_OBJECTS = [
+  'Delete any older versions, and any objects that it was copied from. Locked ones must wait.',
+  'lockholm storage erase',
 ];
 
-const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
-  factsOfKind(facts, 'party').flatMap(({ party, owner }) => (owner === TENANT ? [party] : []));
-
-/** Worked case 5s of docs/custody.md: the same people, and a key that lives on the tenant's machine alone. */
-function inOwnHsms(facts: readonly Fact[]): readonly Fact[] {
-  const people = facts.filter(({ fact }) => fact === 'party' || fact === 'law');
-  const tenants = factsOfKind(facts, 'party').filter(
-    ({ kind, owner }) => kind === 'tenant' && owner === TENANT,
-  );
-  const [hsm, material, unlock, store] = ['own HSM', 'own material', 'own unlock code', 'own HSM files'];
-  const own: readonly FactWithoutBasis[] = [
-    { fact: 'proc', process: hsm, role: 'hsm', host: OWN_MACHINE, user: hsm, state: 'run' },
-    { fact: 'place', place: store, kind: 'hsm', host: OWN_MACHINE },
-    { fact: 'material', key: OWN_KEY, material },
-    { fact: 'came', material, from: 'inside' },
-    { fact: 'mem', process: hsm, secret: material },
-    { fact: 'live', process: hsm, key: OWN_KEY },
-    { fact: 'stored', secret: material, place: store, under: unlock },
-    ...tenants.flatMap(({ party }): readonly FactWithoutBasis[] => [
-      { fact: 'root', party, host: OWN_MACHINE },
-      { fact: 'keeper', party, secret: unlock },
-    ]),
+/** A new backup comes first, so that the data is never without one. */
+function replaceBackups({ backups: groups }: Collected): readonly string[] {
+  const backups = groups.flatMap((group) => group.backups);
+  const lone = backups.filter(({ kind }) => kind !== 'repository');
+  if (backups.length === 0) return [];
+  return [
+    lone.length < backups.length ? 'lockholm backup prune --now' : 'lockholm backup create NEW_FOLDER',
+    ...lone.flatMap(({ id, where }) =>
+      where === 'moved'
+        ? [`Destroy every copy of backup ${id}.`, sh`lockholm backup delete ${id} --gone`]
+        : sh`lockholm backup delete ${id} --yes`,
+    ),
   ];
-  return [...people, ...withBasis(supposed, ...own)];
 }
+
+const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
+  factsOfKind(facts, 'party').flatMap(({ party, kind, owner }) =>
+    kind === 'tenant' && owner === TENANT ? party : [],
+  );
+
+const heldByTenant = (materials: readonly string[]) => (facts: readonly Fact[]) => [
+  ...facts,
+  ...tenantsIn(facts).flatMap((party) =>
+    materials.flatMap((material) => withBasis(supposed, { fact: 'sole', party, material })),
+  ),
+];
+
+function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
+  const materials = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
+    from === 'outside' ? material : [],
+  );
+  if (materials.length === 0) return [];
+  const steps = materials.map(
+    (material) =>
+      `If that is so, declare the fact sole with the party ${tenantsIn(facts)[0]} and the material ${material}.`,
+  );
+  return [
+    {
+      what: 'make sure that you have the only copy of the key',
+      steps: [...steps, 'lockholm reload'],
+      changeFacts: heldByTenant(materials),
+    },
+  ];
+}
+
+const NEW_MATERIAL = 'new material';
+
+/** Replaces the subject's keys by one that is created now. Its bucket, the parties and their past stay as they are. */
+const underNewKey =
+  (backend: 'engine' | 'hsm', at: string) =>
+  (found: FoundSubject): FoundSubject => {
+    const storagePeriods = backend === 'engine' ? [{ begin: { time: Date.parse(at), entry: '' } }] : [];
+    const key: KeyHistory = {
+      nameInFacts: 'new key',
+      account: found.account,
+      materials: [{ id: NEW_MATERIAL, backend, storagePeriods, lineage: [], leftHsms: [] }],
+    };
+    const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
+    return { ...found, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [] };
+  };
+
+const moveData = ({ found: { kind, name }, collected }: Situation): readonly string[] => [
+  kind === 'bucket' || kind === 'object'
+    ? sh`lockholm rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
+    : 'Encrypt the data again under NEW_KEY, each bucket with lockholm rekey.',
+  ...ERASE_OBJECTS,
+  ...replaceBackups(collected),
+];
+
+export const newKeyHere = (situation: Situation): Remedy => ({
+  what: trackedSecrets['key-material'].endedBy,
+  steps: ['lockholm key create NEW_KEY', ...moveData(situation)],
+  changeSubject: underNewKey('engine', situation.collected.facts.at),
+});
+
+export const newKeyInOwnHsms = (situation: Situation): Remedy => ({
+  what: 'encrypt under a new key in HSMs on a machine of your own, and disconnect them when nobody needs the data',
+  steps: [
+    'Run lockholm hsm-host on your machine, and declare that it is yours: docs/hsms-on-your-machine.md. Create the key store from there.',
+    'lockholm key-store create NEW_STORE',
+    'lockholm key create NEW_KEY --key-store NEW_STORE',
+    ...moveData(situation),
+    'lockholm key-store disconnect NEW_STORE',
+  ],
+  changeSubject: underNewKey('hsm', situation.collected.facts.at),
+  changeFacts: heldByTenant([NEW_MATERIAL]),
+});

@@ -164,6 +164,10 @@ export class Collector {
   }
 
   /** With `cuts`, it returns what would be true without those permits. */
+  credentialsOf(account: AccountId): readonly Credentials[] {
+    return this.#account(account).credentials;
+  }
+
   async collect(question: Question, cuts: Cuts = []): Promise<Collected> {
     const {
       subject,
@@ -213,8 +217,8 @@ export class Collector {
       ...peopleFacts(people, machine, [...new Set(accounts.map(({ tenant }) => tenant))]),
       ...machineFacts(people, machine),
       ...secretFacts(context, secrets),
-      ...accounts.flatMap((account) => credentialFacts(people, machine, domainKeys, account)),
-      ...[...others].flatMap((id) => otherAccountFacts(people, machine, domainKeys, this.#otherAccount(id))),
+      ...accounts.flatMap((account) => credentialFacts(people, machine, account)),
+      ...[...others].flatMap((id) => otherAccountFacts(people, machine, this.#otherAccount(id))),
       ...[...keys, ...relatedAsOwn(own, keys)].flatMap((key) => [
         ...materialFacts(context, key),
         ...this.#use(key, holdings, now, access.get(key.record)),

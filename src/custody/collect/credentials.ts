@@ -4,7 +4,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
-import { credentialName, DATA_FOLDER, domainKeyName, FRONT } from './names.ts';
+import { credentialName, DATA_FOLDER, FRONT } from './names.ts';
 import { type People, tenantPartyFacts } from './people.ts';
 import type { Credentials, Machine } from './sources.ts';
 
@@ -24,12 +24,7 @@ export interface Account {
 }
 
 /** Returns the facts about the access keys of the subject's own account. They are modelled as a single secret. */
-export function credentialFacts(
-  people: People,
-  machine: Machine,
-  domainKeys: readonly number[],
-  account: Account,
-): readonly Fact[] {
+export function credentialFacts(people: People, machine: Machine, account: Account): readonly Fact[] {
   const { id, tenant, credentials } = account;
   const secret = credentialName(id);
   return [
@@ -48,17 +43,12 @@ export function credentialFacts(
               ),
             ),
         ]),
-    ...placesOf(people, machine, domainKeys, account),
+    ...placesOf(people, machine, account),
   ];
 }
 
 /** Facts about another account whose users may use a key by its policy or a grant. */
-export function otherAccountFacts(
-  people: People,
-  machine: Machine,
-  domainKeys: readonly number[],
-  account: Account,
-): readonly Fact[] {
+export function otherAccountFacts(people: People, machine: Machine, account: Account): readonly Fact[] {
   const { id, tenant: party } = account;
   const secret = credentialName(id);
   const isDeclared = people.each('party').some((known) => known.party === party);
@@ -69,25 +59,17 @@ export function otherAccountFacts(
       { fact: 'keeper', party, secret },
       { fact: 'net', party, process: FRONT },
     ),
-    ...placesOf(people, machine, domainKeys, account),
+    ...placesOf(people, machine, account),
   ];
 }
 
-/** Returns where the account's access keys are stored. Staff count as keepers, because they can create new ones. */
-function placesOf(
-  people: People,
-  machine: Machine,
-  domainKeys: readonly number[],
-  { id, credentials }: Account,
-): readonly Fact[] {
+/** Returns where the account's access keys are in clear. Staff count as keepers, because they can create new ones. */
+function placesOf(people: People, machine: Machine, { id, credentials }: Account): readonly Fact[] {
   const secret = credentialName(id);
   const inFolder = credentials.some(({ accessKeyId }) => machine.accessKeysInFolder.includes(accessKeyId));
-  const stored = (under: string): FactWithoutBasis => ({ fact: 'stored', secret, place: DATA_FOLDER, under });
+  const inFile: FactWithoutBasis = { fact: 'stored', secret, place: DATA_FOLDER, under: CLEAR };
   return [
-    ...(credentials.length === 0
-      ? []
-      : withBasis(recorded('store'), ...domainKeys.map((key) => stored(domainKeyName(key))))),
-    ...(inFolder ? withBasis(recorded('store', 'the file credentials'), stored(CLEAR)) : []),
+    ...(inFolder ? withBasis(recorded('store', 'the file credentials'), inFile) : []),
     ...people
       .of('staff')
       .flatMap((party) =>

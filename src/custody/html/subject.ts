@@ -1,9 +1,9 @@
 /** A subject's section of the page: the answers, followed by collapsed details. */
-import { remediesAgainstOperator } from '../ask/remedies.ts';
+
 import type { Figure } from '../cost/cost.ts';
 import { type AnswerRow, answerRows, namesOf } from '../report/answer-rows.ts';
 import { findingsOf } from '../report/findings.ts';
-import { headline } from '../report/headline.ts';
+import { adviceHint, headline } from '../report/headline.ts';
 import { abilityOf } from '../report/read-access.ts';
 import type { CellReport, LineageReport, RowReport, SubjectReport } from '../report/report.ts';
 import { cellWords } from '../report/verdict-words.ts';
@@ -22,11 +22,7 @@ export function subjectSection(
 ): Html {
   const [subject] = alike;
   if (subject === undefined) return html``;
-  const [answer = '', ...more] = [
-    ...headline(subject),
-    ...remediesAgainstOperator(subject, at),
-    ...subject.notes,
-  ];
+  const [answer = '', ...more] = [...headline(subject), ...adviceHint(subject), ...subject.notes];
   const about = html`<p class="soft">${aboutWords(subject).join(', ')}</p>`;
   const names = namesOf(alike.map(shortName));
   const [picture = '', ...pictures] = pathPictures(subject, at, names);

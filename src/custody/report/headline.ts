@@ -1,4 +1,5 @@
 /** The sentences that open a report with its main finding. */
+import { quoteForShell } from '../../core/printable.ts';
 import {
   actorWords,
   capitalize,
@@ -89,3 +90,12 @@ export function summary(subjects: readonly Pick<SubjectReport, 'rows'>[]): strin
     ...(unknown === 0 ? [] : [`For ${unknown}, the answer is not known.`]),
   ].join(' ');
 }
+
+/** Names the command that gives advice, if the operator can read the subject. */
+export const adviceHint = ({ rows, name }: SubjectReport): readonly string[] =>
+  rows.some(
+    ({ actor, cells }) =>
+      actor.id === OPERATOR_AS_ONE && !['no', 'with others'].includes(readAccessOf(cells).ability),
+  )
+    ? [`For the steps that would stop it: lockholm custody ask operator ${quoteForShell(name)}`]
+    : [];

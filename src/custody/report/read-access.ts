@@ -1,6 +1,9 @@
 /** Combines an actor's three verdicts into one answer: whether it can read the data that a subject protects. */
+import type { Actor } from '../actors.ts';
 import type { NoticedBy, Way } from '../answers.ts';
-import { type Question, questions } from '../judge.ts';
+import { type Judged, type Question, questions } from '../judge.ts';
+import { verdictsOf } from '../table.ts';
+import { cell as reportCell } from './cell.ts';
 import type { CellReport, RowReport } from './report.ts';
 
 /** Ordered from most access to least. `not known` never counts as `no`, because an unknown party may have the key. */
@@ -52,4 +55,11 @@ export function readAccessBy(cell: CellReport, by: Question): ReadAccess {
     ways: ability === 'with others' ? cell.ways.filter(contributes) : [],
     ...(ability === 'no' || ability === 'not known' || seenBy === undefined ? {} : { seenBy }),
   };
+}
+
+/** Evaluates all three questions for an actor, and combines them into one answer. */
+export function readAccessOfActor(judged: Judged, actor: Actor): ReadAccess {
+  const verdicts = verdictsOf(judged);
+  const of = (question: Question) => reportCell(verdicts(actor, question), actor);
+  return readAccessOf({ M: of('M'), U: of('U'), P: of('P') });
 }

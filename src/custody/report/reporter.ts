@@ -6,10 +6,12 @@ import type { Journal } from '../../platform/audit/contract.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import { leafHash } from '../../platform/audit/entry.ts';
 import { cellText, fullText } from '../answers.ts';
+import { type Advice, advise } from '../ask/advice.ts';
 import { type Answer, ask, mostCapable } from '../ask/ask.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
 import { toIsoTime } from '../basis.ts';
+import type { Cuts } from '../collect/access-path.ts';
 import { backupExists } from '../collect/backups.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
 import { declaredFacts } from '../collect/declared.ts';
@@ -147,8 +149,8 @@ export class Reporter {
   }
 
   #collecting(collector: Collector) {
-    return async (found: FoundSubject): Promise<Collected> => {
-      const collected = await collector.collect(found);
+    return async (found: FoundSubject, cuts?: Cuts): Promise<Collected> => {
+      const collected = await collector.collect(found, cuts);
       await this.#parts.admit?.(found, collected);
       if (this.#parts.isStopped !== true) return collected;
       return { ...collected, facts: factsWhileStopped(collected.facts, collector.machine.host) };
@@ -226,11 +228,21 @@ export class Reporter {
   }
 
   /** Answers whether `who` can read a subject. Rejects like `about`, and also for an unknown actor. */
-  async ask(actorName: string, name: string): Promise<Answer & { readonly subject: string }> {
+  async ask(actorName: string, name: string): Promise<Answer & Advice & { readonly subject: string }> {
     const { collector, found, who } = await this.#openQuestion(actorName, name);
-    const { facts, paths } = await this.#collecting(collector)(found);
-    const answer = ask(facts, found.subject, who, shortName(found), paths);
-    return { subject: found.name, ...answer, notes: [...collector.warnings, ...answer.notes] };
+    const collect = this.#collecting(collector);
+    const collected = await collect(found);
+    const answer = ask(collected.facts, found.subject, who, shortName(found), collected.paths);
+    const credentials = collector.credentialsOf(found.account);
+    const pause = () => this.#parts.admit?.(found, collected) ?? turn();
+    const advice = await advise({ who, found, collected, credentials, collect, pause });
+    return {
+      subject: found.name,
+      ...answer,
+      steps: [],
+      ...advice,
+      notes: [...collector.warnings, ...answer.notes],
+    };
   }
 
   /** Lists who can perform an action on a key, bucket or object, or give itself permission to. */

@@ -1,0 +1,139 @@
+/** Finds the smallest steps that stop an actor. Each is tried on the subject's facts before it is advised. */
+
+import { type Actor, actorsOf } from '../actors.ts';
+import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
+import type { Collected } from '../collect/collector.ts';
+import { isPresent } from '../collect/key-history.ts';
+import { ANYBODY } from '../collect/names.ts';
+import type { Fact } from '../facts.ts';
+import { type Judged, judge } from '../judge.ts';
+import type { FoundSubject } from '../report/found-subject.ts';
+import { joinWords, tenantKinds } from '../report/party-names.ts';
+import { type Ability, readAccessOfActor } from '../report/read-access.ts';
+import { authorityUnder, findActors } from './find-actors.ts';
+import {
+  cutRemedy,
+  isCuttable,
+  newKeyHere,
+  newKeyInOwnHsms,
+  type Remedy,
+  remediesInPlace,
+  type Situation,
+} from './remedies.ts';
+
+export interface Advice {
+  readonly stops: string;
+  /** In order. A command starts in lower case, and work by hand is a sentence. */
+  readonly steps: readonly string[];
+}
+
+export interface AdviceRequest extends Situation {
+  readonly who: string;
+  collect(found: FoundSubject, cuts: Cuts): Promise<Collected>;
+  /** Lets other calls run between two evaluations. */
+  pause(): Promise<unknown>;
+}
+
+interface Trial extends AdviceRequest {
+  readonly actors: readonly Actor[];
+  /** The facts that the question added, such as a hosting company. */
+  readonly supposed: readonly Fact[];
+  /** Keyed by the steps that change the subject or its paths. */
+  readonly collectedAfter: Map<string, Collected>;
+}
+
+const [ABLE, UNKNOWN, STOPPED] = [0, 1, 2];
+const ranks: Readonly<Record<Ability, number>> = {
+  yes: ABLE,
+  'after restart': ABLE,
+  'not known': UNKNOWN,
+  'with others': STOPPED,
+  no: STOPPED,
+};
+/** Each cut costs one search of the graph. */
+const MAX_CUTS = 16;
+
+/** Returns undefined if the actor is the owner or cannot read the data, or if no remedy improves the answer. */
+export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
+  const { found, collected, who } = asked;
+  const { actors, facts, judged } = findActors(collected.facts, found.subject, who);
+  if (actors.some(({ kind }) => tenantKinds.includes(kind))) return undefined;
+  const supposed = facts.facts.slice(collected.facts.facts.length);
+  const request = { ...asked, actors, supposed, collectedAfter: new Map([['', collected]]) };
+  let best = { rank: rankOf(judged, actors), remedies: [] as readonly Remedy[] };
+  if (best.rank === STOPPED) return undefined;
+  const inPlace = [...remediesInPlace(request), ...(await cutPaths(request))];
+  // A key on this server is worse than the present one unless the operator has that one too.
+  const isHere = request.found.keys.every(({ materials }) => materials.every(isPresent));
+  for (const move of [[], ...(isHere ? [[newKeyHere(request)]] : []), [newKeyInOwnHsms(request)]]) {
+    const remedies = [...inPlace, ...move];
+    const rank = await rankAfter(request, remedies);
+    if (rank > best.rank) best = { rank, remedies };
+    if (rank === STOPPED) break;
+  }
+  let needed = best.remedies;
+  if (needed.length === 0) return undefined;
+  for (const remedy of inPlace) {
+    const without = needed.filter((other) => other !== remedy);
+    if ((await rankAfter(request, without)) >= best.rank) needed = without;
+  }
+  const aim = best.rank === STOPPED ? 'To stop it' : 'It may keep what it has had. To end its access';
+  return {
+    stops: `${aim}, ${joinWords(needed.map(({ what }) => what))}.`,
+    steps: needed.flatMap(({ steps }) => steps),
+  };
+}
+
+/** Returns the actor's rank once the remedies are applied. */
+async function rankAfter(request: Trial, remedies: readonly Remedy[]): Promise<number> {
+  const found = remedies.reduce(
+    (before, { changeSubject }) => changeSubject?.(before) ?? before,
+    request.found,
+  );
+  const cuts = remedies.flatMap((remedy) => remedy.cuts ?? []);
+  const name = remedies
+    .flatMap((remedy) => (remedy.cuts || remedy.changeSubject ? remedy.steps : []))
+    .join('\n');
+  const collected = request.collectedAfter.get(name) ?? (await request.collect(found, cuts));
+  request.collectedAfter.set(name, collected);
+  const facts = remedies.reduce((before, { changeFacts }) => changeFacts?.(before) ?? before, [
+    ...collected.facts.facts,
+    ...request.supposed,
+  ] as readonly Fact[]);
+  await request.pause();
+  const judged = judge({ at: collected.facts.at, facts }, found.subject);
+  const all = actorsOf(judged);
+  // An account that lost its last path is no longer a party, and has what anybody has.
+  const actors = request.actors.flatMap(({ id, kind }) =>
+    kind === 'authority'
+      ? authorityUnder(judged, id.slice('authority:'.length))
+      : (all.find((actor) => actor.id === id) ??
+        all.filter((actor) => actor.id === ANYBODY || actor.id === 'any account')),
+  );
+  return rankOf(judged, actors);
+}
+
+function rankOf(judged: Judged, actors: readonly Actor[]): number {
+  return Math.min(STOPPED, ...actors.map((actor) => ranks[readAccessOfActor(judged, actor).ability]));
+}
+
+/** Cuts each path of the actor where it enters the owner's account, until none is left. */
+async function cutPaths({ found, collected, actors, collect }: Trial): Promise<readonly Remedy[]> {
+  const parties = [ANYBODY, 'any account', ...actors.flatMap((actor) => actor.parties)];
+  const cuts: Permit[] = [];
+  for (let { paths } = collected; cuts.length < MAX_CUTS; { paths } = await collect(found, [...cuts])) {
+    const next = paths
+      .filter(({ party, steps }) => parties.includes(party) && steps[0]?.from.split(':')[4] !== found.account)
+      .flatMap(({ steps }) => steps.flatMap(({ permits }) => permits))
+      .find((permit) => isCuttable(permit, found.account) && !isCut(cuts, permit));
+    if (next === undefined) break;
+    cuts.push(next);
+  }
+  // Removing a statement moves those after it, so one command removes all of a policy.
+  const groups = Map.groupBy(cuts, ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`));
+  return [...groups.values()]
+    .flatMap(cutRemedy)
+    .toSorted((a, b) => Number(endsSessions(a)) - Number(endsSessions(b)));
+}
+
+const endsSessions = ({ cuts }: Remedy): boolean => cuts?.[0]?.kind === 'session';

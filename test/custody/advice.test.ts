@@ -1,0 +1,74 @@
+/** Answers and advice for histories that a running server cannot produce quickly. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { after, test } from 'node:test';
+import { importing } from '../kms/importing.ts';
+import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
+import { backupAt, declare, HOST, machine, reporterOf } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+const { emptyKey, importInto } = importing(() => kms);
+
+async function storeObject(more: object): Promise<void> {
+  const { Arn: keyArn, CurrentKeyMaterialId: materialId } = (await kms.call('CreateKey')).KeyMetadata;
+  await overwriteRow(kms.rows, 'bucket', 'old', {
+    account: ACCOUNT,
+    region: REGION,
+    created: kms.clock.time,
+    key: '',
+  });
+  await overwriteRow(kms.rows, 'object', 'old/a', {
+    generation: '',
+    wrap: { by: 'kms', keyArn, materialId },
+    ...more,
+  });
+}
+
+test('a withdrawn imported key is not advised to move to a key that the operator has', async () => {
+  const { KeyId } = await emptyKey();
+  await importInto(KeyId, randomBytes(32));
+  const backups = [backupAt(kms.clock.time)];
+  await kms.call('DeleteImportedKeyMaterial', { KeyId });
+  const { stops } = await reporterOf(kms, { backups }).ask('operator', KeyId);
+  assert.equal(
+    stops,
+    'To stop it, remove the earlier copies and make sure that you have the only copy of the key.',
+  );
+});
+
+test('an object of an earlier release is in doubt for a thief of a backup', async () => {
+  for (const [more, expected] of [
+    [{ earlier: [] }, 'with others'],
+    [{}, 'not known'],
+  ] as const) {
+    await storeObject(more);
+    const reporter = reporterOf(kms, { backups: [backupAt(kms.clock.time)] });
+    assert.equal((await reporter.ask('thief of a backup', 's3://old')).ability, expected);
+  }
+});
+
+test('a former administrator may have the key, and the seal for later backups that it can read', async () => {
+  await storeObject({ earlier: [] });
+  const { time } = kms.clock;
+  const ask = (left: number, ...more: ReturnType<typeof declare>[]) => {
+    const rootIs = (party: string) => [declare('root', { party, host: HOST })];
+    const declared = [...rootIs('bob'), ...more];
+    const history = [
+      { from: 1, facts: rootIs('ann') },
+      { from: left, facts: declared },
+    ].map((each) => ({ ...each, host: HOST, user: machine.user }));
+    const sources = { declarations: async () => history, sessionKeysSince: () => left, now: () => time + 2 };
+    return reporterOf(kms, { declared, backups: [backupAt(time)], sources }).ask('ann', 's3://old');
+  };
+  assert.deepEqual((await ask(time + 1)).steps.slice(0, 2), [
+    'lockholm key create NEW_KEY',
+    'lockholm rekey s3://old --key NEW_KEY',
+  ]);
+  assert.equal((await ask(time - 1)).ability, 'no');
+  assert.equal(
+    (await ask(time - 1, declare('reader', { party: 'ann', place: `backup:b-${time}` }))).ability,
+    'not known',
+  );
+});
