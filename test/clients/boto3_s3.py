@@ -69,7 +69,8 @@ class S3(unittest.TestCase):
                 return response
 
             send('PUT', 'put_object', b'old', {'Content-Type': 'a/b'}, ContentType='a/b', Metadata={'a': 'b c'})
-            got = send('GET', 'get_object', ResponseContentDisposition='inline; filename="é & b"', VersionId='null')
+            got = send('GET', 'get_object', ResponseContentDisposition='inline; filename="é & b"')
+            self.assertEqual(send('GET', 'get_object', VersionId='null').data, b'old')
             self.assertEqual((got.data, got.headers['x-amz-meta-a']), (b'old', 'b c'))
             upload = self.s3.create_multipart_upload(**named)['UploadId']
             send('PUT', 'upload_part', b'x', UploadId=upload, PartNumber=1)

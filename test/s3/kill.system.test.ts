@@ -131,9 +131,7 @@ test('each acknowledged version exists once, and each object has one latest vers
   kept = await checkVersions(s3Caller(server), history);
 });
 
-test('nothing acknowledged is lost, and no orphaned file is left', {
-  timeout: 60_000,
-}, async () => {
+test('nothing acknowledged is lost, and no orphaned file is left', async () => {
   const written = new Map<string, Buffer>();
   const uploads: Upload[] = [];
   await s3Caller(server)('PUT', '/kill');
@@ -154,6 +152,7 @@ test('nothing acknowledged is lost, and no orphaned file is left', {
     const workers = [0, 1, 2, 3, 5, 7].map(write);
     for (const worker of [0, 1, 2]) workers.push(uploadParts(s3, `parts-${round}-${worker}`, uploads));
     await new Promise((resolve) => setTimeout(resolve, 700));
+    await waitFor('some objects', async () => written.size > 5);
     await server.kill();
     stop = true;
     await Promise.all(workers);
