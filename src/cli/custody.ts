@@ -4,16 +4,11 @@ import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
 import { registerReceipt } from './custody/receipt-add.ts';
 import { registerReport } from './custody/report.ts';
-import { warnOfLocalSecrets } from './hsm/cluster-profile.ts';
 
 export function registerCustody(program: Command): void {
   const custody = program
     .command('custody')
     .description('who could read what a key protects, by which path, and what would stop them');
-  custody.hook('postAction', async (_, command) => {
-    const { data } = command.opts<{ data?: string }>();
-    if (data !== undefined) await warnOfLocalSecrets(data);
-  });
   registerAsk(custody);
   registerReport(custody);
   registerDeclare(custody);

@@ -8,7 +8,6 @@ import { lockFile } from '../platform/database/sqlite/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, loadProfile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
-import { warnOfSecrets } from './hsm/cluster-profile.ts';
 import { print, printJson, printNotice, quoteForShell } from './output.ts';
 import { addServerOptions, newProgram } from './program.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
@@ -99,7 +98,6 @@ export interface TaskResult {
   readonly text: string;
   /** The subject of the custody answer. */
   readonly subject: string;
-  readonly clusterId: string | undefined;
 }
 
 /** Prints the result, and its custody answer. The task is done, so a failure to get the answer is only reported. */
@@ -111,7 +109,6 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
       printNotice(`The custody answer is not available: ${messageOf(error)}`),
     );
   }
-  if (result.clusterId !== undefined) await warnOfSecrets(result.clusterId);
 }
 
 /** With an endpoint, the report is requested as the tenant, from the server that the task has called. */

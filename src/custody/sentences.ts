@@ -65,6 +65,8 @@ const things = new Map([
   ['data-folder', 'the data folder'],
   ['seal-file', 'the seal’s file'],
   ['seal', 'the seal'],
+  ['secrets-folder', 'the saved secrets of'],
+  ['secrets-copy', 'a possible copy of the secrets of'],
   ['command', 'the lockholm command'],
   ['domain-key', 'domain key'],
   ['session-key', 'the key that signs sessions'],

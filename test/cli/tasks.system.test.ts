@@ -1,7 +1,7 @@
 /** The commands for whole tasks, and the short ways of the documents, on one server and in order. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -81,11 +81,22 @@ test('the README leads to an object under a key in HSMs, and its custody answer,
   const KeyId = String(headers['x-amz-server-side-encryption-aws-kms-key-id']);
   assert.equal((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata?.CloudHsmClusterId, clusterId);
   assert.equal(shown.match(/CAN READ IT/g)?.length, 3, shown);
-  assert.equal(shown.match(/assumes that only you have the secrets/g)?.length, 3, shown);
   for (const file of ['unlock-code.txt', 'admin-password.txt'].map(secret)) {
     assert.equal(statSync(file).mode & 0o777, 0o600);
     assert.ok(shown.includes(file) && !shown.includes(readFileSync(file, 'utf8').trim()));
   }
+});
+
+test('a thief of the disk has the saved secrets until the advised command records their removal', async () => {
+  const ask = `lockholm custody ask thief-of-disk ${clusterId} --endpoint-url ${server.endpoint}`;
+  const answer = await run(ask, 3);
+  assert.match(answer, /^Yes/);
+  await assert.rejects(
+    api.call(cloudhsm, 'UntagResource', { ResourceId: clusterId, TagKeyList: ['lockholm:secrets-on'] }),
+    { code: 'CloudHsmTagException' },
+  );
+  await run(/aws cloudhsmv2 tag-resource.*/.exec(answer)?.[0] ?? assert.fail(answer));
+  assert.match(await run(`${ask} --json || true`), /"Ability": "with others"/);
 });
 
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {
@@ -227,6 +238,8 @@ test('the creation of a store continues after interruptions, and trusts no machi
   const create = 'lockholm key-store create other --json';
   const elsewhere = (body: string) => body.replaceAll(/"EniIp":"[^"]*"/g, '"EniIp":"127.evil.invalid"');
   assert.match(await runWith({ forge: elsewhere }, create, 2), /--hsms-on HOST/);
+  await runWith({ lose: 'TagResource' }, create);
+  assert.deepEqual(readdirSync(join(folder, 'lockholm-secrets')), [clusterId]);
   await runWith({ lose: 'InitializeCluster' }, create);
   // The first HSM exists, so this stops the second.
   const [id = ''] = /cluster-\w+/.exec(await runWith({ lose: 'CreateHsm' }, create)) ?? [];

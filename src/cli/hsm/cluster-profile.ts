@@ -6,7 +6,6 @@ import { ignoreMissing } from '../../platform/database/missing-files.ts';
 import type { HsmClusters } from '../../services/cloudhsm/operator/list-hsm-clusters.ts';
 import { Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
-import { printNotice } from '../output.ts';
 import { readState, statePath, writePrivateFile, writeState } from '../user-state.ts';
 
 export interface ClusterProfile {
@@ -82,22 +81,3 @@ export const existingFile = (path: string | undefined): string | undefined =>
 /** The clusters of the server on the folder `data`, if this user can reach its socket. */
 export const localClusters = async (data: string): Promise<HsmClusters['Clusters']> =>
   (await askServer<HsmClusters>(data, 'ListHsmClusters'))?.Clusters ?? [];
-
-/** The server cannot know about these files, so its custody answer would be too favourable without this warning. */
-export async function warnOfSecrets(clusterId: string): Promise<void> {
-  const profile = await readClusterProfile(clusterId).catch(() => undefined);
-  const files = [profile?.unlockCodeFile, profile?.passwordFile].filter(existingFile);
-  if (files.length === 0) return;
-  printNotice(
-    `\nWARNING: The custody answer assumes that only you have the secrets of ${clusterId}, but they are on this\n` +
-      'machine. Anyone who can read them, on its disk or in a backup, can do with the HSMs and their files what you can.\n' +
-      `Move them to a password manager or a removable drive:\n  ${files.join('\n  ')}`,
-  );
-}
-
-/** Warns of every cluster of the local server whose secrets are on its machine. */
-export async function warnOfLocalSecrets(data: string): Promise<void> {
-  const profiles = await listClusterProfiles().catch(() => []);
-  if (!profiles.some((each) => existingFile(each.unlockCodeFile) ?? existingFile(each.passwordFile))) return;
-  for (const { ClusterId } of await localClusters(data)) await warnOfSecrets(ClusterId);
-}

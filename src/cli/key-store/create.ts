@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
+import { secretsLocations, secretsTagCommand } from '../../services/cloudhsm/saved-secrets.ts';
 import { ApiClient } from '../api-client.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
 import { readAnchor } from '../hsm/selection.ts';
@@ -24,6 +25,12 @@ export function registerCreate(keyStore: Command): void {
       'where to write the cluster’s secrets (default: ~/lockholm-secrets)',
       parsePath,
     )
+    .addOption(
+      new Option(
+        '--secrets-on <machine>',
+        'where that folder is, for the custody report (default: detected)',
+      ).choices(secretsLocations),
+    )
     .option('--hsms-on <host>', 'the machine of the HSMs, if you do not reach them on a loopback address')
     .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`);
   addTaskOptions(command).action(async (name: string, options: ClusterOptions) => {
@@ -37,7 +44,7 @@ export function registerCreate(keyStore: Command): void {
         : `To connect it:\n  ${commandLine(options, 'key-store', 'connect', name)}`;
     await finishTask(
       options,
-      storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId))),
+      storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId), api.region)),
     );
   });
 }
@@ -70,7 +77,7 @@ async function createStore(
   return store;
 }
 
-function secretsText(profile: ClusterProfile | undefined): string {
+function secretsText(profile: ClusterProfile | undefined, region: string): string {
   if (profile?.unlockCodeFile === undefined || profile.passwordFile === undefined) return '';
   return `
 
@@ -81,6 +88,8 @@ Its secrets were written to:
     Lets admin connect the store, add HSMs and manage their users.
 Keep two copies of that folder away from the server, for example in a password manager and in a safe. Then delete
 it here: commands ask for a secret whose file is missing. The server's backups do not contain these secrets.
+Once it is deleted, record that for the custody report:
+  ${secretsTagCommand(profile.clusterId, 'elsewhere', region)}
 After a restart of the HSMs:
   lockholm hsm unlock --cluster-id ${profile.clusterId}`;
 }

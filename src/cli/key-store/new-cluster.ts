@@ -1,4 +1,5 @@
 /** Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run continues. */
+
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -10,6 +11,7 @@ import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { publicKeyOfCode } from '../../hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
+import { SECRETS_TAG, type SecretsLocation } from '../../services/cloudhsm/saved-secrets.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import {
@@ -34,9 +36,11 @@ import {
   requireProfile,
   trustedAddress,
 } from './cluster.ts';
+import { locateThisMachine } from './secrets-location.ts';
 
 export interface ClusterOptions extends AdminOptions {
   readonly secrets?: string;
+  readonly secretsOn?: SecretsLocation;
   readonly hsmsOn?: string;
 }
 
@@ -121,6 +125,10 @@ async function createProfile(
   const [passwordFile, unlockCodeFile] = [secret('admin-password.txt'), secret('unlock-code.txt')];
   if (existsSync(unlockCodeFile))
     throw new Failure(`${unlockCodeFile} exists, so ${clusterId} is not a new cluster.`);
+  // The tag comes first, so that no interruption leaves secrets that the custody report omits.
+  const Value =
+    options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, parseAddress(hsms[0] ?? '').host));
+  await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
   await writePrivateFile(passwordFile, `${randomPassword()}\n`);
   await writePrivateFile(secret('customerCA.crt'), anchor);
   await writePrivateFile(anchorPath(clusterId), anchor);

@@ -62,7 +62,6 @@ export const storeResult = (store: Store, next: string): TaskResult => ({
   data: store,
   text: `The key store ${store.CustomKeyStoreName} (${store.CustomKeyStoreId}) is ${store.ConnectionState}. ${next}`,
   subject: store.CloudHsmClusterId,
-  clusterId: store.CloudHsmClusterId,
 });
 
 export const listStores = (api: ApiClient): Promise<readonly kms.CustomKeyStoresListEntry[]> =>

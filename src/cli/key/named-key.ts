@@ -56,7 +56,6 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
       data: { AliasName: alias, KeyMetadata: done },
       text: `${alias} ${named === undefined ? 'was created' : 'exists'}, and is ${done.KeyState}: ${done.Arn}`,
       subject: done.Arn ?? done.KeyId,
-      clusterId: done.CloudHsmClusterId,
     };
   });
 

@@ -1,7 +1,7 @@
 /** Explains an answer in one short sentence. */
 
 import type { Actor } from '../actors.ts';
-import { OBJECT_KEY } from '../collect/names.ts';
+import { OBJECT_KEY, SECRETS_COPY, SECRETS_FOLDER } from '../collect/names.ts';
 import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
 import { keptSecrets } from '../former-parties.ts';
@@ -53,9 +53,17 @@ function reasonOf({ step }: Path, actor: Actor): string {
     return `${entry(control, actor)}, and the key is in its memory.`;
   if (byRule(ruleNumbers.approvalAllowsUse)) return 'The others approve, and the server decrypts.';
   if (byRule(ruleNumbers.wrappingRevealsMaterial, ruleNumbers.credentialAllowsUse))
-    return 'It can have an access key, and the server decrypts for whoever has one.';
+    return steps.some(usesSavedSecrets)
+      ? 'The secrets of the HSMs were saved on a disk that it can read, and the HSMs accept them.'
+      : 'It can have an access key, and the server decrypts for whoever has one.';
   return storedReason(steps);
 }
+
+const usesSavedSecrets = ({ facts }: Step): boolean =>
+  facts.some(
+    (fact) =>
+      fact.fact === 'stored' && [SECRETS_FOLDER, SECRETS_COPY].some((kind) => fact.place.startsWith(kind)),
+  );
 
 function* allOf(step: Step): Generator<Step> {
   yield step;
@@ -95,6 +103,8 @@ function storedReason(steps: readonly Step[]): string {
 const places: readonly (readonly [prefix: string, words: string])[] = [
   ['data-folder', 'the server’s data folder'],
   ['seal-file', 'the file of the seal'],
+  [SECRETS_FOLDER, 'the folder of the HSMs’ secrets'],
+  [SECRETS_COPY, 'any copy that was made of the HSMs’ secrets'],
   ['hsm-backup:', 'a backup of the HSMs'],
   ['hsm:', 'the files of the HSMs'],
   ['backup:', 'the backup'],

@@ -11,6 +11,7 @@ import {
   FRONT,
   kmsUserName,
   SEAL,
+  SECRETS_FOLDER,
   SESSION_KEY,
   unlockName,
 } from '../collect/names.ts';
@@ -91,6 +92,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     ...disconnectStores(situation),
     ...removeCopies(situation),
     ...onTheMachine.slice(2),
+    ...moveSavedSecrets(situation),
     ...declareSoleHolder(facts),
     ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
       sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
@@ -159,6 +161,27 @@ function sealOnOtherDisk(facts: readonly Fact[]): readonly Fact[] {
     if (!isMoved || (fact.fact === 'reader' && fact.party === 'thief-of-disk')) return [fact];
     return [fact, { ...fact, place: moved(fact.place) }];
   });
+}
+
+function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remedy[] {
+  const saved = holdings
+    .flatMap(({ cluster }) => cluster.savedSecrets ?? [])
+    .filter(({ to }) => to === undefined);
+  const commands = saved.flatMap(({ removal }) => removal ?? []);
+  if (saved.length === 0 || commands.length < saved.length) return [];
+  return [
+    {
+      what: 'move the secrets of the HSMs off the machine',
+      steps: [
+        'Keep two copies of the unlock code and the password elsewhere, then erase their files (by default in ~/lockholm-secrets).',
+        ...new Set(commands),
+      ],
+      changeFacts: without(
+        (fact) =>
+          fact.fact === 'reader' && fact.party === 'thief-of-disk' && fact.place.startsWith(SECRETS_FOLDER),
+      ),
+    },
+  ];
 }
 
 function disconnectStores({ collected: { holdings } }: Situation): readonly Remedy[] {
@@ -285,7 +308,7 @@ export const newKeyInOwnHsms = (situation: Situation): Remedy => ({
   what: 'encrypt under a new key in HSMs on a machine of your own, and disconnect them when nobody needs the data',
   steps: [
     'Run lockholm hsm-host on your machine, and declare that it is yours: docs/hsms-on-your-machine.md. Create the key store from there.',
-    'lockholm key-store create NEW_STORE',
+    'lockholm key-store create NEW_STORE --secrets REMOVABLE_DISK --secrets-on elsewhere',
     'lockholm key create NEW_KEY --key-store NEW_STORE',
     ...moveData(situation),
     'lockholm key-store disconnect NEW_STORE',

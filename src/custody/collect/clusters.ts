@@ -11,11 +11,20 @@ import {
   type ClusterRecord,
   clusterTable,
   hsmBackupTable,
+  type SecretsLocation,
+  secretsTagCommand,
 } from '../../services/cloudhsm/index.ts';
 import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../services/kms/index.ts';
 import { backupExists } from './backups.ts';
 import type { Names } from './declared.ts';
-import type { HsmCluster, HsmFacts, HsmMaterialName, HsmMember, UnreachableClusters } from './hsm-facts.ts';
+import type {
+  HsmCluster,
+  HsmFacts,
+  HsmMaterialName,
+  HsmMember,
+  SavedSecrets,
+  UnreachableClusters,
+} from './hsm-facts.ts';
 import {
   administratorName,
   cryptoUserName,
@@ -93,6 +102,7 @@ export class Clusters implements HsmFacts {
           id: cluster.id,
           mode: cluster.start,
           members,
+          savedSecrets: this.#savedSecrets(cluster, all, machine),
           backups: kept
             .filter((backup) => hasCopy(backup, copied) && mayHold(backup, material))
             .map((backup) => ({
@@ -180,6 +190,26 @@ export class Clusters implements HsmFacts {
 
   #hostOf({ elsewhere }: ClusterRecord, { host }: Machine): string | undefined {
     return elsewhere ? this.#parts.otherMachine : host;
+  }
+
+  /** A restored cluster has the secrets of its source, so the statements of the whole family count. */
+  #savedSecrets(
+    cluster: ClusterRecord,
+    all: readonly ClusterRecord[],
+    machine: Machine,
+  ): readonly SavedSecrets[] {
+    const family = all.filter((each) => each.family === cluster.family);
+    const stated = (on: SecretsLocation) =>
+      Math.max(...family.flatMap(({ secretsOn }) => secretsOn?.[on] ?? []));
+    const live = family.find(({ state }) => !state.startsWith('DELETE'));
+    return (['server', 'hsms'] as const)
+      .filter((on) => Number.isFinite(stated(on)))
+      .map((on) => ({
+        host: on === 'server' ? machine.host : this.#hostOf(cluster, machine),
+        from: Math.min(...family.map(({ created }) => created)),
+        to: stated('elsewhere') > stated(on) ? stated('elsewhere') : undefined,
+        removal: live && secretsTagCommand(live.id, 'elsewhere', live.region),
+      }));
   }
 
   /** Returns the HSMs that are not zeroized. Local HSMs run as the server's user and keep files in its data folder. */

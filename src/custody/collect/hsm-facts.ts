@@ -25,12 +25,24 @@ export interface HsmBackup {
   readonly sealOpens: boolean;
 }
 
+/** A machine on which the unlock code and the administrator's password were saved. */
+export interface SavedSecrets {
+  /** Undefined if unknown, in which case the operator's machine is assumed. */
+  readonly host: string | undefined;
+  /** Milliseconds since the epoch. `to` is undefined while the files are there. */
+  readonly from: number;
+  readonly to: number | undefined;
+  /** The command that records their removal. Undefined if all clusters of the family are deleted. */
+  readonly removal: string | undefined;
+}
+
 export interface HsmCluster {
   readonly id: string;
   /** `unattended`: the storage key of its HSMs is wrapped to their machine's seal too. */
   readonly mode: 'attended' | 'unattended';
   /** Whether the HSMs are configured as remote, but their host was reached at a local address. */
   readonly isRemoteAtLocalAddress?: boolean;
+  readonly savedSecrets?: readonly SavedSecrets[];
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];
   /** The existing backups that contain the material. */

@@ -6,16 +6,19 @@
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
-import type { HsmBackup, HsmCluster, HsmMember } from './hsm-facts.ts';
+import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import {
+  administratorName,
   FRONT,
   hsmBackupName,
   hsmName,
   hsmStoreName,
   kmsUserName,
   SEAL,
+  SECRETS_COPY,
+  SECRETS_FOLDER,
   sealAtName,
   sealPlaceAt,
   storageKeyName,
@@ -59,6 +62,7 @@ export function hsmFacts(context: HsmContext, holding: ClusterWithMaterial): rea
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
     ...openedFacts(context, holding),
+    ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
   ];
 }
 
@@ -78,6 +82,36 @@ function openedFacts(
     [{ begin: { time: open.from, entry }, ...end }],
     accessPeriodsAt(open.hosts, context),
   );
+}
+
+/** Removing the files stops only a later thief of the disk. Those who run the machine may have copied them. */
+function savedSecretsFacts(
+  context: HsmContext,
+  { id, members }: HsmCluster,
+  saved: SavedSecrets,
+): readonly Fact[] {
+  const { from, to } = saved;
+  const host = hostOf(context, saved.host);
+  const isThere = to === undefined;
+  const place = `${isThere ? SECRETS_FOLDER : SECRETS_COPY}:${id} on ${host}`;
+  const secrets = [unlockName(id), administratorName(id)];
+  const period = { begin: { time: from, entry: id }, ...(!isThere && { end: { time: to, entry: id } }) };
+  const remote = members.filter((member) => hostOf(context, member.host) !== host);
+  return [
+    ...withBasis(
+      isThere ? recorded('store') : assumed('whoever could read the secrets of the HSMs has kept a copy'),
+      { fact: 'place', place, kind: 'secrets', host },
+      ...secrets.map((secret): FactWithoutBasis => ({ fact: 'stored', secret, place, under: CLEAR })),
+    ),
+    ...readers(context, place, host === context.machine.host, isThere ? ['thief-of-disk'] : []),
+    ...withBasis(
+      assumed('if the server reaches the HSMs, others can too'),
+      ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
+    ),
+    ...secrets
+      .flatMap((secret) => exposures(secret, [period], accessPeriodsAt([host], context)))
+      .map((fact) => ({ ...fact, basis: recorded('store') })),
+  ];
 }
 
 /** A machine without a declared root user is treated as the server's machine. */

@@ -39,6 +39,9 @@ export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
 export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
 export const unlockName = (cluster: string): string => `unlock:${cluster}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
+/** The files with a cluster's unlock code and administrator's password, and the copies that may outlast them. */
+export const SECRETS_FOLDER = 'secrets-folder';
+export const SECRETS_COPY = 'secrets-copy';
 /** All keys of a cluster outside custom key stores. They share a name because listing them requires a login. */
 export const clusterKeysName = (cluster: string): string => `hsm-keys:${cluster}`;
 export const hsmKeyName = (lineage: string): string => `hsm-key:${lineage}`;

@@ -1,7 +1,7 @@
 /** The findings that open a report, most serious first. */
 
 import type { AccessPath } from '../collect/access-path.ts';
-import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL } from '../collect/names.ts';
+import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL, unlockName } from '../collect/names.ts';
 import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
 import { namesOf } from './answer-rows.ts';
 import { joinWords, partyWords } from './party-names.ts';
@@ -42,10 +42,19 @@ const checks: readonly Check[] = [
       ),
   },
   {
+    title: 'HSM secrets on disk',
+    find: ({ facts }) =>
+      when(
+        onDataDisk(facts).some((secret) => secret.startsWith(unlockName(''))),
+        'an unlock code and a password, saved on the machine of the server or of the HSMs, give access to',
+      ),
+  },
+  {
     title: 'Seal beside the data',
     find: ({ facts, rows }) =>
       when(
         onDataDisk(facts).includes(SEAL) &&
+          isUnderSeal(facts) &&
           rows.some(({ actor, cells }) => actor.id === THIEF && cells.M.answer === 'alone'),
         'one stolen disk has all that is needed to decrypt',
       ),
@@ -117,4 +126,14 @@ function onDataDisk(facts: readonly Fact[]): readonly string[] {
   return factsOfKind(facts, 'stored').flatMap(({ secret, place, under }) =>
     under === CLEAR && places.includes(place) ? secret : [],
   );
+}
+
+/** Whether a seal leads to key material. It does not for attended HSMs, which a thief may open by other means. */
+function isUnderSeal(facts: readonly Fact[]): boolean {
+  const stored = factsOfKind(facts, 'stored');
+  const chain = new Set(
+    [...factsOfKind(facts, 'material'), ...factsOfKind(facts, 'object')].map(({ material }) => material),
+  );
+  for (const name of chain) for (const { secret, under } of stored) if (secret === name) chain.add(under);
+  return [...chain].some((name) => name.split(':')[0] === SEAL);
 }

@@ -11,6 +11,7 @@ import type { Tampering } from '../../hsm/protocol/tampering.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineIndex, defineTable } from '../../platform/database/table.ts';
+import type { SecretsHistory } from './saved-secrets.ts';
 
 /** The stored states. DEGRADED is not stored, but derived from the HSMs. */
 export type StoredClusterState =
@@ -78,6 +79,7 @@ export interface ClusterRecord extends AccountRegion {
   /** The input of InitializeCluster. It is not valid yet in state INITIALIZE_IN_PROGRESS. */
   readonly initialization?: Initialization;
   readonly tags: readonly Tag[];
+  readonly secretsOn?: SecretsHistory;
   readonly hsms: readonly HsmRecord[];
   /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
   readonly meteredHours?: number;

@@ -8,6 +8,7 @@ import { putBackup } from './backup.ts';
 import { putCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
 import type { Tagged } from './resources.ts';
+import { SECRETS_TAG } from './saved-secrets.ts';
 
 /** `attended` or `unattended`, given to CreateCluster: docs/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';
@@ -33,6 +34,10 @@ export function chosenMode(tags: readonly Tag[]): Mode | undefined {
 
 /** Throws CloudHsmTagException for keys that begin with `lockholm:`, which only CreateCluster may set. */
 export function requireNoReservedTags(keys: readonly string[]): void {
+  if (keys.includes(SECRETS_TAG))
+    throw tagError(
+      `${SECRETS_TAG} is a tag of clusters, and cannot be removed. Set it to elsewhere instead.`,
+    );
   if (keys.some((key) => key.startsWith(OWN)))
     throw tagError(
       `Tags that begin with ${OWN} can only be set by CreateCluster. The mode of an active cluster is changed by its ` +

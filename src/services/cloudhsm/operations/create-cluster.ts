@@ -21,6 +21,7 @@ import {
   retentionDays,
   zonesOf,
 } from '../rules/new-cluster.ts';
+import { recordSecretsTag } from '../saved-secrets.ts';
 import { chosenMode, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
@@ -95,6 +96,7 @@ function newCluster(
     ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
     ...(source?.elsewhere !== undefined && { elsewhere: source.elsewhere }),
     tags: TagList,
+    ...recordSecretsTag(TagList, call.time),
     hsms: [],
   };
 }

@@ -1,5 +1,7 @@
 import { operation } from '../cloudhsm.ts';
+import { putCluster } from '../cluster.ts';
 import { clusterOrBackup } from '../resources.ts';
+import { recordSecretsTag, SECRETS_TAG } from '../saved-secrets.ts';
 import { mergeTags, putTags, requireNoReservedTags, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "TagResource". */
@@ -10,8 +12,17 @@ export const tagResource = operation('TagResource', {
   audit: ['ResourceId', 'TagList'],
   async run({ TagList }, call, resource) {
     requireValidTags(TagList);
-    requireNoReservedTags(TagList.map(({ Key }) => Key));
-    await call.commit(putTags(resource, mergeTags(resource.stored.value.tags, TagList)));
+    const isCluster = resource.kind === 'cluster';
+    requireNoReservedTags(TagList.map(({ Key }) => Key).filter((key) => !isCluster || key !== SECRETS_TAG));
+    const tags = mergeTags(resource.stored.value.tags, TagList);
+    await call.commit(
+      isCluster
+        ? putCluster(resource.stored, {
+            tags,
+            ...recordSecretsTag(TagList, call.time, resource.stored.value.secretsOn),
+          })
+        : putTags(resource, tags),
+    );
     return {};
   },
 });

@@ -1,0 +1,26 @@
+import { lookup } from 'node:dns/promises';
+import { networkInterfaces } from 'node:os';
+import type { SecretsLocation } from '../../services/cloudhsm/saved-secrets.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+
+/**
+ * Returns whose machine this is, given the hosts of the server and of an HSM. Rejects with a Failure if neither is
+ * local, because a proxy or a container could hide that one is.
+ */
+export async function locateThisMachine(server: string, hsm: string): Promise<SecretsLocation> {
+  if (await isLocal(server)) return 'server';
+  if (await isLocal(hsm)) return 'hsms';
+  throw new Failure(
+    'The custody report must know on which machine the secrets are written. Run the command again with ' +
+      '--secrets-on server, --secrets-on hsms or, if this machine runs neither, --secrets-on elsewhere.',
+    EXIT_USAGE,
+  );
+}
+
+async function isLocal(host: string): Promise<boolean> {
+  const own = Object.values(networkInterfaces()).flatMap((each = []) => each.map(({ address }) => address));
+  const found = await lookup(host.replace(/^\[|\]$/g, ''), { all: true }).catch(() => []);
+  return found.some(
+    ({ address }) => address.startsWith('127.') || ['0.0.0.0', '::', ...own].includes(address),
+  );
+}
