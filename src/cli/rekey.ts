@@ -7,7 +7,7 @@ import { ApiClient } from './api-client.ts';
 import { addProfileOptions, type ProfileOptions } from './api-profile.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
-import { printJson, printLines } from './output.ts';
+import { printJson, printLines, quoteForShell } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { progressLine } from './progress.ts';
 import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
@@ -71,8 +71,15 @@ async function rekey(objects: string, options: Options): Promise<void> {
     ...(Backups?.map(backupLine) ?? [
       `Backups keep the objects under their old keys. To see which: lockholm custody report s3://${bucket}`,
     ]),
-    ...(IsDefaultKey ? [] : ['To put new objects under this key too: aws s3api put-bucket-encryption']),
+    ...(IsDefaultKey
+      ? []
+      : [`To put new objects under this key too: ${defaultKeyCommand(bucket, plan.keyArn)}`]),
   ]);
+}
+
+function defaultKeyCommand(bucket: string, KMSMasterKeyID: string): string {
+  const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID } }];
+  return `aws s3api put-bucket-encryption --bucket ${quoteForShell(bucket)} --server-side-encryption-configuration ${quoteForShell(JSON.stringify({ Rules }))}`;
 }
 
 async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {

@@ -1,7 +1,9 @@
 /** Converts errors of an HSM to messages that say what to do next. */
+
 import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
+import { quoteForShell } from '../output.ts';
 
 const byCode: Partial<Record<HsmErrorCode, string>> = {
   'not-allowed':
@@ -12,7 +14,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
     '--with-unlock-code FILE. Nor does a user whose password has 32 characters.',
   'members-down':
     'Nothing was changed. Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
-    'Bring it back (lockholm hsm unlock), or delete it (aws cloudhsmv2 delete-hsm).',
+    'Bring it back (lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM',
   'not-extractable': 'A key created without --extractable cannot be exported.',
   'key-usage': 'To see what each key is for: lockholm hsm key list --verbose',
   untrusted:
@@ -26,14 +28,16 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
 };
 
 const byState: Partial<Record<HsmState, string>> = {
-  uninitialized: 'Sign its request and initialize the cluster: aws cloudhsmv2 initialize-cluster',
+  uninitialized:
+    'Sign its request and initialize the cluster: see "Sign the request with a CA of your own" in docs/hsm.md.',
   initialized: 'Activate the cluster: lockholm hsm activate',
   joining:
     'An administrator must approve it. Its StateMessage has the command: aws cloudhsmv2 describe-clusters',
   restoring: 'Its backup is being restored: try again in a moment.',
   locked: 'Give it the unlock code: lockholm hsm unlock',
   behind: 'It is catching up with the other HSMs: try again in a moment.',
-  zeroized: 'It has been erased. Delete it and create another: aws cloudhsmv2 delete-hsm, create-hsm',
+  zeroized:
+    'It has been erased. Before you create another, delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id HSM_ID',
 };
 
 /** The state of an HSM that refused a call. */
@@ -44,10 +48,18 @@ export interface HsmCondition {
 }
 
 /** Converts an HsmError to a Failure with advice. `where` names the HSM. Other errors are returned unchanged. */
-export function adviseOnError(error: unknown, where: string, standing?: HsmCondition): unknown {
+export function adviseOnError(
+  error: unknown,
+  where: string,
+  standing?: HsmCondition,
+  peer?: { readonly clusterId: string; readonly hsmId: string },
+): unknown {
   if (!(error instanceof HsmError)) return error;
   const { state, reason = '' } = standing ?? {};
-  const next = state === undefined ? nextStep(error) : (byState[state] ?? nextStep(error));
+  const advice = state === undefined ? nextStep(error) : (byState[state] ?? nextStep(error));
+  const next = advice
+    ?.replace('CLUSTER_ID', (name) => quoteForShell(peer?.clusterId || name))
+    .replace('HSM_ID', (name) => quoteForShell(peer?.hsmId || name));
   const why = reason === '' ? error.message : `${error.message}: ${reason}`;
   const message = `${where}: ${why.replace(/[.]?$/, '.')}`;
   return new Failure(next === undefined ? message : `${message} ${next}`, undefined, error);

@@ -101,7 +101,7 @@ async function withHsm<T>(hsm: ConnectedHsm, work: (hsm: ConnectedHsm) => Promis
 export async function addStateAdvice(error: unknown, { connection, where }: ConnectedHsm): Promise<unknown> {
   const isState = error instanceof HsmError && error.code === 'state';
   const standing = isState ? await readCondition(connection).catch(() => undefined) : undefined;
-  return adviseOnError(error, where, standing);
+  return adviseOnError(error, where, standing, connection.peer);
 }
 
 async function readCondition(connection: HsmConnection): Promise<HsmCondition> {

@@ -20,10 +20,10 @@ export function registerZeroize(hsm: Command): void {
   setAnswerAction(addLoginOptions(command), async (options: Options, hsmId = '') => {
     const target = await targetNamed(options, hsmId);
     if (!options.yes) throw unconfirmed(`This erases the HSM ${hsmId}`);
-    await zeroizeOne(target, options, await credentials(options));
+    const { clusterId } = await zeroizeOne(target, options, await credentials(options));
     return {
       data: { message: 'Zeroized', 'hsm-id': hsmId },
-      text: `${hsmId} is zeroized. It keeps its audit log; to remove it: aws cloudhsmv2 delete-hsm`,
+      text: `${hsmId} is zeroized. It keeps its audit log; to remove it: aws cloudhsmv2 delete-hsm --cluster-id ${clusterId} --hsm-id ${hsmId}`,
     };
   });
 }
@@ -48,14 +48,18 @@ async function targetNamed(options: Options, hsmId: string): Promise<Target> {
   throw new Failure(`None of the selected HSMs is ${hsmId}: nothing was done.`, EXIT_USAGE);
 }
 
-/** Logs in to one HSM, erases its keys and users, and returns its id. */
-export async function zeroizeOne(target: Target, options: LoginOptions, who: Credentials): Promise<string> {
+/** Logs in to one HSM, erases its keys and users, and returns its id and its cluster's. */
+export async function zeroizeOne(
+  target: Target,
+  options: LoginOptions,
+  who: Credentials,
+): Promise<{ readonly hsmId: string; readonly clusterId: string }> {
   const hsm = await connectToHsm(target, options, false);
   try {
     const { connection } = await login(hsm, who);
     const { hsmId } = connection.peer;
     await connection.call('zeroize', { hsmId });
-    return hsmId;
+    return connection.peer;
   } catch (error) {
     throw await addStateAdvice(error, hsm);
   } finally {

@@ -24,11 +24,10 @@ export function registerZeroize(cluster: Command): void {
     if (!options.yes) throw unconfirmed(`This erases the HSMs ${members.join(', ')}`);
     const erased: string[] = [];
     for (const target of targets) {
-      erased.push(
-        await zeroizeOne(target, options, who).catch((error: unknown) => {
-          throw withPartialResult(error, erased);
-        }),
-      );
+      const { hsmId } = await zeroizeOne(target, options, who).catch((error: unknown) => {
+        throw withPartialResult(error, erased);
+      });
+      erased.push(hsmId);
     }
     return {
       data: { message: 'Zeroized', 'hsm-ids': erased },
