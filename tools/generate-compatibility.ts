@@ -272,6 +272,7 @@ ${lines.join('\n')}
   \`PreCoPassword\` is absent too, because activation creates the first administrator.
 - The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects how HSMs start.
   After that, the tag is read-only and shows the mode that the HSMs report.
+- A cluster's tag \`lockholm:secrets-on\` [informs the custody report](custom-key-store.md#where-the-secrets-are), and cannot be removed.
 - A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
 - If the last HSM of an active cluster is locked or halted, it cannot be backed up. It is then deleted only if the

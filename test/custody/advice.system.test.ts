@@ -72,7 +72,9 @@ async function follow(who: string, what: string, expected: RegExp, only = /^[a-z
   const before = await ask(who, what);
   assert.match(before.Steps.join('\n'), expected, JSON.stringify(before));
   const script = before.Steps.filter((step) => only.test(step)).join('\n');
-  await run(script.replace('DATA_FOLDER', server.data).replace('REMOVABLE_DISK', home.path));
+  // The tenant's machine is simulated on the server's, which the command would detect.
+  const asTenant = script.replace('create NEW_STORE', '$& --secrets-on hsms');
+  await run(asTenant.replace('DATA_FOLDER', server.data).replace('REMOVABLE_DISK', home.path));
   const store = /cks-\w+/.exec(script)?.[0];
   if (store) await storeReaches({ kms }, store, 'DISCONNECTED');
   return `${before.Ability}, then ${(await ask(who, what)).Ability}`;

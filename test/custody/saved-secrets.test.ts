@@ -18,6 +18,8 @@ after(() => kms.stop());
 
 const [FIRST, RESTORED] = ['cluster-first222222', 'cluster-second22222'];
 const declared = [
+  declare('party', { party: 'hoster', kind: 'host-provider', owner: 'hoster' }),
+  declare('provider', { party: 'hoster', host: HOST }),
   declare('party', { party: 'tenant', kind: 'tenant', owner: 'tenant' }),
   declare('root', { party: 'tenant', host: 'own' }),
 ];
@@ -54,7 +56,7 @@ const put = (id: string, secretsOn: SecretsHistory, more = {}) =>
   });
 
 const THIEF = 'thief-of-disk';
-const OPERATORS = ['operator', 'root', 'hosting company'];
+const OPERATORS = ['operator-as-one', 'root', 'hoster'];
 
 for (const [title, history, readers] of [
   ['kept elsewhere help nobody', { elsewhere: 1 }, []],
@@ -62,15 +64,16 @@ for (const [title, history, readers] of [
   ['moved off the server still serve the operator', { server: 1, elsewhere: 2 }, OPERATORS],
   ['put back serve a thief again', { elsewhere: 2, server: 3 }, [THIEF, ...OPERATORS]],
   ['on the tenant’s machine serve only a thief', { hsms: 1 }, [THIEF]],
-] satisfies [string, SecretsHistory, string[]][])
+] as [string, SecretsHistory, string[]][])
   test(`secrets ${title}`, async () => {
     await put(FIRST, history);
-    const found: string[] = [];
-    for (const who of [THIEF, ...OPERATORS])
-      if ((await reporter().ask(who, FIRST)).ability === 'yes') found.push(who);
+    const { subjects } = await reporter().about(FIRST);
+    const found = [THIEF, ...OPERATORS].filter((who) =>
+      subjects[0]?.rows.some(({ actor, cells }) => actor.id === who && cells.U.answer === 'alone'),
+    );
     assert.deepEqual(found, readers);
-    const titles = findingsOf((await reporter().about(FIRST)).subjects).map((each) => each.title);
-    assert.equal(titles.includes('HSM secrets on disk'), found.includes(THIEF));
+    const titles = findingsOf(subjects).map((each) => each.title);
+    assert.deepEqual(titles, found.includes(THIEF) ? ['HSM secrets on disk'] : []);
   });
 
 test('a former administrator of the server may have kept the secrets', async () => {
