@@ -1,14 +1,12 @@
 /** An unlock code and an administrator's password that were saved on the machine of the server or of the HSMs. */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { locateThisMachine } from '../../src/cli/key-store/secrets-location.ts';
+import { SECRETS_TAG } from '../../src/core/secrets-tag.ts';
 import { Clusters } from '../../src/custody/collect/clusters.ts';
 import { findingsOf } from '../../src/custody/report/findings.ts';
-import {
-  recordSecretsTag,
-  SECRETS_TAG,
-  type SecretsHistory,
-} from '../../src/services/cloudhsm/saved-secrets.ts';
+import { recordSecretsTag, type SecretsHistory } from '../../src/services/cloudhsm/saved-secrets.ts';
 import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { declare, HOST, machine, reporterOf } from './collected.ts';
@@ -75,6 +73,19 @@ for (const [title, history, readers] of [
     const titles = findingsOf(subjects).map((each) => each.title);
     assert.deepEqual(titles, found.includes(THIEF) ? ['HSM secrets on disk'] : []);
   });
+
+test('the seal is a finding only for keys that it opens', async () => {
+  await put(FIRST, { server: 1 }, { elsewhere: undefined });
+  const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
+  for (const [name, expected] of [
+    [FIRST, 'HSM secrets on disk'],
+    [Arn, 'Seal beside the data'],
+  ])
+    assert.deepEqual(
+      findingsOf((await reporter().about(name)).subjects).map(({ title }) => title),
+      [expected],
+    );
+});
 
 test('a former administrator of the server may have kept the secrets', async () => {
   const eve = [declare('party', { party: 'eve', kind: 'staff', owner: 'operator' })];

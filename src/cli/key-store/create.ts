@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { type Command, Option } from 'commander';
+import { secretsLocations, secretsTagCommand } from '../../core/secrets-tag.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
-import { secretsLocations, secretsTagCommand } from '../../services/cloudhsm/saved-secrets.ts';
 import { ApiClient } from '../api-client.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
 import { readAnchor } from '../hsm/selection.ts';

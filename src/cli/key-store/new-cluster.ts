@@ -5,13 +5,13 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { assertDefined } from '../../core/ids.ts';
+import { SECRETS_TAG, type SecretsLocation } from '../../core/secrets-tag.ts';
 import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
 import { addressText } from '../../hsm/client/address.ts';
 import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { publicKeyOfCode } from '../../hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
-import { SECRETS_TAG, type SecretsLocation } from '../../services/cloudhsm/saved-secrets.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import {

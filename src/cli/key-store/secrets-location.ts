@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import type { SecretsLocation } from '../../services/cloudhsm/saved-secrets.ts';
+import type { SecretsLocation } from '../../core/secrets-tag.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /**

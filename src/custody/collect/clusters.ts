@@ -1,6 +1,7 @@
 /** Collects facts about this server's HSM clusters and custom key stores. */
 
 import type { AccountRegion } from '../../core/ids.ts';
+import { type SecretsLocation, secretsTagCommand } from '../../core/secrets-tag.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -11,8 +12,6 @@ import {
   type ClusterRecord,
   clusterTable,
   hsmBackupTable,
-  type SecretsLocation,
-  secretsTagCommand,
 } from '../../services/cloudhsm/index.ts';
 import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../services/kms/index.ts';
 import { backupExists } from './backups.ts';

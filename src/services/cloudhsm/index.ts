@@ -53,4 +53,3 @@ export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { type HsmInventory, hsmInventory } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
-export { type SecretsLocation, secretsTagCommand } from './saved-secrets.ts';

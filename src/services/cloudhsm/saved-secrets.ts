@@ -1,13 +1,8 @@
-/** Where a cluster's unlock code and administrator's password are saved, as its owner states with a tag. */
+/** Keeps the history of a cluster's tag `lockholm:secrets-on` for the custody report. */
 
+import { SECRETS_TAG, type SecretsLocation, secretsLocations } from '../../core/secrets-tag.ts';
 import type { Tag } from '../../core/shapes/cloudhsmv2.ts';
 import { tagError } from './errors.ts';
-
-export const SECRETS_TAG = 'lockholm:secrets-on';
-
-/** The server's machine, the HSMs' machine, or neither. */
-export const secretsLocations = ['server', 'hsms', 'elsewhere'] as const;
-export type SecretsLocation = (typeof secretsLocations)[number];
 
 /** When each value was last stated, in milliseconds since the epoch. None is ever removed, because copies may remain. */
 export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
@@ -26,8 +21,3 @@ export function recordSecretsTag(
   // Keep the statements in order even if the clock was set back.
   return { secretsOn: { ...before, [location]: Math.max(now, Math.max(...Object.values(before)) + 1) } };
 }
-
-/** Returns the command that sets the tag. Without a Region, it uses that of the user's profile. */
-export const secretsTagCommand = (clusterId: string, location: SecretsLocation, region?: string): string =>
-  `aws cloudhsmv2 tag-resource${region === undefined ? '' : ` --region ${region}`} --resource-id ${clusterId} ` +
-  `--tag-list Key=${SECRETS_TAG},Value=${location}`;

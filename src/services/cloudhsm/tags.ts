@@ -1,5 +1,6 @@
 /** Tags of clusters and backups, and the one that chooses how a cluster's HSMs start. */
 
+import { SECRETS_TAG } from '../../core/secrets-tag.ts';
 import type { Tag } from '../../core/shapes/cloudhsmv2.ts';
 import { MAX_TAGS, tagMerger, tagValidator } from '../../core/tags.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
@@ -8,7 +9,6 @@ import { putBackup } from './backup.ts';
 import { putCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
 import type { Tagged } from './resources.ts';
-import { SECRETS_TAG } from './saved-secrets.ts';
 
 /** `attended` or `unattended`, given to CreateCluster: docs/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';

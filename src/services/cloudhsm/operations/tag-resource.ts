@@ -1,7 +1,8 @@
+import { SECRETS_TAG } from '../../../core/secrets-tag.ts';
 import { operation } from '../cloudhsm.ts';
 import { putCluster } from '../cluster.ts';
 import { clusterOrBackup } from '../resources.ts';
-import { recordSecretsTag, SECRETS_TAG } from '../saved-secrets.ts';
+import { recordSecretsTag } from '../saved-secrets.ts';
 import { mergeTags, putTags, requireNoReservedTags, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "TagResource". */

@@ -1,0 +1,12 @@
+/** Where a cluster's unlock code and administrator's password are saved, as its owner states with a tag. */
+
+export const SECRETS_TAG = 'lockholm:secrets-on';
+
+/** The server's machine, the HSMs' machine, or neither. */
+export const secretsLocations = ['server', 'hsms', 'elsewhere'] as const;
+export type SecretsLocation = (typeof secretsLocations)[number];
+
+/** Returns the command that sets the tag. Without a Region, it uses that of the user's profile. */
+export const secretsTagCommand = (clusterId: string, location: SecretsLocation, region?: string): string =>
+  `aws cloudhsmv2 tag-resource${region === undefined ? '' : ` --region ${region}`} --resource-id ${clusterId} ` +
+  `--tag-list Key=${SECRETS_TAG},Value=${location}`;
