@@ -1,4 +1,6 @@
 /** Builds the command line: parsing, the data folder, errors and exit codes. */
+import { lstatSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { Command, CommanderError } from 'commander';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from './failure.ts';
 
@@ -24,8 +26,26 @@ export type FindData = (flags: Flags) => string;
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
     if (!command.options.some((option) => option.attributeName() === 'data')) return;
-    command.setOptionValueWithSource('data', find(givenFlags(command)), 'cli');
+    const flags = givenFlags(command);
+    const data = find(flags);
+    const isDefault = flags.data === undefined && !process.env.LOCKHOLM_DATA && data === resolve('data');
+    if (isDefault && mayBePlanted(data))
+      throw new Failure(
+        `${data} belongs to another user, in a folder that everyone can write. If you trust it, name it with --data.`,
+        EXIT_USAGE,
+      );
+    command.setOptionValueWithSource('data', data, 'cli');
   });
+}
+
+/** A data folder names the server that commands send key material to. The rule is that of Linux's `protected_symlinks`. */
+function mayBePlanted(path: string): boolean {
+  try {
+    const parent = statSync(dirname(path));
+    return (parent.mode & 0o002) !== 0 && ![0, process.getuid?.(), parent.uid].includes(lstatSync(path).uid);
+  } catch {
+    return false;
+  }
 }
 
 /** Returns the flags that were given on the command line, without defaults. */

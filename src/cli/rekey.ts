@@ -90,7 +90,17 @@ async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {
   if (KeyState !== 'Enabled') throw new Failure(`${KeyId} is ${KeyState}. Name a key that is enabled.`);
   const lock = await documentOf(api, { bucket }, 'object-lock', 'ObjectLockConfiguration');
   const wouldLock = lock?.one('Rule') !== undefined && !acceptRetention;
-  return { api, keyArn, alsoBefore, hasLocks: lock !== undefined, wouldLock, partSize: PART_SIZE };
+  const versioning = await documentOf(api, { bucket }, 'versioning', 'VersioningConfiguration');
+  const isSuspended = versioning?.one('Status')?.text === 'Suspended';
+  return {
+    api,
+    keyArn,
+    alsoBefore,
+    isSuspended,
+    hasLocks: lock !== undefined,
+    wouldLock,
+    partSize: PART_SIZE,
+  };
 }
 
 async function copyAll(plan: CopyPlan, scope: Scope, show: (text: string) => void) {

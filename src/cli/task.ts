@@ -1,5 +1,6 @@
 /** What the commands share that perform a whole task through the public APIs (docs/decisions/task-commands.md). */
 import { hash } from 'node:crypto';
+import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -40,12 +41,12 @@ export const showStep = (step: string): void => printNotice(`${step}...`);
  * command of this user is working on `subject`.
  */
 export async function withTaskLock<T>(
-  { endpoint, region }: ApiClient,
+  api: ApiClient,
   subject: string,
   work: (progressFile: string) => Promise<T>,
 ): Promise<T> {
   await createPrivateFolder(statePath('tasks'));
-  const path = statePath('tasks', hash('sha256', `${endpoint.origin} ${region} ${subject}`));
+  const path = taskPath(api, subject);
   const release = lockFile(`${path}.lock`);
   if (release === undefined)
     throw new Failure(`Another command is working on ${subject}: wait until it ends.`);
@@ -55,6 +56,13 @@ export async function withTaskLock<T>(
     release();
   }
 }
+
+const taskPath = ({ endpoint, region }: ApiClient, subject: string): string =>
+  statePath('tasks', hash('sha256', `${endpoint.origin} ${region} ${subject}`));
+
+/** Deletes the progress file of an interrupted task, so that a later run does not continue it. */
+export const abandonTask = (api: ApiClient, subject: string): Promise<void> =>
+  rm(`${taskPath(api, subject)}.json`, { force: true });
 
 const POLL_MS = 200;
 const WAIT_MS = 120_000;

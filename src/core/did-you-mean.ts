@@ -6,10 +6,19 @@ export function didYouMean(name: string, known: readonly string[]): string {
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
 }
 
-/** Returns up to `max` known names that are similar to `name`, closest first. */
+/** Tenants choose the names on both sides, so one search compares at most this many pairs of characters. */
+const MAX_STEPS = 500_000;
+
+/** Returns up to `max` known names that are similar to `name`, closest first. The end of a long list is skipped. */
 export function nearest(name: string, known: readonly string[], max = 1): readonly string[] {
   const allowed = Math.max(2, Math.floor(name.length / 4));
+  let steps = 0;
   return known
+    .filter((other) => {
+      if (Math.abs(other.length - name.length) > allowed) return false;
+      steps += name.length * other.length;
+      return steps <= MAX_STEPS;
+    })
     .map((other) => ({ other, distance: editDistance(name, other) }))
     .filter(({ distance }) => distance <= allowed)
     .sort((a, b) => a.distance - b.distance)

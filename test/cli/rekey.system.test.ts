@@ -5,6 +5,7 @@ import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
+import { registerRemoveStatement } from '../../src/cli/policy/remove-statement.ts';
 import { rekeyObject } from '../../src/cli/rekey/copy.ts';
 import { registerRekey } from '../../src/cli/rekey.ts';
 import { kmsClient, readCredentials } from '../clients/environment.ts';
@@ -76,7 +77,15 @@ for (const size of [10, partSize + 10])
         if (size > partSize ? request.body : request.method === 'PUT') await changes.pop()?.();
         return send(request);
       };
-      const plan = { api, keyArn, alsoBefore: 0, hasLocks: false, wouldLock: false, partSize };
+      const plan = {
+        api,
+        keyArn,
+        alsoBefore: 0,
+        hasLocks: false,
+        isSuspended: false,
+        wouldLock: false,
+        partSize,
+      };
       return rekeyObject(plan, { bucket: object.Bucket, key: object.Key });
     };
     const content = async () => (await s3.getObject(object)).Body?.transformToString('latin1');
@@ -93,3 +102,47 @@ for (const size of [10, partSize + 10])
     assert.equal(await race(() => s3.deleteObject(object)), 'unchanged');
     assert.equal((await s3.listMultipartUploads(object)).Uploads, undefined);
   });
+
+test('with versioning suspended, no older version is destroyed', async () => {
+  const Bucket = 'suspended';
+  await s3.createBucket({ Bucket });
+  for (const Key of ['both', 'early']) await s3.putObject({ Bucket, Key, Body: 'first' });
+  await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+  for (const Key of ['both', 'late']) await s3.putObject({ Bucket, Key, Body: 'second' });
+  await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Suspended' } });
+  const { stdout } = await rekey(Bucket);
+  const { Body } = await s3.getObject({ Bucket, Key: 'both', VersionId: 'null' });
+  assert.equal(await Body?.transformToString(), 'first');
+  assert.match(stdout, /: 2\. Already.*\nNot done: both\. Its copy would destroy/);
+});
+
+test('the lock of a concurrent write with the same content is not dropped silently', async () => {
+  const object = { Bucket: 'relocked', Key: 'key', Body: 'text' };
+  await s3.createBucket({ ...object, ObjectLockEnabledForBucket: true });
+  await s3.putObject(object);
+  const api = new ApiClient(await loadProfile({ data }, {}));
+  const send = api.s3.bind(api);
+  api.s3 = async (request) => {
+    if (request.method === 'PUT') await s3.putObject({ ...object, ObjectLockLegalHoldStatus: 'ON' });
+    return send(request);
+  };
+  const plan = { api, keyArn, alsoBefore: 0, hasLocks: true, isSuspended: false, wouldLock: false, partSize };
+  const outcome = await rekeyObject(plan, { bucket: object.Bucket, key: object.Key });
+  assert.match(JSON.stringify(outcome), /Set it on the copy too/);
+});
+
+test('removing a statement by position twice does not remove the next one', async () => {
+  const [Bucket, Resource] = ['shared', 'arn:aws:s3:::shared'];
+  const Statement = ['s3:ListBucket', 's3:GetBucketTagging'].map((Action) => ({
+    Effect: 'Allow',
+    Principal: { AWS: keyArn.split(':')[4] },
+    Action,
+    Resource,
+  }));
+  await s3.createBucket({ Bucket });
+  await s3.putBucketPolicy({ Bucket, Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+  const remove = () =>
+    inThisProcess(registerRemoveStatement, ['remove-statement', Resource, '0', '--data', data], {});
+  assert.deepEqual([(await remove()).code, (await remove()).code], [0, 1]);
+  assert.deepEqual((await s3.getBucketPolicy({ Bucket })).Policy?.match(/s3:\w+/g), ['s3:GetBucketTagging']);
+});

@@ -243,13 +243,15 @@ test('the creation of a store continues after interruptions, and trusts no machi
   await runWith({ lose: 'InitializeCluster' }, create);
   // The first HSM exists, so this stops the second.
   const [id = ''] = /cluster-\w+/.exec(await runWith({ lose: 'CreateHsm' }, create)) ?? [];
-  // This is the state after a kill between the activation and the writing of its code.
+  // This is the state after a kill just after, and then just before, the writing of the unlock code.
   const profile = join(folder, '.local/state/lockholm/clusters', id, 'profile.json');
   const code = join(folder, 'lockholm-secrets', id, 'unlock-code.txt');
-  writeFileSync(
-    profile,
-    readFileSync(profile, 'utf8').replace('"isActivating": false', '"isActivating": true'),
-  );
+  const activating = readFileSync(profile, 'utf8').replace('"isActivating": false', '"isActivating": true');
+  const copied = readFileSync(code, 'utf8');
+  writeFileSync(profile, activating);
+  await runWith({ lose: 'CreateHsm' }, create);
+  assert.equal(readFileSync(code, 'utf8'), copied, 'a stored code is never replaced');
+  writeFileSync(profile, activating);
   rmSync(code);
   assert.match(await runWith({ forge: elsewhere }, create, 2), /--hsms-on HOST/);
   await run(`lockholm hsm user list --key-store other --with-unlock-code ${code}`);
@@ -289,4 +291,39 @@ test('a cluster that the server could decrypt is not activated', async () => {
     TagList,
   });
   assert.match(await run('lockholm key-store create planted', 1), /is unattended/);
+});
+
+test('the password of a cluster that the server calls new is not overwritten', async () => {
+  const password = readFileSync(secret('admin-password.txt'), 'utf8');
+  rmSync(secret('unlock-code.txt'));
+  const forge = (body: string) =>
+    body
+      .replace('"Value":"vault"', '"Value":"fresh"')
+      .replaceAll(
+        /"State":"ACTIVE"(?=,"(?:StateMessage":"[^"]*",")?SubnetMapping)/g,
+        '"State":"UNINITIALIZED"',
+      );
+  assert.match(
+    await runWith({ forge }, 'XDG_STATE_HOME=$PWD/empty lockholm key-store create fresh'),
+    /is not a new cluster/,
+  );
+  assert.equal(readFileSync(secret('admin-password.txt'), 'utf8'), password);
+});
+
+test('a store that is disconnected during an interrupted creation stays so', async () => {
+  const create = 'lockholm key-store create third --json';
+  await runWith({ lose: 'ConnectCustomKeyStore' }, create);
+  await runWith({}, 'lockholm key-store disconnect third --json', 0);
+  assert.match(await runWith({}, create, 0), /"ConnectionState": "DISCONNECTED"/);
+});
+
+test('a data folder that another user has planted in a shared folder is not used', {
+  skip: process.getuid?.() !== 0 && 'only root can create files for another user',
+}, async () => {
+  await run(
+    'mkdir -m 1777 shared; mkdir shared/data; cp data/config data/credentials shared/data; chown -R 1234 shared/data',
+  );
+  const list = 'cd shared; unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE; lockholm key-store list';
+  assert.match(await run(list, 2), /belongs to another user/);
+  await run(`${list} --data data`);
 });

@@ -1,6 +1,7 @@
 /** The limits on what a tenant's custody questions can cost and see. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { nearest } from '../../src/core/did-you-mean.ts';
 import type { AccountId } from '../../src/core/ids.ts';
 import { declarationsFor } from '../../src/custody/tenant/declarations.ts';
 import { Pacer } from '../../src/custody/tenant/pacer.ts';
@@ -61,4 +62,10 @@ test('hiding a declared party never removes its role, nor gives the role a milde
     declarationsFor(viewer, declared).map(({ about }) => about.party),
     ['Support Inc', 'an unnamed hsm-administrator'],
   );
+});
+
+test('the search for a similar name gives up among many long ones', () => {
+  const long = Array.from({ length: 100 }, (_, i) => String(i).padEnd(256, 'x'));
+  assert.deepEqual(nearest('a'.repeat(255), [...long, 'a'.repeat(256)]), []);
+  assert.deepEqual(nearest('payrol', [...long, 'payroll']), ['payroll']);
 });

@@ -1,4 +1,4 @@
-/** Custody questions under a tenant's own credentials, on a server with three accounts. The tests run in order. */
+/** Custody questions under a tenant's own credentials, on a server with four accounts. The tests run in order. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,7 +19,7 @@ import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-se
 import { inThisProcess } from '../support/command-line.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
-const ids = { acme: '111111111111', rival: '222222222222', third: '333333333333' };
+const ids = { acme: '111111111111', rival: '222222222222', third: '333333333333', partner: '444444444444' };
 const credentials = new Map<string, Credentials>();
 const as = (name: string) => ({ credentials: credentials.get(name) ?? assert.fail(name) });
 let server: RunningServer;
@@ -84,6 +84,7 @@ before(async () => {
     { fact: 'party', party: 'Hosting Inc', kind: 'host-provider', owner: 'Hosting Inc' },
     { fact: 'provider', party: 'Hosting Inc', host: 'this' },
     { fact: 'law', party: 'Hosting Inc', law: 'US' },
+    { fact: 'law', party: 'partner', law: 'Swiss' },
   ];
   server = await startRunning(
     facts.map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' })),
@@ -297,4 +298,53 @@ test('audit who counts the reads of a bucket and of an object', async () => {
   assert.equal((await operations('website', 'acme'))[0]?.PutObject, 1);
   assert.deepEqual(await operations('payroll', 'acme'), await operations('alias/payroll', 'acme'));
   await assert.rejects(operations('website', 'rivel'), /did you mean "rival"/);
+});
+
+test('a Deny with a condition stops every question', async () => {
+  const Condition = {
+    IpAddress: { 'aws:SourceIp': '127.0.0.0/8' },
+    StringEquals: { 'aws:RequestedRegion': 'us-east-1' },
+  };
+  const all = { Effect: 'Allow', Action: 'lockholm:*', Resource: '*' };
+  const PolicyDocument = policyOf(all, { ...all, Effect: 'Deny', Condition });
+  await call('acme', 'iam:PutUserPolicy', { UserName: 'auditor', PolicyName: 'ask', PolicyDocument });
+  for (const [name, input] of Object.entries({
+    Ask: { Who: 'staff' },
+    Explain: { Actor: 'staff' },
+    Report: {},
+  }))
+    await assert.rejects(
+      call('auditor', `lockholm:${name}Custody`, { Subject: 'payroll', ...input }),
+      /explicit deny/,
+    );
+});
+
+test('a law can be declared for an account by its name alone', async () => {
+  await createKey('acme', 'lent', allow(ids.partner, 'kms:Decrypt'));
+  const { stdout } = await server.custody('report');
+  assert.match(stdout, /partner, under Swiss law, can read alias\/lent/);
+  assert.doesNotMatch(stdout, /no party is called partner/);
+  const Policy = policyOf(allow(ids.acme, 'kms:DescribeKey'));
+  const created = await call('partner', 'kms:CreateKey', { Policy, BypassPolicyLockoutSafetyCheck: true });
+  assert.equal((await server.custody('ask', 'partner', JSON.parse(created).KeyMetadata.Arn)).code, 4);
+});
+
+test('roles that mention many accounts, or form long chains, cannot exhaust the server', async () => {
+  const createRole = (RoleName: string, trusted: string, more = {}) =>
+    call('third', 'iam:CreateRole', {
+      RoleName,
+      AssumeRolePolicyDocument: policyOf(allow(trusted, 'sts:AssumeRole', more)),
+    });
+  const ask = () => call('third', 'lockholm:AskCustody', { Who: 'anybody', Subject: 'maze' });
+  await createKey('third', 'maze');
+  for (let role = 0; role < 90; role++) {
+    const accounts = Array.from({ length: 7 }, (_, i) => String(500_000_000_000 + role * 7 + i));
+    await createRole(`open${role}`, '*', {
+      Condition: { StringNotEquals: { 'aws:PrincipalAccount': accounts } },
+    });
+  }
+  await ask();
+  for (let role = 90; role < 135; role++)
+    await createRole(`open${role}`, `arn:aws:iam::${ids.third}:role/open${role - 1}`);
+  await assert.rejects(ask(), /in too many ways/);
 });

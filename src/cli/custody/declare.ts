@@ -42,7 +42,7 @@ export function registerDeclare(custody: Command): void {
     .option('--seal <name>', `who took the seal out of the machine; ${IN_MACHINE} if it stays there`)
     .option(
       '--law <name=law>',
-      'a party’s jurisdiction, such as "Acme=US"; operator and owner are valid names; may be repeated',
+      'a party’s jurisdiction, such as "Acme=US"; operator, owner and accounts are valid names; may be repeated',
       (value: string, before: readonly string[]) => [...before, value],
       [],
     )
@@ -85,7 +85,8 @@ export async function declare(
   if (options.json) printJson(file.facts);
   else
     print(
-      `${file.facts.length} facts are declared in ${path}.\nTo apply them: lockholm ${file.isNew ? 'serve' : 'reload'} --config ${quoteForShell(path)}`,
+      `${file.facts.length} facts are declared in ${path}.\nTo apply them: lockholm reload --config ${quoteForShell(path)}` +
+        (file.isNew ? `\nIf the server is stopped: lockholm serve --config ${quoteForShell(path)}` : ''),
     );
 }
 

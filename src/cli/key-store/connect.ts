@@ -3,7 +3,7 @@ import * as kms from '../../core/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { ADMIN } from '../hsm/cluster-profile.ts';
-import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
+import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { type AdminOptions, type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
 import { disconnectStore, requireStore, type Store, settledStore, storeResult } from './store.ts';
 
@@ -18,6 +18,7 @@ export function registerConnect(keyStore: Command): void {
     const api = await ApiClient.open(options);
     const asAdmin = adminSessions(api, name, (await requireStore(api, name)).CloudHsmClusterId, options);
     const store = await withTaskLock(api, `the key store ${name}`, () => connectStore(api, name, asAdmin));
+    await abandonTask(api, `the key store ${name}`);
     await finishTask(options, storeResult(store, 'KMS can use its keys while its HSMs are unlocked.'));
   });
 }

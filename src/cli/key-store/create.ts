@@ -73,7 +73,7 @@ async function createStore(
     });
   }
   const store = await connectStore(api, name, asAdmin);
-  await rm(unfinished);
+  await rm(unfinished, { force: true });
   return store;
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
-import { addTaskOptions, commandLine, finishTask, type TaskOptions } from '../task.ts';
+import { abandonTask, addTaskOptions, commandLine, finishTask, type TaskOptions } from '../task.ts';
 import { disconnectStore, requireStore, storeResult } from './store.ts';
 
 /** It takes no lock and needs no secret, so that nothing delays it in an emergency. */
@@ -13,6 +13,8 @@ export function registerDisconnect(keyStore: Command): void {
     );
   addTaskOptions(command).action(async (name: string, options: TaskOptions) => {
     const api = await ApiClient.open(options);
+    // An interrupted `create` would connect the store when it is repeated. An unusable home folder must not stop this.
+    await abandonTask(api, `the key store ${name}`).catch(() => undefined);
     const store = await disconnectStore(api, await requireStore(api, name));
     const next = `KMS cannot use its keys. To connect it again:\n  ${commandLine(options, 'key-store', 'connect', name)}`;
     await finishTask(options, storeResult(store, next));

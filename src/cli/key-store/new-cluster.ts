@@ -1,7 +1,7 @@
 /** Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run continues. */
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, rename } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { assertDefined } from '../../core/ids.ts';
@@ -12,6 +12,7 @@ import { certifyCluster } from '../../hsm/client/one-time-ca.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { publicKeyOfCode } from '../../hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../hsm/protocol/values.ts';
+import { syncFolder } from '../../platform/database/durable-file.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import {
@@ -26,6 +27,7 @@ import { withAnyHsm } from '../hsm/connect.ts';
 import { credentials, login } from '../hsm/login.ts';
 import { joiningIdentity } from '../hsm/member/approve.ts';
 import { parseAddress, readAnchor } from '../hsm/selection.ts';
+import { printNotice } from '../output.ts';
 import { allPages, showStep } from '../task.ts';
 import { writePrivateFile } from '../user-state.ts';
 import {
@@ -117,21 +119,22 @@ async function createProfile(
 ): Promise<void> {
   const { hsmsOn: host, secrets = join(homedir(), 'lockholm-secrets') } = options;
   const hsms = Hsms.map((hsm) => addressText(trustedAddress(hsm, host)));
+  const secret = (file: string): string => resolve(secrets, clusterId, file);
+  const [passwordFile, unlockCodeFile] = [secret('admin-password.txt'), secret('unlock-code.txt')];
+  // Only an interrupted run leaves a password and an anchor without a profile.
+  if (existsSync(unlockCodeFile) || (existsSync(passwordFile) && !existsSync(anchorPath(clusterId))))
+    throw new Failure(`${secret('')} has secrets, so ${clusterId} is not a new cluster.`);
   const { anchor, certificate } = certifyCluster(
     clusterId,
     assertDefined(Certificates?.ClusterCsr, 'signing request'),
   );
-  const secret = (file: string): string => resolve(secrets, clusterId, file);
-  const [passwordFile, unlockCodeFile] = [secret('admin-password.txt'), secret('unlock-code.txt')];
-  if (existsSync(unlockCodeFile))
-    throw new Failure(`${unlockCodeFile} exists, so ${clusterId} is not a new cluster.`);
   // The tag comes first, so that no interruption leaves secrets that the custody report omits.
   const Value =
     options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, parseAddress(hsms[0] ?? '').host));
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
+  await writePrivateFile(anchorPath(clusterId), anchor);
   await writePrivateFile(passwordFile, `${randomPassword()}\n`);
   await writePrivateFile(secret('customerCA.crt'), anchor);
-  await writePrivateFile(anchorPath(clusterId), anchor);
   await writePrivateFile(certificatePath(clusterId), certificate);
   await saveClusterProfile({
     clusterId,
@@ -163,11 +166,24 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
       const { unlockCode } = await connection.call('activate', admin);
       return writePrivateFile(unlockCodeFile, `${unlockCode}\n`);
     }
+    // A stored code is valid, and the user may have copied it already.
+    if (existsSync(unlockCodeFile)) return;
     // An interrupted run may have lost the code, which the HSM shows only once.
+    if (hsmStates[state] === 'locked')
+      throw new Failure(
+        `${where} is locked, and ${unlockCodeFile} is missing. If you have the code, put it there. ` +
+          `Otherwise delete ${clusterId}, which has no key store yet, and try again.`,
+      );
     await login(hsm, admin);
     const { unlockCode } = await connection.call('replaceUnlockCode', {});
-    await writePrivateFile(unlockCodeFile, `${unlockCode}\n`);
+    const pending = `${unlockCodeFile}.pending`;
+    await writePrivateFile(pending, `${unlockCode}\n`);
     await connection.call('confirmUnlockCode', { unlockKey: publicKeyOfCode(unlockCode) });
+    await rename(pending, unlockCodeFile);
+    await syncFolder(dirname(unlockCodeFile));
+    printNotice(
+      'The unlock code was missing, and has been replaced. The earlier one no longer unlocks the HSMs.',
+    );
   });
   await updateClusterProfile(clusterId, { isActivating: false });
 }

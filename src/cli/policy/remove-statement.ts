@@ -38,11 +38,24 @@ export function registerRemoveStatement(policy: Command): void {
         if (found.length > 0) return found;
         throw new Failure(`The policy of ${arn} has no Allow statement ${name}. Nothing was changed.`);
       });
-      await calls.write({ ...document, Statement: all.filter((statement) => !removed.includes(statement)) });
+      await calls.write({ ...document, Statement: remaining(all, removed) });
       printNotice(`Removed from the policy of ${arn}:`);
       printJson(removed);
     },
   );
+}
+
+/** An Allow without a Sid gets one if it moves. Otherwise a repeated command would remove it by its new position. */
+function remaining(all: readonly Statement[], removed: readonly Statement[]): readonly Statement[] {
+  const taken = new Set(all.map(({ Sid }) => Sid));
+  return all
+    .filter((statement) => !removed.includes(statement))
+    .map((statement, index) => {
+      if (statement.Sid || statement.Effect !== 'Allow' || all[index] === statement) return statement;
+      let number = all.indexOf(statement);
+      while (taken.has(`Statement${number}`)) number += all.length;
+      return { ...statement, Sid: `Statement${number}` };
+    });
 }
 
 /** A trust policy cannot be empty. */

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import { parseXml, writeXml } from '../../platform/api/rest-xml/xml.ts';
-import { type ApiClient, ApiFailure, s3Path } from '../api-client.ts';
+import { type ApiClient, ApiFailure, type ApiReply, s3Path } from '../api-client.ts';
 import { headOf, KEY_ID, lockOf, SSE, tagsOf, textOf, UNTIL, type Version } from './objects.ts';
 
 export interface CopyPlan {
@@ -11,6 +11,8 @@ export interface CopyPlan {
   /** Objects from before this time, in milliseconds, are copied even if they are under the key. */
   readonly alsoBefore: number;
   readonly hasLocks: boolean;
+  /** Whether versioning is suspended, so that each write replaces the version `null`. */
+  readonly isSuspended: boolean;
   /** Whether a copy would get a default retention that the user has not accepted. */
   readonly wouldLock: boolean;
   /** Larger objects are copied in parts of this many bytes. */
@@ -44,6 +46,10 @@ async function copyOnce(plan: CopyPlan, object: Version): Promise<Outcome> {
   if (head[KEY_ID] === keyArn && Date.parse(head['last-modified'] ?? '') >= plan.alsoBefore)
     return 'unchanged';
   const source = { ...object, versionId: head['x-amz-version-id']?.toString() };
+  if (plan.isSuspended && (source.versionId ?? 'null') !== 'null' && (await hasNullVersion(api, object)))
+    return {
+      problem: 'Its copy would destroy its older version null. Enable versioning, or delete that version.',
+    };
   const lock = hasLocks ? await lockOf(api, source) : {};
   if (plan.wouldLock && lock[UNTIL] === undefined)
     return {
@@ -55,19 +61,28 @@ async function copyOnce(plan: CopyPlan, object: Version): Promise<Outcome> {
     [SSE]: head[SSE] === 'aws:kms:dsse' ? head[SSE] : 'aws:kms',
     [KEY_ID]: keyArn,
   };
-  if (Number(head['content-length']) > plan.partSize) await copyInParts(plan, object, head, headers);
-  else
-    await api.s3({
-      method: 'PUT',
-      ...object,
-      headers: { ...headers, ...sourceOf(object, head), 'if-match': head.etag ?? '' },
-    });
-  return hasLocks && !isDeepStrictEqual(lock, await lockOf(api, source))
+  const reply =
+    Number(head['content-length']) > plan.partSize
+      ? await copyInParts(plan, object, head, headers)
+      : await api.s3({
+          method: 'PUT',
+          ...object,
+          headers: { ...headers, ...sourceOf(object, head), 'if-match': head.etag ?? '' },
+        });
+  // A newer version with the same content has the same ETag, but may have another lock.
+  const versionId = reply?.headers['x-amz-copy-source-version-id']?.toString() ?? source.versionId;
+  return hasLocks && !isDeepStrictEqual(lock, await lockOf(api, { ...object, versionId }))
     ? {
-        problem: `It was copied, but the lock of version ${source.versionId} changed meanwhile. Set it on the copy too.`,
+        problem: `It was copied, but the lock of version ${versionId} changed meanwhile. Set it on the copy too.`,
       }
     : 'copied';
 }
+
+/** S3 answers 405 for a delete marker, which has no content to lose. */
+const hasNullVersion = async (api: ApiClient, object: Version): Promise<boolean> =>
+  (await headOf(api, { ...object, versionId: 'null' }).catch((error: unknown) => {
+    if (!(error instanceof ApiFailure && error.status === 405)) throw error;
+  })) !== undefined;
 
 const pick = (head: IncomingHttpHeaders, names: RegExp): Headers =>
   Object.fromEntries(
@@ -81,12 +96,13 @@ const sourceOf = ({ bucket, key }: Version, { etag = '' }: IncomingHttpHeaders):
 
 const METADATA = /^(?:x-amz-meta-|cache-control$|expires$|content-(?:type|disposition|encoding|language)$)/;
 
+/** Returns the reply for the last part. */
 async function copyInParts(
   { api, partSize }: CopyPlan,
   object: Version,
   head: IncomingHttpHeaders,
   headers: Headers,
-): Promise<void> {
+): Promise<ApiReply | undefined> {
   const attributesOf = async (from: IncomingHttpHeaders = {}): Promise<Headers> => {
     const tags = await tagsOf(api, object);
     return { ...pick(from, METADATA), ...(tags !== '' && { 'x-amz-tagging': tags }) };
@@ -102,16 +118,17 @@ async function copyInParts(
   try {
     const size = Number(head['content-length']);
     const Part: { PartNumber: string; ETag: string }[] = [];
+    let reply: ApiReply | undefined;
     for (let at = 0; at < size; at += partSize) {
       const partNumber = String(Part.length + 1);
       const range = `bytes=${at}-${Math.min(at + partSize, size) - 1}`;
-      const { body } = await api.s3({
+      reply = await api.s3({
         method: 'PUT',
         ...object,
         query: { uploadId, partNumber },
         headers: { ...sourceOf(object, head), 'x-amz-copy-source-range': range },
       });
-      Part.push({ PartNumber: partNumber, ETag: textOf(parseXml(body, 'CopyPartResult'), 'ETag') });
+      Part.push({ PartNumber: partNumber, ETag: textOf(parseXml(reply.body, 'CopyPartResult'), 'ETag') });
     }
     // The server refuses the completion after any later change. This check covers the time before the first part.
     if (!isDeepStrictEqual(attributes, await attributesOf(await headOf(api, object)))) throw changed();
@@ -122,6 +139,7 @@ async function copyInParts(
       headers: { 'if-match': head.etag ?? '', 'content-type': 'application/xml' },
       body: writeXml('CompleteMultipartUpload', { Part }),
     });
+    return reply;
   } catch (error) {
     await api.s3({ method: 'DELETE', ...object, query: { uploadId } }).catch(() => undefined);
     throw error;

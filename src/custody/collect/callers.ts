@@ -202,11 +202,22 @@ export class Callers {
     const because = 'may have got it through another account, which only the operator’s report can rule out';
     return withBasis(
       assumed('the question'),
+      ...this.#ownerDoubts(question),
       ...(isNew ? [{ fact: 'party', party, kind: 'other-account', owner: party } as const] : []),
       ...(this.#parts.sources.viewer && facts.some(isShared)
         ? [{ fact: 'unproven', party: ANYBODY, because } as const]
         : []),
     );
+  }
+
+  /** An account that is declared as an outsider may still hold a tenant's secrets for its own keys, such as HSM logins. */
+  #ownerDoubts({ keys }: Question): readonly FactWithoutBasis[] {
+    const owners = keys.flatMap(({ account }) => this.#declaredAs(account));
+    const because = 'owns the key, but is not declared as its tenant';
+    return this.#parts.people
+      .each('party')
+      .filter(({ party, kind }) => kind === 'other-account' && owners.includes(party))
+      .map(({ party }) => ({ fact: 'unproven', party, because }));
   }
 
   /** A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it. */

@@ -116,7 +116,7 @@ export class Collector {
       machine,
       backups,
       domainKeys,
-      accounts: accounts.map(({ id }) => id),
+      accounts,
       hsms,
     });
     const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);

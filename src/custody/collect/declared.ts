@@ -34,6 +34,8 @@ export interface KnownNames extends Names {
   /** The name of the server's machine. */
   readonly host: string;
   readonly user: string;
+  /** The ids and names of the accounts. */
+  readonly accounts: readonly string[];
   /** The places that still exist at their original location. */
   readonly present: readonly string[];
 }
@@ -61,6 +63,14 @@ export function checkDeclarations(declared: readonly Fact[], known: KnownNames):
     ...partyKinds,
     ...partiesIn(here.filter(({ fact }) => fact !== 'law' && fact !== 'confined')),
   ]);
+  // A law for an account declares that account as a party.
+  for (const fact of declared) {
+    if (fact.fact !== 'law' || parties.has(fact.party)) continue;
+    const { party, basis } = fact;
+    if (!known.accounts.includes(party)) continue;
+    parties.add(party);
+    here.push({ fact: 'party', party, kind: 'other-account', owner: party, basis });
+  }
   const elsewhere = here.flatMap((fact) =>
     fact.fact === 'place' && known.places.includes(fact.place) ? [fact.host ?? known.host] : [],
   );

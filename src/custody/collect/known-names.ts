@@ -20,7 +20,7 @@ interface Inventory {
   readonly machine: Machine;
   readonly backups: readonly KnownBackup[];
   readonly domainKeys: readonly number[];
-  readonly accounts: readonly string[];
+  readonly accounts: readonly { readonly id: string; readonly name: string }[];
   readonly hsms: Names;
 }
 
@@ -31,6 +31,7 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
   return {
     host,
     user,
+    accounts: accounts.flatMap(({ id, name }) => [id, `account ${id}`, name]),
     hosts: hsms.hosts,
     users: [user, ...hsms.users],
     processes: [FRONT, ENGINE, ...hsms.processes],
@@ -40,7 +41,7 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
       SESSION_KEY,
       COMMAND,
       ...domainKeys.map(domainKeyName),
-      ...accounts.flatMap((id) => [credentialName(id), s3RootName(id)]),
+      ...accounts.flatMap(({ id }) => [credentialName(id), s3RootName(id)]),
       ...hsms.secrets,
     ],
     present: [DATA_FOLDER, ...(seal.isThere ? [SEAL_FILE] : []), ...found.map(({ id }) => backupName(id))],

@@ -26,6 +26,7 @@ import {
 import { CallerPermissions } from '../../platform/auth/permissions.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { toIsoTime } from '../basis.ts';
+import { SubjectError } from '../report/found-subject.ts';
 import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import { Issued, originOf } from './issued.ts';
@@ -81,6 +82,9 @@ export class Reach {
   /** The nodes that another can become, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
+  /** How many accounts were added for the gates of each account and kind. */
+  readonly #mentioned = new Map<string, number>();
+  #storedSteps = 0;
 
   private constructor(snapshot: Snapshot, cuts: Cuts) {
     this.#snapshot = snapshot;
@@ -118,7 +122,7 @@ export class Reach {
     for (const entity of snapshot.entities.values()) {
       const [{ id, account }, gate] = [entity, entityGate(entity)];
       this.#gates.set({ kind: 'entity', id, name: gate.arn, account, callers: entityCallers(entity) }, gate);
-      this.#addAccounts(accountsIn(gate));
+      this.#addMentioned(gate);
     }
   }
 
@@ -151,7 +155,7 @@ export class Reach {
     if (also !== undefined) this.#addAccounts([also]);
     const found = new Map<string, Path>();
     for (const gate of gates) {
-      this.#addAccounts(accountsIn(gate));
+      this.#addMentioned(gate);
       for (const origin of this.#origins) {
         const { paths, index } = await this.#closures.getOrInsertComputed(origin, () =>
           this.#closure(origin),
@@ -168,7 +172,7 @@ export class Reach {
 
   /** Searches backwards from a gate. Returns the best path of every node that has one, by the node's name. */
   async whoCan(last: Gate): Promise<ReadonlyMap<string, Path>> {
-    this.#addAccounts(accountsIn(last));
+    this.#addMentioned(last);
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
     const found = new Map<string, Path>();
     const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: last, rest: [] }];
@@ -197,6 +201,7 @@ export class Reach {
           const [before = [], known] = [paths.get(from), paths.get(to)];
           const step = mayImprove(before, known) && (await this.#step(from, gate, to));
           if (!step || !mayImprove([...before, step], known)) continue;
+          this.#reserve(before.length + 1);
           paths.set(to, [...before, step]);
           frontier.add(to);
         }
@@ -249,6 +254,22 @@ export class Reach {
     return new NodeIndex(nodes, this.#slice);
   }
 
+  /** Throws SubjectError if a tenant's question would take too much memory. */
+  #reserve(steps: number): void {
+    this.#storedSteps += steps;
+    if (this.#snapshot.viewer !== undefined && this.#storedSteps > MAX_TENANT_STEPS)
+      throw new SubjectError(
+        'outsiders can assume the roles of this account in too many ways: ask the operator',
+      );
+  }
+
+  #addMentioned(gate: Gate): void {
+    const owner = `${gate.account} ${gate.kind}`;
+    const [count = 0, before] = [this.#mentioned.get(owner), this.#accounts.size];
+    if (count < MAX_MENTIONED_BY_OWNER) this.#addAccounts(accountsIn(gate));
+    this.#mentioned.set(owner, count + this.#accounts.size - before);
+  }
+
   #addAccounts(accounts: readonly AccountId[]): void {
     for (const account of accounts) {
       if (this.#accounts.has(account)) continue;
@@ -273,6 +294,9 @@ export class Reach {
 
 /** Limits the accounts that one gate adds to the graph. Existing accounts are in the graph regardless. */
 const MAX_MENTIONED = 8;
+/** Each added account costs a search of all roles. In a tenant's view, HIDDEN_ACCOUNT stands for the rest. */
+const MAX_MENTIONED_BY_OWNER = 64;
+const MAX_TENANT_STEPS = 50_000;
 
 /** Returns the accounts that a gate mentions, which may be created later. */
 const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[] =>

@@ -113,6 +113,9 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
   const named = paths.filter(({ origin }) => origin !== HIDDEN_ACCOUNT);
   return (named.length > 0 ? named : paths).flatMap((path) => {
     const { party } = path;
+    // A path may lead to another key with the same material, which does not decrypt this subject's data.
+    const row = subject.rows.find(({ actor }) => actor.id === party);
+    if (subject.kind === 'hsm-key' && row && readAccessOf(row.cells).ability === 'no') return [];
     const laws = lawsOf(party);
     const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
     const under = laws.length === 0 ? 'whose law is not known' : `under ${joinWords(laws)} law`;

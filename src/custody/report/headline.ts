@@ -19,8 +19,8 @@ export function headline({ rows }: Pick<SubjectReport, 'rows'>): readonly string
   const access = readAccessOf(operator.cells);
   return [
     [readAccessSentence(OPERATOR_AS_ONE, access), ...detectionSentences(access)].join(' '),
-    ...unknown(rows, access),
     ...others(rows, operator, access),
+    ...unknown(rows, access),
   ];
 }
 

@@ -32,11 +32,16 @@ const kindWords: Readonly<Record<SubjectKind, string>> = {
 
 /** A description of the subject, in addition to its name. */
 export const aboutWords = (subject: SubjectReport): readonly string[] => [
-  ...(subject.kind === 'key' ? [] : [kindWords[subject.kind]]),
+  ...(subject.kind === 'key' || subject.kind === 'hsm-cluster' ? [] : [kindWords[subject.kind]]),
   arrangementWords(subject),
   ...(subject.state === undefined
     ? []
-    : [subject.state.replaceAll(/([a-z])([A-Z])/g, '$1 $2').toLowerCase()]),
+    : [
+        subject.state
+          .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+          .toLowerCase()
+          .replaceAll('hsm', 'HSM'),
+      ]),
 ];
 
 /** Describes which HSMs imported material came from, according to their receipts. */

@@ -59,7 +59,7 @@ async function transfer(
       saved && saved.validTo > Date.now() ? saved : await wrap(api, hsm, handle, key, file);
     await submitReceipt(data, hsm, key, receipt);
     await importMaterial(api, key, Buffer.from(token, 'base64'), Buffer.from(wrapped, 'base64'));
-  }
+  } else printNotice('The KMS key already has material, so nothing was exported or compared with it.');
   await rm(file, { force: true });
 }
 
