@@ -50,13 +50,16 @@ type JsonModel = Model & {
 /** Methods reject with ApiFailure if the server refuses the call, and with Failure if it is unreachable. */
 export class ApiClient {
   readonly #profile: Profile;
+  /** The options that selected the profile, for commands in messages. */
+  readonly target: Partial<ProfileOptions>;
 
-  constructor(profile: Profile) {
+  constructor(profile: Profile, target: Partial<ProfileOptions> = {}) {
+    this.target = target;
     this.#profile = profile;
   }
 
   static async open(options: ProfileOptions): Promise<ApiClient> {
-    return new ApiClient(await loadProfile(options));
+    return new ApiClient(await loadProfile(options), options);
   }
 
   get region(): string {

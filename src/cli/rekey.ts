@@ -4,7 +4,8 @@ import { parseKeyId } from '../core/ids.ts';
 import * as kms from '../core/shapes/kms.ts';
 import type { BackupDescription } from '../operator/operations/describe-backup.ts';
 import { ApiClient } from './api-client.ts';
-import { addProfileOptions, type ProfileOptions } from './api-profile.ts';
+import { addProfileOptions, findServer, type ProfileOptions } from './api-profile.ts';
+import { withTarget } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
 import { printJson, printLines, quoteForShell } from './output.ts';
@@ -59,7 +60,10 @@ async function rekey(objects: string, options: Options): Promise<void> {
     { bucket, prefix: path.join('/'), isExact: options.exact === true },
     progress.show,
   ).finally(progress.end);
-  const [IsDefaultKey, Backups] = [await isDefaultKey(plan, bucket), await findBackups(options)];
+  const [IsDefaultKey, Backups] = [
+    await isDefaultKey(plan, bucket),
+    await findBackups(plan.api, options.data),
+  ];
   if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
     process.exitCode = EXIT_INCOMPLETE;
   if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, IsDefaultKey, Backups });
@@ -67,19 +71,28 @@ async function rekey(objects: string, options: Options): Promise<void> {
     `Re-encrypted under ${plan.keyArn}: ${done.Copied}. Already under it: ${done.Unchanged}.`,
     ...done.Problems.map(({ Key, Problem }) => `Not done: ${Key}. ${Problem}`),
     ...done.Remaining.flatMap(remainingLines),
-    'The database may have the replaced objects’ wrapped keys until: lockholm storage erase',
-    ...(Backups?.map(backupLine) ?? [
-      `Backups keep the objects under their old keys. To see which: lockholm custody report s3://${bucket}`,
-    ]),
-    ...(IsDefaultKey
-      ? []
-      : [`To put new objects under this key too: ${defaultKeyCommand(bucket, plan.keyArn)}`]),
+    ...[
+      [
+        'The database may still have the replaced objects’ wrapped keys. To erase them',
+        'lockholm storage erase',
+      ],
+      ...(Backups?.map(backupStep) ?? [
+        [
+          'Backups keep the objects under their old keys. To see which',
+          `lockholm custody report ${quoteForShell(`s3://${bucket}`)}`,
+        ],
+      ]),
+      ...(IsDefaultKey
+        ? []
+        : [['To put the bucket’s new objects under this key too', defaultKeyCommand(bucket, plan.keyArn)]]),
+    ].flatMap(([purpose, command = '']) => [`${purpose}:`, `  ${withTarget(command, options)}`]),
   ]);
 }
 
 function defaultKeyCommand(bucket: string, KMSMasterKeyID: string): string {
   const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID } }];
-  return `aws s3api put-bucket-encryption --bucket ${quoteForShell(bucket)} --server-side-encryption-configuration ${quoteForShell(JSON.stringify({ Rules }))}`;
+  const flags = ['--bucket', bucket, '--server-side-encryption-configuration', JSON.stringify({ Rules })];
+  return `aws s3api put-bucket-encryption ${flags.map(quoteForShell).join(' ')}`;
 }
 
 async function planCopies(bucket: string, options: Options): Promise<CopyPlan> {
@@ -125,19 +138,25 @@ async function copyAll(plan: CopyPlan, scope: Scope, show: (text: string) => voi
 }
 
 /** Only the operator can list backups. Returns undefined for other users, or if the calls may go to another server. */
-async function findBackups({
-  data,
-  profile,
-  endpointUrl,
-}: Options): Promise<readonly BackupDescription[] | undefined> {
-  if (profile || endpointUrl || process.env.AWS_PROFILE || process.env.AWS_ENDPOINT_URL) return undefined;
+async function findBackups(
+  { endpoint }: ApiClient,
+  data: string,
+): Promise<readonly BackupDescription[] | undefined> {
+  const local = await findServer({ data }, {}, {}).catch(() => undefined);
+  if (URL.parse(local?.url ?? '')?.origin !== endpoint.origin) return undefined;
   const listed = await callOperator<{ Backups: BackupDescription[] }>(data, 'ListBackups', {}).catch(
     () => undefined,
   );
   return listed?.Backups.filter(({ Status }) => Status !== 'Deleted');
 }
 
-const backupLine = ({ BackupId, Kind }: BackupDescription): string =>
+const backupStep = ({ BackupId, Kind }: BackupDescription): readonly string[] =>
   Kind === 'repository'
-    ? `Backup ${BackupId} keeps the objects under their old keys until --backup-days have passed, or: lockholm backup prune --now`
-    : `Backup ${BackupId} may have the objects under their old keys until: lockholm backup delete ${BackupId}`;
+    ? [
+        `Backup ${BackupId} keeps the objects under their old keys until --backup-days have passed, or`,
+        'lockholm backup prune --now',
+      ]
+    : [
+        `Backup ${BackupId} may have the objects under their old keys until`,
+        `lockholm backup delete ${BackupId}`,
+      ];

@@ -1,15 +1,15 @@
 /** What the commands share that perform a whole task through the public APIs (docs/decisions/task-commands.md). */
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { messageOf } from '../core/errors.ts';
 import { lockFile } from '../platform/database/sqlite/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, loadProfile, type ProfileOptions } from './api-profile.ts';
+import { serverFlags } from './command-line.ts';
 import { Failure } from './failure.ts';
-import { print, printJson, printNotice, quoteForShell } from './output.ts';
+import { print, printJson, printNotice } from './output.ts';
 import { addServerOptions, newProgram } from './program.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
 
@@ -18,20 +18,6 @@ export interface TaskOptions extends ProfileOptions {
 }
 
 export const addTaskOptions = (command: Command): Command => addProfileOptions(addServerOptions(command));
-
-function serverFlags({ data, profile, endpointUrl, region }: TaskOptions): readonly string[] {
-  const flags = {
-    '--data': data === resolve('data') ? undefined : data,
-    '--profile': profile,
-    '--endpoint-url': endpointUrl,
-    '--region': region,
-  };
-  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
-}
-
-/** Returns a command line that reaches the same server as the current command, with the same credentials. */
-export const commandLine = (options: TaskOptions, ...words: readonly string[]): string =>
-  ['lockholm', ...words, ...serverFlags(options)].map(quoteForShell).join(' ');
 
 /** Announces a step on standard error. */
 export const showStep = (step: string): void => printNotice(`${step}...`);

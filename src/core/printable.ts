@@ -23,6 +23,14 @@ function escaped(character: string): string {
   return units.map((unit) => `\\u${unit.toString(16).padStart(4, '0')}`).join('');
 }
 
-/** Quotes a word for a POSIX shell, if it needs quoting. */
+/**
+ * Quotes a word for a POSIX shell, if it needs quoting. The result is printable (POSIX.1-2024, "Dollar-Single-Quotes").
+ * Backslashes stay outside the quotes, because fish treats them as escapes inside.
+ */
 export const quoteForShell = (word: string): string =>
-  /^[A-Za-z0-9_@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  /^[A-Za-z0-9_@%+=:,./-]+$/.test(word)
+    ? word
+    : `'${word.replace(/['\\]/g, "'\\$&'").replace(UNPRINTABLE, inOctal)}'`;
+
+const inOctal = (character: string): string =>
+  `'$'${Array.from(Buffer.from(character), (byte) => `\\${byte.toString(8)}`).join('')}''`;

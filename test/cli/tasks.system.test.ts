@@ -99,6 +99,22 @@ test('a thief of the disk has the saved secrets until the advised command record
   assert.match(await run(`${ask} --json || true`), /"Ability": "with others"/);
 });
 
+test('the commands that are printed for an object with a hostile name run as printed', async () => {
+  const key = `\\'\n\u202e${' ; exit 9 '.repeat(12)}.txt`;
+  await api.s3({ method: 'PUT', bucket: 'reports', key, body: 'text' });
+  writeFileSync(join(folder, 'name'), `s3://reports/${key}`);
+  const follow = (shown: string, line: RegExp, code = 0) =>
+    run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'), code);
+  const advice = await follow(
+    await run('lockholm custody report "$(cat name)"'),
+    /lockholm custody ask .*/,
+    3,
+  );
+  const moved = await follow(advice, /lockholm rekey .*/);
+  assert.match(moved, /: 1\. Already under it: 0/);
+  await follow(moved, /aws s3api .*/);
+});
+
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {
   const keys = await keyCount();
   assert.match(

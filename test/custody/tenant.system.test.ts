@@ -16,7 +16,7 @@ import { configSection, credentialsSection } from '../../src/operator/aws-files.
 import type { Credentials } from '../clients/environment.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
-import { inThisProcess } from '../support/command-line.ts';
+import { inThisProcess, lockholm } from '../support/command-line.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
 const ids = { acme: '111111111111', rival: '222222222222', third: '333333333333', partner: '444444444444' };
@@ -327,6 +327,27 @@ test('a law can be declared for an account by its name alone', async () => {
   const Policy = policyOf(allow(ids.acme, 'kms:DescribeKey'));
   const created = await call('partner', 'kms:CreateKey', { Policy, BypassPolicyLockoutSafetyCheck: true });
   assert.equal((await server.custody('ask', 'partner', JSON.parse(created).KeyMetadata.Arn)).code, 4);
+});
+
+test('a tenant who also has a partner is told to close a public bucket, with its own profile', async () => {
+  await createBucket('acme', 'leaflets');
+  await s3('acme', 'DELETE', '/leaflets?publicAccessBlock');
+  const reads = (who: string) => allow(who, 's3:GetObject', { Resource: 'arn:aws:s3:::leaflets/*' });
+  await s3('acme', 'PUT', '/leaflets?policy', policyOf(reads('*'), reads(ids.partner)));
+  const { stdout } = await remote('ask', 'anybody', 'leaflets');
+  assert.match(stdout, /1\. lockholm policy remove-statement .*--profile acme arn:aws:s3:::leaflets 0\n$/);
+});
+
+test('without a data folder, the profile can come from the environment', async () => {
+  const [AWS_CONFIG_FILE = '', AWS_SHARED_CREDENTIALS_FILE = ''] = ['config', 'credentials'].map((name) =>
+    join(server.folder, name),
+  );
+  const env = { AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE, AWS_PROFILE: 'acme' };
+  const { code, stderr } = await lockholm(['custody', 'ask', 'operator', 'payroll'], {
+    env,
+    cwd: import.meta.dirname,
+  });
+  assert.equal(code, 3, stderr);
 });
 
 test('roles that mention many accounts, or form long chains, cannot exhaust the server', async () => {

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { printable } from '../../core/printable.ts';
 import type { Ability } from '../../custody/report/read-access.ts';
+import { withTarget } from '../command-line.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 
@@ -35,7 +36,7 @@ export function registerAsk(custody: Command): void {
         found.Because,
         found.Noticed,
         found.Stops,
-        ...found.Steps.map((step, index) => `  ${index + 1}. ${step}`),
+        ...found.Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`),
       ]);
       for (const note of found.Notes) printNotice(`(${printable(note)})`);
     }

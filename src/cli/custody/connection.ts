@@ -1,4 +1,6 @@
 /** Sends custody questions as the operator or, given a profile or an endpoint, as a tenant. */
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import * as model from '../../core/shapes/lockholm.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
@@ -23,7 +25,16 @@ export async function callCustody<N extends CustodyOperation>(
   given: CustodyInput<N>,
 ): Promise<CustodyOutput<N>> {
   const input = { ...given, Stopped: options.stopped === true };
-  if (options.profile === undefined && options.endpointUrl === undefined)
-    return callOperator(options.data, name, input);
+  if (!isTenant(options)) return callOperator(options.data, name, input);
   return (await ApiClient.open(options)).call(model, name, input);
+}
+
+/** Operators set AWS's variables too, so those count only where there is no data folder. */
+function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
+  if (profile !== undefined || endpointUrl !== undefined) return true;
+  return (
+    Boolean(process.env.AWS_PROFILE || process.env.AWS_ENDPOINT_URL) &&
+    data === resolve('data') &&
+    !existsSync(data)
+  );
 }

@@ -44,7 +44,8 @@ export function registerReport(custody: Command): void {
     const conditions = failIf.map(parseFailIf);
     const report = await fetchReport(options, subject);
     if (json) printJson(packReport(report), 0);
-    else print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details));
+    else
+      print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details, options));
     if (html !== undefined) {
       // The report is confidential, so only the file's owner may read it.
       await replaceFileDurably(resolve(html), reportPage(withDistinctAliases(report)), 0o600);

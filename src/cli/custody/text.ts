@@ -13,6 +13,7 @@ import {
   UNDECLARED,
   undeclared,
 } from '../../custody/report/words.ts';
+import type { Target } from '../command-line.ts';
 import { paragraph, section, wrapText } from '../text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';
 import { overviewText } from './overview-text.ts';
@@ -21,7 +22,12 @@ import { subjectText } from './subject-text.ts';
 const MIN_WIDTH = 40;
 
 /** Returns the answers, which are meant to fit on one screen, and with `withDetails` the evidence behind them. */
-export function reportText(report: Report, columns: number, withDetails = false): string {
+export function reportText(
+  report: Report,
+  columns: number,
+  withDetails = false,
+  target: Target = {},
+): string {
   const width = Math.max(MIN_WIDTH, columns);
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
@@ -31,13 +37,13 @@ export function reportText(report: Report, columns: number, withDetails = false)
     ),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
-    ...(only !== undefined && others.length === 0 ? subjectText(only, width) : []),
+    ...(only !== undefined && others.length === 0 ? subjectText(only, width, target) : []),
     ...section(
       'Not judged',
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
       width,
     ),
-    ...(withDetails ? details(report, width) : ending(report, width)),
+    ...(withDetails ? details(report, width, target) : ending(report, width)),
   ].join('\n');
 }
 
@@ -47,17 +53,18 @@ const ending = (report: Report, width: number): readonly string[] =>
     `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
       ? 'For one subject: lockholm custody report NAME. Everything: --details'
-      : 'For the full report: --details',
+      : 'For the full report, add --details to lockholm custody report.',
   ].flatMap((line) => paragraph(line, width));
 
-function details(report: Report, width: number): readonly string[] {
+function details(report: Report, width: number, target: Target): readonly string[] {
   const { subjects, declared, unknown, cost } = report;
   const also = (title: string, lines: readonly string[]) => section(title, lines, width);
   return [
     ...groupAlike(subjects).flatMap((same) => {
       const [first] = same;
       if (first === undefined) return [];
-      const answers = subjects.length > 1 ? subjectText(first, width, namesOf(same.map(shortName))) : [];
+      const answers =
+        subjects.length > 1 ? subjectText(first, width, target, namesOf(same.map(shortName))) : [];
       return [
         ...answers,
         ...questionsText(first, width),

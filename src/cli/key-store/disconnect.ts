@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
-import { abandonTask, addTaskOptions, commandLine, finishTask, type TaskOptions } from '../task.ts';
+import { commandLine } from '../command-line.ts';
+import { abandonTask, addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
 import { disconnectStore, requireStore, storeResult } from './store.ts';
 
 /** It takes no lock and needs no secret, so that nothing delays it in an emergency. */

@@ -2,9 +2,9 @@
 import { assertDefined } from '../../core/ids.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
 import { requireClusterId } from '../hsm/cluster-profile.ts';
-import { quoteForShell } from '../output.ts';
 import { allPages, ignoreError, poll, showStep, type TaskResult } from '../task.ts';
 
 export type Store = kms.CustomKeyStoresListEntry & {
@@ -32,7 +32,7 @@ export async function requireStore(api: ApiClient, name: string): Promise<Store>
   const store = await findStore(api, name);
   if (store !== undefined) return store;
   throw new Failure(
-    `There is no key store ${name} in ${api.region}. To create it: lockholm key-store create ${quoteForShell(name)}`,
+    `There is no key store ${name} in ${api.region}. To create it: ${commandLine(api.target, 'key-store', 'create', name)}`,
   );
 }
 

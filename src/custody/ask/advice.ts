@@ -62,14 +62,16 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   const request = { ...asked, actors, supposed, collectedAfter: new Map([['', collected]]) };
   let best = { rank: rankOf(judged, actors), remedies: [] as readonly Remedy[] };
   if (best.rank === STOPPED) return undefined;
-  const inPlace = [...remediesInPlace(request), ...(await cutPaths(request))];
+  const cuts = await cutPaths(request);
+  const inPlace = [...remediesInPlace(request), ...cuts];
   // A key on this server is worse than the present one unless the operator has that one too.
   const isHere = request.found.keys.every(({ materials }) => materials.every(isPresent));
   for (const move of [[], ...(isHere ? [[newKeyHere(request)]] : []), [newKeyInOwnHsms(request)]]) {
     const remedies = [...inPlace, ...move];
     const rank = await rankAfter(request, remedies);
     if (rank > best.rank) best = { rank, remedies };
-    if (rank === STOPPED) break;
+    // If closing its paths ends a "yes", that is the advice. A new key would leave them open.
+    if (rank === STOPPED || (move.length === 0 && cuts.length > 0 && best.remedies.length > 0)) break;
   }
   let needed = best.remedies;
   if (needed.length === 0) return undefined;

@@ -1,0 +1,37 @@
+/** Makes a printed command reach the same server as the current one, with the same credentials. */
+import { resolve } from 'node:path';
+import type { ProfileOptions } from './api-profile.ts';
+import { quoteForShell } from './output.ts';
+
+export type Target = Partial<ProfileOptions>;
+
+export function serverFlags({ data, profile, endpointUrl, region }: Target): readonly string[] {
+  const flags = {
+    '--data': data === resolve(process.env.LOCKHOLM_DATA || 'data') ? undefined : data,
+    '--profile': profile,
+    '--endpoint-url': endpointUrl,
+    '--region': region,
+  };
+  return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+}
+
+/** Builds a `lockholm` command that calls the public APIs. */
+export const commandLine = (target: Target, ...words: readonly string[]): string =>
+  ['lockholm', ...words, ...serverFlags(target)].map(quoteForShell).join(' ');
+
+const API_COMMAND = /^lockholm (?:rekey|key(?:-store)? \w+|policy remove-statement|custody (?:ask|report))/;
+const AWS_COMMAND = /^aws \w+ [\w-]+/;
+const OPERATOR_COMMAND = /^lockholm (?:reload|[\w-]+ [\w-]+)/;
+
+/** Adds the flags to a command that is already quoted, before any `--`. Other text is returned unchanged. */
+export function withTarget(line: string, target: Target): string {
+  const { data, ...remote } = target;
+  const insert = (name: RegExp, flags: Target) =>
+    line.replace(name, (words) => [words, ...serverFlags(flags).map(quoteForShell)].join(' '));
+  if (API_COMMAND.test(line)) return insert(API_COMMAND, target);
+  if (!OPERATOR_COMMAND.test(line)) return insert(AWS_COMMAND, remote);
+  if (remote.profile || remote.endpointUrl) return `Ask the operator to run: ${line}`;
+  return data === undefined || line.startsWith('lockholm custody declare')
+    ? line
+    : insert(OPERATOR_COMMAND, { data });
+}
