@@ -327,9 +327,9 @@ test('the password of a cluster that the server calls new is not overwritten', a
 });
 
 test('a store that is disconnected during an interrupted creation stays so', async () => {
-  const create = 'lockholm key-store create third --json';
-  await runWith({ lose: 'ConnectCustomKeyStore' }, create);
-  await runWith({}, 'lockholm key-store disconnect third --json', 0);
+  const create = 'lockholm key-store create third --region eu-west-1 --json';
+  assert.match(await runWith({ lose: 'ConnectCustomKeyStore' }, create), /Connecting the key store/);
+  await runWith({}, 'lockholm key-store disconnect third --region eu-west-1 --json', 0);
   assert.match(await runWith({}, create, 0), /"ConnectionState": "DISCONNECTED"/);
 });
 
