@@ -109,7 +109,8 @@ test('backups with the same content count as one place, and each is listed', asy
 });
 
 const member = { id: 'hsm-1', host: HOST, user: 'lockholm-hsm', isUnlocked: true, onDataDisk: true };
-const store = { id: 'cks-1', isConnected: true, passwordDiscarded: false, passwordSince: 0 };
+const password = { canConnect: false, passwordDiscarded: false, passwordSince: 0 };
+const store = { id: 'cks-1', isConnected: true, ...password };
 const cluster: HsmCluster = {
   id: 'cluster-1',
   mode: 'attended',

@@ -4,7 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { DisconnectCustomKeyStoreCommand } from '@aws-sdk/client-kms';
+import {
+  ConnectCustomKeyStoreCommand,
+  DisconnectCustomKeyStoreCommand,
+  EncryptCommand,
+  UpdateCustomKeyStoreCommand,
+} from '@aws-sdk/client-kms';
 import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { HsmUser, ZONES } from '../support/cloudhsm.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
@@ -15,6 +20,7 @@ let server: RunningServer;
 let user: HsmUser;
 let arn = '';
 let store = '';
+let login: () => ReturnType<HsmUser['login']>;
 before(async () => {
   server = await startRunning();
   user = new HsmUser(server);
@@ -30,15 +36,16 @@ const state = async () => (await server.report(arn)).subjects[0]?.state;
 test('case 4, connected: the operator uses the key alone', async () => {
   const { id, hsm } = await user.active();
   await user.join(id, hsm);
+  login = () => user.login(id, hsm);
   ({ arn, store } = await keyInStore(server, user, id, hsm));
   assert.deepEqual(
     await server.cells(arn, actors),
-    // A thief of the disk calls with somebody on the machine, or opens the store with the tenant; there is no backup.
+    // A thief of the disk calls with the credentials file; there is no backup.
     [
       { material: onlyThrough('operator'), use: alone },
       both(alone),
       both(alone),
-      { material: needs('tenant'), use: needs('third party', 'tenant') },
+      { material: needs('tenant'), use: alone },
       { material: onlyThrough('operator'), use: onlyThrough('operator', 'third party', 'tenant') },
     ],
   );
@@ -88,6 +95,18 @@ test('case 5, disconnected: staff and thieves need the tenant', async () => {
     both(needs('tenant')),
     { material: onlyThrough('operator'), use: onlyThrough('operator', 'tenant') },
   ]);
+});
+
+test('a disconnected store counts as usable once it has a password, because one call connects it', async () => {
+  const [admin, password, named] = [await login(), 'another-password', { CustomKeyStoreId: store }];
+  await admin.call('changePassword', { user: 'kmsuser', password });
+  admin.close();
+  await server.kms.send(new UpdateCustomKeyStoreCommand({ ...named, KeyStorePassword: password }));
+  const [staff] = await server.cells(arn, ['staff']);
+  await server.kms.send(new ConnectCustomKeyStoreCommand(named));
+  await storeReaches(server, store, 'CONNECTED');
+  await server.kms.send(new EncryptCommand({ KeyId: arn, Plaintext: Buffer.from('x') }));
+  assert.equal(staff?.use, alone);
 });
 
 test('case 7, unattended: judged like a KMS key, and either the seal or the tenant opens a backup', async () => {

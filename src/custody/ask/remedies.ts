@@ -225,7 +225,7 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
 }
 
 const ERASE_OBJECTS = [
-  'Delete any older versions, and any objects that it was copied from. Locked ones must wait.',
+  'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
   'lockholm storage erase',
 ];
 

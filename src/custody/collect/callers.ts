@@ -1,6 +1,6 @@
 /** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
 import { parseAccountId } from '../../core/ids.ts';
-import { UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../facts.ts';
@@ -9,10 +9,10 @@ import type { Question } from './collector.ts';
 import { bucketGate, type Gate, keyGate } from './gates.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
-import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName, HIDDEN_ACCOUNT } from './names.ts';
+import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName, HIDDEN_ACCOUNT, sseS3Name } from './names.ts';
 import type { People } from './people.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
-import type { Sources } from './sources.ts';
+import type { Credentials, KnownBackup, Sources } from './sources.ts';
 
 export interface AccountsWithAccess {
   /** Whether any principal in the key's own account could use it, or change its policy. */
@@ -35,6 +35,8 @@ interface CallersParts {
   readonly reach: Reach;
   readonly people: People;
   readonly accountNames: ReadonlyMap<string, string>;
+  readonly backups: readonly KnownBackup[];
+  readonly credentials: readonly Credentials[];
   readonly policiesBindRoot: boolean;
 }
 
@@ -97,11 +99,12 @@ export class Callers {
       origin !== caller?.origin &&
       !origin.startsWith('issuer ') &&
       this.#declaredAs(origin).length === 0;
-    const others = [...found.keys()].filter((origin) => origin !== key.account && !isCovered(origin));
+    const owner = isOwner(question, key.account) ? [key.account as string] : [];
+    const others = [...found.keys()].filter((origin) => !owner.includes(origin) && !isCovered(origin));
     const tenant = people.tenantOf(key.account, accountNames.get(key.account) ?? '');
-    const paths = [key.account, ...others].flatMap((origin) => {
+    const paths = [...owner, ...others].flatMap((origin) => {
       const steps = found.get(origin);
-      const party = origin === key.account ? tenant : this.partyOf(origin);
+      const party = owner.includes(origin) ? tenant : this.partyOf(origin);
       return steps === undefined
         ? []
         : { party, origin, steps, isCertain: origin !== HIDDEN_ACCOUNT && isCertain(steps) };
@@ -110,20 +113,24 @@ export class Callers {
   }
 
   /** An S3 root has no policy, and that of an AWS managed key admits the whole account. There the bucket decides. */
-  async #gates({ record }: KeyHistory, { subject, bucketKeys = [] }: Question): Promise<readonly Gate[]> {
+  async #gates({ record, nameInFacts }: KeyHistory, question: Question): Promise<readonly Gate[]> {
     const { sources, policiesBindRoot } = this.#parts;
+    const { subject, bucketKeys = [], earlier = [] } = question;
     const isDefault = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
     if (record !== undefined && !isDefault) return [await keyGate(sources.rows, record, policiesBindRoot)];
-    return Array.fromAsync(bucketKeys, async ({ bucket }) => {
+    const gates = await Array.fromAsync(bucketKeys, ({ bucket }) => {
       const prefix = `${bucketName(bucket.id)}/`;
       const isOne = 'object' in subject && subject.object.startsWith(prefix);
-      const gate = await bucketGate(
-        sources.rows,
-        bucket,
-        isOne ? subject.object.slice(prefix.length) : undefined,
-      );
-      return isDefault ? { ...gate, isPrivate: true } : gate;
+      return bucketGate(sources.rows, bucket, isOne ? subject.object.slice(prefix.length) : undefined);
     });
+    // A row does not name the object that it was copied from, so any object of that bucket counts.
+    const conditions = ['if that bucket still has the source of this copy'];
+    for (const { under, servedBy } of earlier)
+      if (servedBy && under?.key.nameInFacts === nameInFacts)
+        gates.push({ ...(await bucketGate(sources.rows, servedBy)), conditions });
+    return gates.map((gate) =>
+      isDefault && gate.account === record.account ? { ...gate, isPrivate: true } : gate,
+    );
   }
 
   /** Every party that is declared under the name of an account has that account's credentials. */
@@ -135,13 +142,21 @@ export class Callers {
     );
   }
 
-  /** Returns who outside the keys' accounts has received plaintext or data keys, and may have kept them. */
+  /** Returns who besides the owner may have received plaintext or data keys. `others` have access now. */
   async receivedFacts(
-    { bucketKeys = [], caller }: Question,
+    question: Question,
     keys: readonly KeyHistory[],
+    others: ReadonlySet<string>,
   ): Promise<readonly Fact[]> {
     const { sources, reach } = this.#parts;
+    const { bucketKeys = [], earlierBuckets = [], caller } = question;
+    const unknownUntil = this.#unknownUntil(new Set([...keys.map(({ account }) => account), ...others]));
+    // A tenant must not learn who read a bucket that may be another account's.
+    const traced = earlierBuckets.flatMap(({ name, created, isVisible }) =>
+      name && (isVisible || sources.viewer === undefined) ? { arn: bucketArn(name), created } : [],
+    );
     const topics = [
+      ...traced,
       ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
         name ? { arn, created: record?.created ?? 0 } : [],
       ),
@@ -149,7 +164,7 @@ export class Callers {
     ];
     const origins = new Set<string>();
     for (const { arn, created } of topics) {
-      if (created <= reach.issued.unknownUntil) origins.add(UNKNOWN_HOLDER);
+      if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
       for (const receipt of await sources.receipts(arn)) {
         // What S3 decrypts for a caller is on record for the bucket that it came from.
         if (receipt.last < created || (receipt.of === 'service' && bucketKeys.length > 0)) continue;
@@ -158,17 +173,40 @@ export class Callers {
       }
     }
     const doubt = (all: readonly string[], because: string) =>
-      all.flatMap((origin) =>
-        keys.some(({ account }) => account === origin) ? [] : this.#unproven(origin, because),
-      );
+      all.flatMap((origin) => (isOwner(question, origin) ? [] : this.#unproven(origin, because)));
+    // Anonymous callers can read only under SSE-S3.
+    const anonymous = keys.some(({ nameInFacts, account }) => nameInFacts === sseS3Name(account))
+      ? [ANYBODY]
+      : [];
     const unrecorded = origins.delete(UNKNOWN_HOLDER)
-      ? [...reach.registered, ...(caller ? [caller.origin] : [])]
+      ? [...reach.registered, ...anonymous, ...(caller ? [caller.origin] : [])]
       : [];
     return withBasis(
       recorded('journal'),
       ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
       ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
+      ...doubt(
+        traced.length < earlierBuckets.length ? [ANYBODY] : [],
+        'may have read it in a bucket or under a key that this report cannot trace',
+      ),
+      ...doubt(
+        sources.isDevFolder() && !sources.checksNoSignatures() ? [ANYBODY] : [],
+        'may have taken data or credentials while the server ran with --dev',
+      ),
     );
+  }
+
+  /** Returns the last time at which the journal cannot say who acted as one of these accounts, or -1. */
+  #unknownUntil(accounts: ReadonlySet<string>): number {
+    const { reach, backups, credentials } = this.#parts;
+    const gap = reach.issued.unknownUntil;
+    // Credentials that were issued during a gap outlast it.
+    if (credentials.some(({ account, created }) => created <= gap && accounts.has(account))) return Infinity;
+    // A rollback loses the later entries, but also ends the credentials of that time.
+    const rollbacks = backups.flatMap(({ kind, completed = Infinity }) =>
+      kind === 'unknown' ? completed : [],
+    );
+    return Math.max(gap < 0 ? gap : gap + MAX_SESSION_MS, ...rollbacks);
   }
 
   #unproven(origin: string, because: string): readonly FactWithoutBasis[] {
@@ -181,13 +219,15 @@ export class Callers {
     ];
   }
 
-  /** Returns the party of the caller that a question names. The account of a key is its tenant. */
-  askedParty({ caller, keys }: Question): string | undefined {
+  /** Returns the party of the caller that a question names. The owner's account is the tenant. */
+  askedParty(question: Question): string | undefined {
+    const { caller } = question;
     const { people, accountNames } = this.#parts;
     if (caller === undefined) return undefined;
     const { origin } = caller;
-    const isOwner = keys.some(({ account }) => account === origin);
-    return isOwner ? people.tenantOf(origin, accountNames.get(origin) ?? '') : this.partyOf(origin);
+    return isOwner(question, origin)
+      ? people.tenantOf(origin, accountNames.get(origin) ?? '')
+      : this.partyOf(origin);
   }
 
   /** Adds the named caller as a party. In a tenant's report, adds the doubt about what other accounts pass on. */
@@ -238,5 +278,9 @@ export class Callers {
     );
   }
 }
+
+/** An account whose key protects objects in the bucket of another is an outsider there. */
+const isOwner = ({ keys, bucketKeys = [] }: Question, origin: string): boolean =>
+  keys.some(({ account }) => account === origin) && bucketKeys.every(({ account }) => account === origin);
 
 const isAccount = (origin: string): boolean => /^[0-9]{12}$/.test(origin);

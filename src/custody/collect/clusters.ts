@@ -13,7 +13,13 @@ import {
   clusterTable,
   hsmBackupTable,
 } from '../../services/cloudhsm/index.ts';
-import { isConnected, type KeyStoreRecord, keyStoreRowId, keyStoreTable } from '../../services/kms/index.ts';
+import {
+  holdsCredential,
+  isConnected,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+} from '../../services/kms/index.ts';
 import { backupExists } from './backups.ts';
 import type { Names } from './declared.ts';
 import type {
@@ -290,6 +296,7 @@ const isDiscarded = ({ credential }: KeyStoreRecord): boolean =>
 const storeFacts = (store: KeyStoreRecord): HsmCluster['store'] => ({
   id: store.id,
   isConnected: isConnected(store),
+  canConnect: holdsCredential(store),
   passwordDiscarded: isDiscarded(store),
   passwordSince: store.credential.since,
 });

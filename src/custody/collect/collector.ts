@@ -20,12 +20,18 @@ import {
   type HsmExport,
   type HsmExports,
   hsmExportsOf,
+  interchangeableKeys,
   namesInHsms,
 } from './copies.ts';
 import { type Account, activeCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
 import { dataKeyFacts } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
-import { type EarlierMaterial, objectKeyFacts, withEarlierMaterials } from './earlier-keys.ts';
+import {
+  type EarlierBucket,
+  type EarlierMaterial,
+  objectKeyFacts,
+  withEarlierMaterials,
+} from './earlier-keys.ts';
 import { type AccessPeriod, accessPeriodsOf, formerFacts } from './exposures.ts';
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
@@ -49,6 +55,7 @@ export interface Question {
   readonly materials?: readonly string[];
   /** The other materials that its objects were under before. */
   readonly earlier?: readonly EarlierMaterial[];
+  readonly earlierBuckets?: readonly EarlierBucket[];
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
 }
@@ -85,7 +92,7 @@ interface Common {
 const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [], paths: [] };
 const DEV_FOLDER =
   'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
-  'could read and change everything. The answers count that only while it runs with --dev.';
+  'could read and change everything. No answer can rule out that somebody did.';
 
 /** Collects the facts for one page of a report. Data that all subjects share is read once, by `open`. */
 export class Collector {
@@ -138,6 +145,8 @@ export class Collector {
         sources,
         people,
         accountNames,
+        backups,
+        credentials,
         reach: reach ?? (await Reach.open(sources)),
         policiesBindRoot: (await openEnforcement(rows)).isOn,
       }),
@@ -163,11 +172,11 @@ export class Collector {
     return this.#common.warnings;
   }
 
-  /** With `cuts`, it returns what would be true without those permits. */
   credentialsOf(account: AccountId): readonly Credentials[] {
     return this.#account(account).credentials;
   }
 
+  /** With `cuts`, it returns what would be true without those permits. */
   async collect(question: Question, cuts: Cuts = []): Promise<Collected> {
     const {
       subject,
@@ -200,7 +209,7 @@ export class Collector {
     const { callers } = this.#common;
     const access = new Map(
       await Promise.all(
-        keys.map(async (key) => [key.record, await callers.accessTo(key, question, cuts)] as const),
+        keys.map(async (key) => [key.record ?? key, await callers.accessTo(key, question, cuts)] as const),
       ),
     );
     const others = new Set([...access.values()].flatMap((each) => each.others));
@@ -219,9 +228,9 @@ export class Collector {
       ...secretFacts(context, secrets),
       ...accounts.flatMap((account) => credentialFacts(people, machine, account)),
       ...[...others].flatMap((id) => otherAccountFacts(people, machine, this.#otherAccount(id))),
-      ...[...keys, ...relatedAsOwn(own, keys)].flatMap((key) => [
+      ...[...keys, ...interchangeableKeys(own, keys, copies)].flatMap((key) => [
         ...materialFacts(context, key),
-        ...this.#use(key, holdings, now, access.get(key.record)),
+        ...this.#use(key, holdings, now, access.get(key.record ?? key)),
       ]),
       ...bucketKeyFacts(machine, bucketKeys, this.#sources.isBucketKeyOpen),
       ...backupFacts(groups, people, machine),
@@ -238,7 +247,7 @@ export class Collector {
       ...copyFacts(subject, materials, copies),
       ...dataKeyFacts(keyOutputs),
       ...callers.keeperFacts([...accounts.map(({ id }) => id), ...others]),
-      ...(await callers.receivedFacts(question, keys)),
+      ...(await callers.receivedFacts(question, keys, others)),
     ];
     const all = [
       ...facts,
@@ -249,7 +258,7 @@ export class Collector {
       ...callers.questionFacts(question, facts),
     ];
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
-    const paths = usable.flatMap(({ record }) => access.get(record)?.paths ?? []);
+    const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
     const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
     return { facts: { at: toIsoTime(now), facts: distinct(all) }, ...found };
   }
@@ -262,7 +271,7 @@ export class Collector {
   ): readonly Fact[] {
     const { machine, people } = this.#common;
     const own = holdings.filter((holding) => holding.key === key);
-    const inHsms = own.some(({ cluster }) => cluster.store?.isConnected === true);
+    const inHsms = own.some(({ cluster: { store } }) => store?.isConnected || store?.canConnect);
     return isUsable(key, now, inHsms) ? useFacts(machine, people, key, access) : [];
   }
 
@@ -316,17 +325,6 @@ export class Collector {
     return new Map(await Promise.all(counted));
   }
 }
-
-/**
- * Data under a multi-Region key can be decrypted with each related key, so a use of those counts as a use of the
- * key itself.
- */
-const relatedAsOwn = (own: readonly KeyHistory[], keys: readonly KeyHistory[]): readonly KeyHistory[] =>
-  own.flatMap(({ nameInFacts, account, name }) =>
-    keys
-      .filter((key) => name !== undefined && key.name?.id === name.id && key.account === account)
-      .flatMap((key) => (key.nameInFacts === nameInFacts ? [] : [{ ...key, nameInFacts }])),
-  );
 
 /** Removes duplicates, which arise when several keys share an account, a cluster or a material. */
 const distinct = (facts: readonly Fact[]): readonly Fact[] => [

@@ -56,6 +56,29 @@ export async function copiesOf(rows: Rows, keys: readonly KeyHistory[]): Promise
   return found.flat();
 }
 
+/**
+ * Returns the keys that can be used in place of another, each under that other's name. Only the ciphertexts of symmetric
+ * encryption keys are bound to a key id, which related multi-Region keys share.
+ */
+export function interchangeableKeys(
+  own: readonly KeyHistory[],
+  all: readonly KeyHistory[],
+  copies: readonly Copy[],
+): readonly KeyHistory[] {
+  return own.flatMap(({ nameInFacts, account, name }) => {
+    const twins = copies.flatMap(({ of, key }) =>
+      of.key.nameInFacts === nameInFacts ? key.nameInFacts : [],
+    );
+    const isRelated = (key: KeyHistory) =>
+      name !== undefined && key.name?.id === name.id && key.account === account;
+    const isUnbound = ({ record }: KeyHistory) =>
+      record !== undefined && record.keySpec !== 'SYMMETRIC_DEFAULT';
+    return all
+      .filter((key) => isRelated(key) || (isUnbound(key) && twins.includes(key.nameInFacts)))
+      .flatMap((key) => (key.nameInFacts === nameInFacts ? [] : [{ ...key, nameInFacts }]));
+  });
+}
+
 /** Returns the keys that have this material, as `<account>/<region>/<key id>/<material id>`. */
 async function placesOf(
   rows: Rows,

@@ -5,6 +5,7 @@ import { partiesIn } from '../defaults.ts';
 import type { Basis, Fact, FactWithoutBasis } from '../facts.ts';
 import { checkDeclarations, declaredFacts, type KnownNames } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
+import { DATA_FOLDER, SEAL } from './names.ts';
 import { People } from './people.ts';
 
 /** The parties that had access, until the next such period begins. */
@@ -45,13 +46,28 @@ export const accessPeriodsOf = (
   history: readonly DeclaredSince[],
   known: KnownNames,
 ): readonly AccessPeriod[] =>
-  history.map(({ from, facts, host, user }, index) => {
-    const then = { ...known, host, user, users: [user, ...known.users], present: [] };
-    const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), then);
-    const people = new People(declared);
-    const partiesWithAccess = [...partiesWithAccessTo(people, host, user), ...partiesIn(atWorst)];
-    return { from, to: history[index + 1]?.from, people, partiesWithAccess };
-  });
+  history
+    .map(({ from, facts, host, user }, index) => {
+      const then = { ...known, host, user, users: [user, ...known.users], present: [] };
+      const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), then);
+      const people = new People(declared);
+      const partiesWithAccess = [...partiesWithAccessTo(people, host, user), ...partiesIn(atWorst)];
+      return { from, to: history[index + 1]?.from, people, partiesWithAccess };
+    })
+    .map(withFormerReaders);
+
+/** A former reader of the data folder may have found the seal there. A keeper of the seal could open any copy. */
+function withFormerReaders(period: AccessPeriod, _index: number, all: readonly AccessPeriod[]): AccessPeriod {
+  const { people, partiesWithAccess } = period;
+  const present = all.at(-1)?.people.each('reader') ?? [];
+  const keepers = people.each('keeper').flatMap(({ party, secret }) => (secret === SEAL ? party : []));
+  const former = people
+    .each('reader')
+    .filter(({ party, place }) => place === DATA_FOLDER || keepers.includes(party))
+    .filter(({ party, place }) => !present.some((each) => each.party === party && each.place === place))
+    .map(({ party }) => party);
+  return { ...period, partiesWithAccess: [...new Set([...partiesWithAccess, ...former])] };
+}
 
 function partiesWithAccessTo(people: People, host: string, user: string): readonly string[] {
   const roots = partiesAt(people, 'root', host);

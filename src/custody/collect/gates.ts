@@ -32,6 +32,8 @@ export interface Gate {
   readonly isPrivate?: boolean;
   /** Whether its account can pass, whatever the policy says. */
   readonly admitsOwner?: boolean;
+  /** What else must hold for the data to be behind this gate: `if ...`. */
+  readonly conditions?: readonly string[];
 }
 
 export const ASSUME_ROLE = 'sts:AssumeRole';

@@ -64,6 +64,8 @@ export interface HsmCluster {
     | {
         readonly id: string;
         readonly isConnected: boolean;
+        /** Whether the server has a password, so that ConnectCustomKeyStore needs no secret from its caller. */
+        readonly canConnect: boolean;
         /** Whether receipts show that every HSM has discarded the password of `kmsuser`. */
         readonly passwordDiscarded: boolean;
         /** When the password was stored, in milliseconds since the epoch. Later backups may contain its token. */

@@ -34,7 +34,7 @@ export function clusterState({ state, hsms }: ClusterRecord, { facts }: Facts): 
   return `${state}, ${unlocked} of ${members.length} HSMs unlocked`;
 }
 
-/** Whether the key has usable material. `inHsms` is true if the key's custom key store is connected. */
+/** Whether the key has usable material. `inHsms` is true if the key's custom key store is connected, or one call can connect it. */
 export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean {
   const { record } = key;
   if (key.name === undefined) return key.materials.some(isPresent);

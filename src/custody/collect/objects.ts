@@ -13,14 +13,17 @@ import {
   getObject,
   isMarker,
   type ObjectRow,
+  partTable,
+  type StoredBucket,
   type StoredVersion,
+  uploadTable,
   versionsOf,
   versionTable,
   worstOf,
 } from '../../services/s3/index.ts';
 import { lastStored, listErasures } from '../erasures.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
-import type { EarlierMaterial } from './earlier-keys.ts';
+import type { EarlierBucket, EarlierMaterial } from './earlier-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';
 
@@ -36,6 +39,7 @@ export interface Contents {
   readonly bucketKey: BucketKeyOf;
   readonly under: readonly ObjectsUnder[];
   readonly earlier: readonly EarlierMaterial[];
+  readonly earlierBuckets: readonly EarlierBucket[];
 }
 
 /**
@@ -49,20 +53,57 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
   const bucketKey = bucketKeyOf(found);
   const versions = object === undefined ? versionsIn(rows, bucket) : versionsNamed(rows, bucket, object);
   const history = new Map<string, EarlierKey>();
-  const under = await countVersions(rows, versions, bucket, account, (row) => {
-    for (const key of earlierKeysOf(row, Infinity)) {
+  const remember = (keys: readonly EarlierKey[] = []): void => {
+    for (const key of keys) {
       const name = `${key.bucket} ${key.material}`;
       history.set(name, worstOf(key, history.get(name) ?? key));
     }
-  });
+  };
+  // Read uploads first, so that one that is completed in the meantime is found as an object.
+  const uploads = object === undefined ? await uploadsIn(rows, found, remember) : [];
+  const counted = await countVersions(rows, versions, bucket, account, (row) =>
+    remember(earlierKeysOf(row, Infinity)),
+  );
+  const under = [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];
   if (object !== undefined && under.length === 0) return undefined;
+  return { account, bucketKey, under, ...(await resolveHistory(rows, history.values(), account)) };
+}
+
+/** Returns the materials of unfinished uploads. Their parts are on disk, and any writer can complete them. */
+async function uploadsIn(
+  rows: Rows,
+  { id, value: { account } }: StoredBucket,
+  remember: (keys?: readonly EarlierKey[]) => void,
+): Promise<readonly ObjectsUnder[]> {
+  const found = new Map<string, ObjectsUnder>();
+  for await (const { value } of scanAll(rows, uploadTable, `${id}/`)) {
+    const under = protectionOf(value, id, account);
+    found.set(under.material, { ...under, objects: 0 });
+  }
+  if (found.size > 0)
+    for await (const { value } of scanAll(rows, partTable, `${id}/`)) remember(value.earlier);
+  return Array.fromAsync(found.values(), (under) => resolveMaterial(rows, under));
+}
+
+async function resolveHistory(
+  rows: Rows,
+  history: Iterable<EarlierKey>,
+  account: AccountId,
+): Promise<Pick<Contents, 'earlier' | 'earlierBuckets'>> {
   const erasures = await listErasures(rows);
-  const earlier = [...history.values()].map(async (key) => ({
-    under: await findEarlier(rows, key, account),
-    lastStored: lastStored(key, erasures),
-    isRewrapped: key.isRewrapped,
-  }));
-  return { account, bucketKey, under, earlier: await Promise.all(earlier) };
+  const earlier: EarlierMaterial[] = [];
+  const earlierBuckets: EarlierBucket[] = [];
+  for (const key of history) {
+    const [under, last] = [await findEarlier(rows, key, account), lastStored(key, erasures)];
+    const bucket = key.bucket === '' ? undefined : await getBucket(rows, key.bucket);
+    const servedBy = key.remains && last === undefined ? bucket : undefined;
+    earlier.push({ under, lastStored: last, isRewrapped: key.isRewrapped, servedBy });
+    // A bucket that is younger than the entry only has the same name.
+    const created = bucket && bucket.value.created <= key.time ? bucket.value.created : 0;
+    if (key.remains || key.bucket !== '')
+      earlierBuckets.push({ name: under && key.bucket, created, isVisible: bucket !== undefined });
+  }
+  return { earlier, earlierBuckets };
 }
 
 async function findEarlier(
@@ -116,7 +157,7 @@ export async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<
   return { ...under, material };
 }
 
-function protectionOf({ wrap }: ObjectRow, bucket: string, account: AccountId): ObjectsUnder {
+function protectionOf({ wrap }: Pick<ObjectRow, 'wrap'>, bucket: string, account: AccountId): ObjectsUnder {
   if (wrap.by === 'customer') return { material: customerKeysName(bucket), key: undefined, objects: 1 };
   if (wrap.by === 's3-root') return { material: s3RootName(account), key: undefined, objects: 1 };
   return { material: wrap.materialId || wrap.keyArn, key: keyNameOf(wrap.keyArn), objects: 1 };

@@ -65,8 +65,8 @@ export class Steps {
         action: '',
         effect,
         permits: [],
-        conditions: [],
-        isCertain: true,
+        conditions: gate.conditions ?? [],
+        isCertain: gate.conditions === undefined,
       };
     }
     let possible: AccessStep | undefined;
@@ -111,6 +111,7 @@ export class Steps {
     });
     const conditions = [
       ...open,
+      ...(gate.conditions ?? []),
       ...Object.entries(grant?.constraints ?? {}).map(
         ([name, value]) => `if by a grant ${name} ${JSON.stringify(value)}`,
       ),

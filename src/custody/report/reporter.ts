@@ -241,7 +241,7 @@ export class Reporter {
       ...answer,
       steps: [],
       ...advice,
-      notes: [...collector.warnings, ...answer.notes],
+      notes: [...this.#warnings(collector), ...answer.notes],
     };
   }
 
@@ -259,6 +259,10 @@ export class Reporter {
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };
   }
 
+  #warnings(collector: Collector): readonly string[] {
+    return [...this.#missing(collector).map(({ reason }) => reason), ...collector.warnings];
+  }
+
   #missing({ history }: Collector): readonly Omitted[] {
     return missingDeclarations(this.#parts.declarationsEntries(), history).map(missingOf);
   }
@@ -269,7 +273,7 @@ export class Reporter {
     omitted: ReportPage['omitted'],
   ): Promise<ReportPage> {
     const { journal, now } = this.#parts;
-    const { machine, warnings, history, backups } = collector;
+    const { machine, history, backups } = collector;
     const entries = journal.size;
     return {
       format: REPORT_FORMAT,
@@ -278,7 +282,7 @@ export class Reporter {
       host: machine.host,
       endpoint: machine.endpoint,
       stopped: this.#parts.isStopped === true,
-      warnings: [...this.#missing(collector).map(({ reason }) => reason), ...warnings],
+      warnings: this.#warnings(collector),
       subjects,
       backups: backupsOf(backups),
       omitted,

@@ -157,7 +157,7 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
         ? `there is no key and no bucket ${text}.${await suggestNames(rows, text)} Name a key by id, ARN or alias, a bucket by its name, an object by s3://BUCKET/KEY`
         : `there is no object ${object} in a bucket ${bucket}`,
     );
-  const { account, under, earlier, bucketKey } = contents;
+  const { account, under, earlier, earlierBuckets, bucketKey } = contents;
   if (under.length === 0)
     throw new SubjectError(
       `bucket ${bucket} holds no object: there is nothing in it that anybody could read`,
@@ -179,6 +179,7 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
     materials: under.map(({ material }) => material),
     under,
     earlier,
+    earlierBuckets,
     bucketKeys: [bucketKey],
   };
 }

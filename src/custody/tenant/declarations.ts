@@ -60,7 +60,7 @@ function visibleParties(
     )
     .map(({ party }) => party);
   const shown = new Set([
-    ...[...partyKinds, viewer.id, viewer.name, ...byOwner],
+    ...[...partyKinds, viewer.id, `account ${viewer.id}`, viewer.name, ...byOwner],
     ...(viewer.others.has(own) ? [] : [own]),
     ...withPower(concerning),
   ]);

@@ -77,6 +77,7 @@ export { type GrantRecord, Grants } from './grants.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {
   credentialTable,
+  holdsCredential,
   isConnected,
   type KeyStoreRecord,
   keyStoreRowId,

@@ -65,6 +65,7 @@ export {
   UNKNOWN_MATERIAL,
   worstOf,
 } from './model/earlier-keys.ts';
+export { partTable, uploadTable } from './model/multipart/uploads.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export {
   bucketsByAccount,

@@ -30,6 +30,7 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
   ['AssumeRole', 'credentials'],
   ['AssumeRoleWithWebIdentity', 'credentials'],
   ['GetFederationToken', 'credentials'],
+  ['GetSessionToken', 'credentials'],
   ['CreateAccessKey', 'credentials'],
   ['Decrypt', 'key'],
   ['ReEncrypt', 'key'],
@@ -127,7 +128,9 @@ export class ReceiptsView {
   }
 
   #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {
-    const issued = { ...receipt, ...issuedBy(body, facts) };
+    // A session token is the caller's own, and outlives the access key that obtained it.
+    const own = facts.name === 'GetSessionToken' && { of: receipt.holder };
+    const issued = { ...receipt, ...issuedBy(body, facts), ...own };
     this.#record(ISSUED, issued);
     if (body?.additionalEventData?.openTrust === true)
       this.#record(ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
@@ -155,7 +158,8 @@ function holderOf(identity: Identity | undefined): string {
   return `${account}/${colon === -1 ? principalId : principalId.slice(0, colon)}`;
 }
 
-const MAX_SESSION_MS = 36 * 3_600_000;
+/** The longest life of a session. */
+export const MAX_SESSION_MS = 36 * 3_600_000;
 
 /** Credentials whose user or role the event does not name count as the whole account's. */
 function issuedBy(body: Body | undefined, { name, account, time }: EntryFacts): Partial<Receipt> {

@@ -10,7 +10,13 @@ const IDENTIFYING =
 export const limitsClaim = ({ operator, key, values }: Condition): boolean =>
   /^(?:ForAnyValue:)?String(?:Equals|Like|EqualsIgnoreCase)$/.test(operator) &&
   IDENTIFYING.test(lowerCase(key)) &&
-  values.every((value) => /^\*@\w/.test(value) || !/^(?:\w+:?)?[*?$]/.test(value));
+  values.every(namesCustomer);
+
+/** A wildcard must leave the customer's name whole, because anybody can register `acme-evil` to match `repo:acme*`. */
+const namesCustomer = (pattern: string): boolean =>
+  !/[*?$]/.test(pattern) ||
+  /^\*@[\w.-]+$/.test(pattern) ||
+  /^[\w.@-]+[/:]/.test(pattern.replace(/^\w+:/, ''));
 
 /** Whether some Allow could apply to a token, and limits no claim that identifies its bearer. */
 export const isOpenTrust = (policy: string): boolean =>

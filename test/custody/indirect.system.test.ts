@@ -1,0 +1,131 @@
+/** Ways to the data that the subject's own policy does not show. Each test asks, and then reads. */
+import assert from 'node:assert/strict';
+import { after, before, test } from 'node:test';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { allow, IAM, type Partners, startPartners, trust } from './partners.ts';
+
+let firm: Partners;
+before(async () => {
+  firm = await startPartners();
+});
+after(() => firm.stop());
+
+const s3 = async (...request: Parameters<Partners['s3']>) => succeeded(await firm.s3(...request));
+const under = (key: string) => ({
+  'x-amz-server-side-encryption': 'aws:kms',
+  'x-amz-server-side-encryption-aws-kms-key-id': key,
+});
+const copy = (from: string, to: string) => s3('PUT', to, { headers: { 'x-amz-copy-source': from } });
+
+async function sharedBucket(name: string, AWS: string, objects = '*', as = {}): Promise<void> {
+  const statement = allow('s3:*', `arn:aws:s3:::${name}/${objects}`, { Principal: { AWS } });
+  await s3('PUT', `/${name}`, as);
+  await s3('PUT', `/${name}?policy`, { ...as, body: policyOf(statement) });
+}
+
+async function tenantVerdict(Who: string, Subject: string): Promise<string> {
+  return JSON.parse(await firm.must('lockholm:AskCustody', { Who, Subject })).Answer.split(/[,:]/, 1)[0];
+}
+
+test('a session outlives the access key that obtained it', async () => {
+  const { arn, decrypts } = await firm.key();
+  const UserName = 'reader';
+  const PolicyDocument = policyOf(allow('kms:Decrypt', arn));
+  await firm.must('iam:CreateUser', { UserName });
+  await firm.must('iam:PutUserPolicy', { UserName, PolicyName: 'own', PolicyDocument });
+  const role = await firm.role('helpdesk', trust(firm.partner), allow('iam:CreateAccessKey'));
+  const credentials = credentialsIn(
+    await firm.must('iam:CreateAccessKey', { UserName }, await firm.assume(role, firm.eve)),
+  );
+  const session = credentialsIn(await firm.must('sts:GetSessionToken', {}, { credentials }));
+  await firm.setPolicy('helpdesk', allow('kms:ListKeys'));
+  await firm.must('iam:DeleteAccessKey', { UserName, AccessKeyId: credentials.accessKeyId });
+  const verdicts = [await firm.verdict('partner', arn), await tenantVerdict(firm.partner, arn)];
+  assert.ok(await decrypts({ credentials: session }));
+  assert.deepEqual(verdicts, ['Possibly', 'Possibly']);
+});
+
+test('a copy can be read at its source, and may have been', async () => {
+  await sharedBucket('inbox', firm.partner, 'open/*');
+  await s3('PUT', '/inbox/open/a', { body: 'secret' });
+  await s3('PUT', '/archive');
+  await s3('PUT', '/archive/other', { body: 'other' });
+  await copy('inbox/open/a', '/archive/a');
+  await copy('inbox/open/a', '/inbox/closed/a');
+  const verdicts = await Array.fromAsync(['archive/a', 'inbox/closed/a', 'archive/other'], (name) =>
+    firm.verdict('partner', `s3://${name}`),
+  );
+  assert.equal(await s3('GET', '/inbox/open/a', firm.eve), 'secret');
+  for (const path of ['/inbox/open/a', '/inbox/closed/a', '/inbox']) await s3('DELETE', path);
+  verdicts.push(await firm.verdict('partner', 's3://archive/a'));
+  assert.deepEqual(verdicts, ['Possibly', 'Possibly', 'No', 'Not known']);
+});
+
+test('a tenant gets no "No" for a copy from a bucket that it cannot see', async () => {
+  await sharedBucket('theirs', `${IAM}:root`, '*', firm.eve);
+  await s3('PUT', '/theirs/a', { body: 'secret' });
+  await s3('PUT', '/ours');
+  await copy('theirs/a', '/ours/a');
+  const verdicts = [await firm.verdict('partner', 'ours'), await tenantVerdict(firm.partner, 'ours')];
+  assert.equal(await s3('GET', '/theirs/a', firm.eve), 'secret');
+  assert.deepEqual(verdicts, ['Possibly', 'Not known']);
+});
+
+test('an unfinished upload counts for its bucket', async () => {
+  await sharedBucket('uploads', firm.partner);
+  await s3('PUT', '/uploads/a', { body: 'x', headers: under((await firm.key()).arn) });
+  assert.equal(await firm.verdict('partner', 'uploads'), 'No');
+  const upload = `/uploads/b?uploadId=${/<UploadId>(\w+)/.exec(await s3('POST', '/uploads/b?uploads'))?.[1]}`;
+  await s3('PUT', `${upload}&partNumber=1`, { body: 'secret' });
+  const verdict = await firm.verdict('partner', 'uploads');
+  const etag = /<ETag>.*<\/ETag>/.exec(await s3('GET', upload, firm.eve))?.[0];
+  const body = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber>${etag}</Part></CompleteMultipartUpload>`;
+  await s3('POST', upload, { ...firm.eve, body });
+  assert.equal(await s3('GET', '/uploads/b', firm.eve), 'secret');
+  assert.equal(verdict, 'Yes');
+});
+
+test('an undeclared account that owns the key of an object is an outsider', async () => {
+  const { AccountId, AccessKey } = await callOperator<{
+    AccountId: string;
+    AccessKey: { AccessKeyId: string; SecretAccessKey: string };
+  }>(firm.server.data, 'CreateAccount', { Name: 'supplier' });
+  const as = {
+    credentials: { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey },
+  };
+  const key = JSON.parse(await firm.must('kms:CreateKey', {}, as)).KeyMetadata.Arn;
+  await sharedBucket('supplies', AccountId);
+  await s3('PUT', '/supplies/a', { ...as, body: 'secret', headers: under(key) });
+  const verdict = await firm.verdict('US authority', 'supplies');
+  assert.equal(await s3('GET', '/supplies/a', as), 'secret');
+  assert.equal(verdict, 'Yes');
+});
+
+for (const [index, [pattern, sub = '', expected]] of [
+  ['repo:acme*', 'repo:acme-evil/x', 'Possibly'],
+  ['google-oauth2|*', 'google-oauth2|666', 'Possibly'],
+  ['*@example.com*', 'eve@example.com.evil.test', 'Possibly'],
+  ['repo:acme/*', 'repo:acme-evil/x', 'No'],
+  ['*@example.com', 'eve@example.com.evil.test', 'No'],
+].entries())
+  test(`a trust of the subjects ${pattern} gives "${expected}" for anybody`, async () => {
+    const { arn, decrypts } = await firm.key();
+    const trusts = {
+      Effect: 'Allow',
+      Action: 'sts:AssumeRoleWithWebIdentity',
+      Principal: { Federated: `${IAM}:oidc-provider/${firm.provider}` },
+      Condition: { StringLike: { [`${firm.provider}:sub`]: pattern } },
+    };
+    const body = new URLSearchParams({
+      Action: 'AssumeRoleWithWebIdentity',
+      Version: '2011-06-15',
+      RoleArn: await firm.role(`job${index}`, trusts, allow('kms:Decrypt', arn)),
+      RoleSessionName: 'job',
+      WebIdentityToken: await firm.issuer.token({ sub }),
+    });
+    const verdict = await firm.verdict('anybody', arn);
+    const reply = await fetch(firm.server.endpoint, { method: 'POST', body });
+    const hasRead = reply.ok && (await decrypts({ credentials: credentialsIn(await reply.text()) }));
+    assert.deepEqual([verdict, hasRead], [expected, expected !== 'No']);
+  });
