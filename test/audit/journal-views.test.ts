@@ -5,17 +5,21 @@ import { describe, it, type TestContext } from 'node:test';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { type Audit, openAudit, type StartupRecovery } from '../../src/platform/audit/open-audit.ts';
-import { readViewRow, scanViewRows } from '../../src/platform/audit/views/view-rows.ts';
+import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import type { Store } from '../../src/platform/database/contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { checkCounters } from './counter-check.ts';
 import { ACCOUNT, collect, facts, keyArn, material, NODE, temporaryFolder } from './sample.ts';
 
+const authenticator = new HmacAuthenticator();
+const viewRows = (store: Store) => new ViewRows({ store, authenticator });
 const home = { account: '000000000000', region: 'us-east-1' };
 const START = Date.UTC(2026, 10, 24);
 
 interface Server extends Audit, StartupRecovery {
   readonly store: Store;
+  readonly reported: readonly Error[];
   append(changes: Partial<EventFacts>): Promise<EventFacts>;
   /** Ends without writing anything more, as a kill does. */
   abandon(): Promise<void>;
@@ -25,8 +29,10 @@ async function serve(t: TestContext, folder: string, parts = 'as they are'): Pro
   const store = await openSqliteStore(join(folder, 'store.db'));
   if (parts === 'without rows') await forget(store);
   const clock = { now: () => START };
-  const audit = await openAudit({ folder: join(folder, 'journal'), store, node: NODE, home, clock });
-  const left = await audit.begin({ verify: async (rows) => rows.map(() => true) });
+  const reported: Error[] = [];
+  const report = (error: Error) => void reported.push(error);
+  const audit = await openAudit({ folder: join(folder, 'journal'), store, node: NODE, home, clock, report });
+  const left = await audit.begin(authenticator);
   const abandon = async () => {
     await audit.journal.close();
     await store.close();
@@ -37,6 +43,7 @@ async function serve(t: TestContext, folder: string, parts = 'as they are'): Pro
     ...left,
     store,
     abandon,
+    reported,
     async append(changes) {
       const given = facts(changes);
       await audit.journal.append(audit.encodeEvent(given));
@@ -184,7 +191,7 @@ describe('key counters', () => {
       await third.close();
       const fourth = await serve(t, folder);
       assert.deepEqual(fourth.closedSessions, []);
-      const rows = await collect(scanViewRows(fourth.store, 'counter/'));
+      const rows = await collect(viewRows(fourth.store).scan('counter/'));
       assert.deepEqual(rows, []);
     });
   }
@@ -196,10 +203,10 @@ describe('key counters', () => {
     for (const n of [1, 2]) await first.append({ uses: [use('s1', 1, n), use('s1', 2, n)] });
     await first.close();
     const store = await openSqliteStore(join(folder, 'store.db'));
-    const rows = await collect(scanViewRows(store, `counter/${NODE}/s1/`));
+    const rows = await collect(viewRows(store).scan(`counter/${NODE}/s1/`));
     await store.close();
     assert.deepEqual(
-      rows.map(({ value }) => value.last),
+      rows.map(({ value }) => value?.last),
       [2, 2],
     );
     const second = await serve(t, folder);
@@ -224,7 +231,7 @@ describe('key counters', () => {
     await first.close();
     await ended;
     const store = await openSqliteStore(join(folder, 'store.db'));
-    const position = await readViewRow(store, `position/${NODE}`);
+    const position = (await viewRows(store).get(`position/${NODE}`))?.value;
     await store.close();
     assert.deepEqual([position?.index, position?.open], [4, []]);
     const second = await serve(t, folder);
@@ -270,4 +277,62 @@ it('a journal that is shorter than the database expects records the truncation',
   await second.close();
   const third = await serve(t, folder);
   assert.equal(third.journal.size, 1);
+});
+
+describe('forged rows', () => {
+  const decrypt = { name: 'Decrypt', uses: [use('s', 1, 1)], time: START + 1 };
+  const holders = async ({ receipts }: Server, topic = keyArn(1)) =>
+    (await receipts(topic)).map(({ holder }) => holder);
+
+  async function forge(t: TestContext, ...prefixes: readonly string[]) {
+    const folder = await temporaryFolder(t);
+    const first = await serve(t, folder);
+    await first.append(decrypt);
+    await first.close();
+    const server = await serve(t, folder);
+    const genuine = await holders(server);
+    const verified = authenticator.verified;
+    await holders(server);
+    assert.equal(authenticator.verified, verified);
+    for (const prefix of prefixes)
+      for (const row of await server.store.scan('last-usage', prefix, { limit: 10 })) {
+        const content = Buffer.from(
+          Buffer.from(row.content)
+            .toString()
+            .replace(/\b[0-9]{13}\b/g, '1'),
+        );
+        await server.store.commit({ put: [{ ...row, version: row.version + 1, content }] });
+      }
+    return { folder, server, genuine };
+  }
+
+  it('count as not known, are reported, and are rebuilt at the next start', async (t) => {
+    const { folder, server, genuine } = await forge(t, 'usage/', 'receipt/');
+    await assert.rejects(server.lastUsage.get(keyArn(1)), /not authentic/);
+    assert.deepEqual(await holders(server), ['unknown']);
+    assert.equal(server.reported.length, 1);
+    await server.close();
+    const after = await serve(t, folder);
+    assert.equal((await after.lastUsage.get(keyArn(1)))?.time, decrypt.time);
+    assert.deepEqual(await holders(after), genuine);
+  });
+
+  it('do not become authentic when a later use is added to them', async (t) => {
+    const { folder, server } = await forge(t, 'handed/', 'receipt/');
+    await server.append({ ...decrypt, time: START + 2 });
+    await server.finish();
+    assert.deepEqual(await holders(server), ['unknown']);
+    await server.close();
+    const after = await serve(t, folder);
+    assert.deepEqual([...(await after.keyOutputs(keyArn(1))).plaintexts.values()], [2]);
+  });
+
+  it('leave a gap if the journal no longer has their entries', async (t) => {
+    const { folder, server } = await forge(t, '');
+    await server.abandon();
+    await rm(join(folder, 'journal'), { recursive: true });
+    const after = await serve(t, folder);
+    assert.deepEqual(await holders(after, 'issued'), ['unknown']);
+    assert.equal(after.lastUsage.trackingStart, START);
+  });
 });

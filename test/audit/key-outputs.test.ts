@@ -6,10 +6,12 @@ import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { openAudit } from '../../src/platform/audit/open-audit.ts';
 import { type KeyOutputs, KeyOutputsView } from '../../src/platform/audit/views/key-outputs.ts';
-import { writeViewRows } from '../../src/platform/audit/views/view-rows.ts';
+import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { facts, keyArn, material, NODE, temporaryFolder } from './sample.ts';
 
+const authenticator = new HmacAuthenticator();
 const home = { account: '000000000000', region: 'us-east-1' };
 const use = (number: number) => ({
   keyArn: keyArn(number),
@@ -38,7 +40,7 @@ const expected = [5, [2], [2]];
 async function serve(t: TestContext, folder: string) {
   const store = await openSqliteStore(join(folder, 'store.db'));
   const audit = await openAudit({ folder: join(folder, 'journal'), store, node: NODE, home });
-  await audit.begin({ verify: async (rows) => rows.map(() => true) });
+  await audit.begin(authenticator);
   const end = async (write: boolean) => {
     await (write ? audit.close() : audit.journal.close());
     await store.close();
@@ -79,6 +81,7 @@ test('a write that fails after it was stored is not counted twice', async (t) =>
   const folder = await temporaryFolder(t);
   const store = await openSqliteStore(join(folder, 'store.db'));
   t.after(() => store.close());
+  const rows = new ViewRows({ store, authenticator });
   const view = new KeyOutputsView(NODE);
   const encode = createEncoder(NODE);
   const apply = (index: number) => {
@@ -86,17 +89,17 @@ test('a write that fails after it was stored is not counted twice', async (t) =>
     view.apply({ ...encode(given), index }, given);
   };
   apply(0);
-  await writeViewRows(store, await view.beginFlush(store));
+  await rows.write(await view.beginFlush(rows));
   view.abortFlush();
   apply(1);
-  assert.equal((await view.get(store, keyArn(1))).ciphertexts, 2);
-  await writeViewRows(store, await view.beginFlush(store));
+  assert.equal((await view.get(rows, keyArn(1))).ciphertexts, 2);
+  await rows.write(await view.beginFlush(rows));
   view.commitFlush();
-  assert.equal((await view.get(store, keyArn(1))).ciphertexts, 2);
+  assert.equal((await view.get(rows, keyArn(1))).ciphertexts, 2);
   apply(2);
-  await view.beginFlush(store);
+  await view.beginFlush(rows);
   view.abortFlush();
-  assert.equal((await view.get(store, keyArn(1))).ciphertexts, 3);
+  assert.equal((await view.get(rows, keyArn(1))).ciphertexts, 3);
 });
 
 test('who received plaintext is known after a kill, after a stop, and from rows of an earlier version', async (t) => {
@@ -112,11 +115,17 @@ test('who received plaintext is known after a kill, after a stop, and from rows 
   await second.end(true);
   const { audit, store, end } = await serve(t, folder);
   assert.deepEqual(await audit.receipts(keyArn(2)), receipts);
-  const rows = await store.scan('last-usage', 'receipt/', { limit: 10 });
-  await writeViewRows(store, [
-    ...rows.map(({ id }) => [id, undefined] as const),
-    [`position/${NODE}`, { index: audit.journal.size, since: 0 }],
-  ]);
+  const rows = await store.scan('last-usage', '', { limit: 100 });
+  await store.commit({
+    delete: rows
+      .filter(({ id }) => id.startsWith('receipt/'))
+      .map(({ table, id, version }) => ({ table, id, version })),
+    put: rows
+      .filter(({ id }) => !id.startsWith('receipt/'))
+      .map((row) => ({ ...row, version: row.version + 1, mac: new Uint8Array() })),
+  });
   await end(false);
-  assert.deepEqual(await (await serve(t, folder)).audit.receipts(keyArn(2)), receipts);
+  const upgraded = await serve(t, folder);
+  assert.deepEqual(await upgraded.audit.receipts(keyArn(2)), receipts);
+  assert.deepEqual(await upgraded.count(), expected);
 });

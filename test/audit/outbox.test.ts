@@ -7,7 +7,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { type EncodedEvent, JournalError } from '../../src/platform/audit/contract.ts';
 import { type FileJournal, openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { Outbox, replayOutbox } from '../../src/platform/audit/outbox.ts';
-import { readViewRow } from '../../src/platform/audit/views/view-rows.ts';
+import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import type { Store } from '../../src/platform/database/contract.ts';
 import { outboxRow } from '../../src/platform/database/outbox-row.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
@@ -181,7 +181,8 @@ describe('the outbox of a running server', () => {
   it('never moves its watermark past an event whose row still exists', async (t) => {
     const { journal, store, outbox } = await running(t);
     const fill = () => Promise.all(Array.from({ length: 21_000 }, () => journal.append(event())));
-    const watermark = async () => (await readViewRow(store, `outbox/${NODE}`))?.index ?? 0;
+    const watermark = async () =>
+      (await new ViewRows({ store, authenticator }).get(`outbox/${NODE}`))?.value?.index ?? 0;
     await fill();
     const late = await commit(store);
     await outbox.sweep();

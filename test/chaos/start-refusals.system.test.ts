@@ -229,7 +229,9 @@ it('an abandoned journal is replaced by a new one, and this is reported', async 
   await serves(path);
   const { events } = await readJournal(path);
   const cut = events.find(({ envelope }) => envelope.name === 'JournalCutShort');
-  assert.equal(cut?.body?.additionalEventData?.missingEntries, before.events.length);
+  // The position is authenticated by an engine, so it precedes the events that close the engines' sessions.
+  const last = before.events.findLastIndex(({ envelope }) => envelope.name !== 'CounterSessionClosed');
+  assert.equal(cut?.body?.additionalEventData?.missingEntries, last + 1);
 });
 
 async function serves(path: string): Promise<void> {

@@ -1,10 +1,11 @@
 /**
  * Opens and closes the journal and everything that is derived from it, in the right order. `openAudit` only reads. Once
  * the domain state is loaded, so that rows can be checked, `begin` finishes the work of the last run. Only then may
- * events be appended.
+ * events be appended, and the views be read.
  */
 
 import { systemClock } from '../../core/clock.ts';
+import { assertDefined } from '../../core/ids.ts';
 import type { Store } from '../database/contract.ts';
 import type { RowAuthenticator } from '../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
@@ -15,10 +16,12 @@ import { type EventAccount, lockholmEvent } from './lockholm-event.ts';
 import { Outbox, type Replayed, replayOutbox } from './outbox.ts';
 import type { AccessKeyUse } from './views/access-key-uses.ts';
 import { CounterSessions } from './views/counter-sessions.ts';
-import { type LastUsage, openJournalViews } from './views/journal-views.ts';
+import { CountersView } from './views/counters.ts';
+import { type JournalViews, type LastUsage, openJournalViews } from './views/journal-views.ts';
 import type { KeyOutputs } from './views/key-outputs.ts';
 import type { Receipt } from './views/receipts.ts';
 import { Refusals } from './views/refusals.ts';
+import { ViewRows } from './views/view-rows.ts';
 
 export interface AuditOptions extends JournalOptions {
   readonly folder: string;
@@ -58,11 +61,13 @@ export interface Audit {
    * appended and any request served. Rejects with RowError for an outbox row that Lockholm did not write, or with
    * JournalError or StoreError.
    */
-  begin(authenticator: Pick<RowAuthenticator, 'verify'>): Promise<StartupRecovery>;
+  begin(authenticator: RowAuthenticator): Promise<StartupRecovery>;
+  /** Ends all work that needs the authenticator, and stores the views. Events can still be appended. */
+  finish(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Opens the journal and brings its views up to date. Rejects with JournalError or StoreError. */
+/** Opens the journal. Rejects with JournalError or StoreError. */
 export async function openAudit(options: AuditOptions): Promise<Audit> {
   const { clock = systemClock, home } = options;
   const journal = await openJournal(options.folder, options);
@@ -72,25 +77,37 @@ export async function openAudit(options: AuditOptions): Promise<Audit> {
     journal.keepFrom(0);
     const encodeEvent = createEncoder(options.node);
     const parts = { ...options, journal, clock, encodeEvent };
-    const views = await openJournalViews(parts);
-    const { lastUsage, missingEntries } = views;
-    const sessions = new CounterSessions({ ...parts, view: views.counters });
+    const counters = new CountersView(options.node);
+    const sessions = new CounterSessions({ ...parts, view: counters });
+    let opened: JournalViews | undefined;
+    const views = () => assertDefined(opened, 'views of the journal');
     let outbox: Outbox | undefined;
     let stopTrying: () => void = () => undefined;
+    const finish = async () => {
+      await sessions.settled();
+      await outbox?.close();
+      await opened?.close();
+    };
     return {
       encodeEvent,
       journal,
       journalled: (eventId) => outbox?.journalled(eventId),
       sessions,
-      lastUsage,
-      keyOutputs: views.keyOutputs,
-      accessKeyUse: views.accessKeyUse,
-      receipts: views.receipts,
+      get lastUsage() {
+        return views().lastUsage;
+      },
+      keyOutputs: (keyArn) => views().keyOutputs(keyArn),
+      accessKeyUse: (accessKeyId) => views().accessKeyUse(accessKeyId),
+      receipts: (topic) => views().receipts(topic),
       refusals: new Refusals(journal),
       lastTimeFound,
-      missingEntries,
+      get missingEntries() {
+        return views().missingEntries;
+      },
       async begin(authenticator) {
         const checked = { ...parts, authenticator };
+        opened = await openJournalViews({ ...parts, counters, rows: new ViewRows(checked) });
+        const { missingEntries } = opened;
         const replayed = await replayOutbox(checked);
         if (missingEntries > 0) {
           const facts = lockholmEvent('JournalCutShort', home, clock.now(), { missingEntries });
@@ -101,11 +118,10 @@ export async function openAudit(options: AuditOptions): Promise<Audit> {
         stopTrying = retryWhileFull(parts);
         return { ...replayed, closedSessions };
       },
+      finish,
       async close() {
         stopTrying();
-        await sessions.settled();
-        await outbox?.close();
-        await views.close();
+        await finish();
         await journal.close();
       },
     };

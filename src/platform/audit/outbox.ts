@@ -15,14 +15,14 @@ import { notAuthentic } from '../database/row-content.ts';
 import type { RowAuthenticator } from '../database/rows-contract.ts';
 import { parseEnvelope } from './entry.ts';
 import type { FileJournal } from './journal/journal.ts';
-import { readViewRow, writeViewRows } from './views/view-rows.ts';
+import { ViewRows } from './views/view-rows.ts';
 
 export interface OutboxParts {
   readonly store: Store;
   readonly journal: Pick<FileJournal, 'append' | 'read' | 'size' | 'settled'>;
   readonly node: string;
   /** The domain state MUST be loaded before the first call. */
-  readonly authenticator: Pick<RowAuthenticator, 'verify'>;
+  readonly authenticator: RowAuthenticator;
   /** Called with errors after which the outbox retries. */
   readonly report?: (error: Error) => void;
 }
@@ -48,7 +48,8 @@ export interface Replayed {
  */
 export async function replayOutbox(parts: OutboxParts): Promise<Replayed> {
   const { store, journal, node } = parts;
-  const stored = (await readViewRow(store, rowId(node)))?.index;
+  const viewRows = new ViewRows(parts);
+  const stored = (await viewRows.get(rowId(node)))?.value?.index;
   const watermark = typeof stored === 'number' ? stored : 0;
   let [appended, dropped] = [0, 0];
   for (;;) {
@@ -61,7 +62,7 @@ export async function replayOutbox(parts: OutboxParts): Promise<Replayed> {
     appended += missing.length;
     dropped += rows.length - missing.length;
   }
-  if (journal.size !== watermark) await writeViewRows(store, [[rowId(node), { index: journal.size }]]);
+  if (journal.size !== watermark) await viewRows.write([[rowId(node), { index: journal.size }]]);
   return { appended, dropped };
 }
 
@@ -185,7 +186,7 @@ export class Outbox {
 
   async #moveTo(mark: number): Promise<void> {
     if (mark - this.#watermark < STEP) return;
-    await writeViewRows(this.#parts.store, [[rowId(this.#parts.node), { index: mark }]]);
+    await new ViewRows(this.#parts).write([[rowId(this.#parts.node), { index: mark }]]);
     this.#watermark = mark;
   }
 }

@@ -35,6 +35,7 @@ export async function unseal(
   const restore = await readRestoreMark(settings.data);
   await domain.load();
   if (restore !== undefined) await verifyRestored(restore, authenticator);
+  closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator);
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.

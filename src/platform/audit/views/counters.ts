@@ -1,9 +1,8 @@
 /** Derives from the journal which engine sessions are open, and the last number of each key material in them. */
 import type { Json, JsonObject } from '../../../core/json.ts';
-import type { Store } from '../../database/contract.ts';
 import type { EntryFacts } from '../entry.ts';
 import { type Counter, counterEventOf } from './counter-events.ts';
-import { scanViewRows, type ViewRowChange } from './view-rows.ts';
+import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 interface Session {
   readonly lane: string;
@@ -61,18 +60,18 @@ export class CountersView {
   }
 
   /** Loads the counters of the open sessions from their rows. */
-  async load(store: Store): Promise<void> {
+  async load(rows: ViewRows): Promise<void> {
     for (const [session, { counters }] of this.#sessions) {
-      for await (const { id, value } of scanViewRows(store, this.#prefix(session))) {
+      for await (const { id, value } of rows.scan(this.#prefix(session))) {
         const materialId = id.slice(this.#prefix(session).length);
-        const { key, last } = value;
+        const { key, last } = value ?? {};
         if (typeof key === 'string' && typeof last === 'number')
           counters.set(materialId, { keyArn: key, materialId, last });
       }
     }
   }
 
-  async beginFlush(store: Store): Promise<readonly ViewRowChange[]> {
+  async beginFlush(rows: ViewRows): Promise<readonly ViewRowChange[]> {
     const changed = new Map<Session, Set<string>>();
     const changes: ViewRowChange[] = [];
     for (const [session, open] of this.#sessions) {
@@ -88,7 +87,7 @@ export class CountersView {
     this.#closed = [];
     this.#flushing = { closed, changed };
     for (const session of closed) {
-      for await (const { id } of scanViewRows(store, this.#prefix(session))) changes.push([id, undefined]);
+      for await (const { id } of rows.scan(this.#prefix(session))) changes.push([id, undefined]);
     }
     return changes;
   }

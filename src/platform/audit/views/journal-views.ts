@@ -1,28 +1,28 @@
 /**
  * Derives data from the journal while it grows: the last use of each key and access key, the ciphertexts and data keys
  * that were handed out under it, and the open counters. Rows store the data up to a position, so that a start reads
- * only later entries. If the rows are lost, it reads the whole journal.
+ * only later entries. If the rows are lost or not authentic, it reads the whole journal.
  */
 
 import { type Clock, systemClock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
-import type { Store } from '../../database/contract.ts';
 import { isOwnerCopy, type JournalEntry } from '../contract.ts';
 import { entryFacts, entryTime } from '../entry.ts';
 import type { FileJournal } from '../journal/journal.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
-import { CountersView, parseOpenSessions } from './counters.ts';
+import { type CountersView, parseOpenSessions } from './counters.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
 import { type KeyUsage, LastUsageView } from './last-usage.ts';
 import { type Receipt, ReceiptsView } from './receipts.ts';
-import { readViewRow, type ViewRowChange, writeViewRows } from './view-rows.ts';
+import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export interface JournalViewsParts {
-  readonly store: Store;
+  readonly rows: ViewRows;
   readonly journal: Pick<FileJournal, 'read' | 'size' | 'first' | 'subscribe'>;
+  readonly counters: CountersView;
   readonly node: string;
   readonly clock?: Clock;
-  /** Called when rows could not be written. Writing is retried. */
+  /** Called when rows are not authentic, or could not be written. Writing is retried. */
   readonly report?: (error: Error) => void;
 }
 
@@ -48,13 +48,25 @@ export interface LastUsage {
 
 /** Loads the views and applies the remaining journal entries. It MUST finish before anything is appended. */
 export async function openJournalViews(parts: JournalViewsParts): Promise<JournalViews> {
-  const row = (await readViewRow(parts.store, positionId(parts.node))) ?? {};
+  const { rows, node, journal } = parts;
+  const row = (await rows.get(positionId(node)))?.value ?? {};
   const position = parsePosition(row);
-  const lost = position !== undefined && position.index > parts.journal.size;
-  const isWhole = position !== undefined && !lost;
-  const since = position?.since ?? (await firstTime(parts));
-  const views = new JournalViews(parts, { index: position?.index ?? 0, since });
-  await views.catchUp(isWhole ? row : {});
+  const isWhole =
+    position !== undefined &&
+    position.index <= journal.size &&
+    row.needsRebuild !== true &&
+    (await rows.findUnauthentic('counter/')).length === 0;
+  const unauthentic = isWhole ? [] : await rows.findUnauthentic('');
+  const since = unauthentic.length === 0 && position ? position.since : await firstTime(parts);
+  const index = position?.index ?? 0;
+  // Record the loss before removing its evidence, so that a crash cannot hide it.
+  if (unauthentic.length > 0)
+    await rows.write([
+      [positionId(node), { index, since, needsRebuild: true, hasGap: true }],
+      ...unauthentic.filter((id) => id !== positionId(node)).map((id) => [id, undefined] as const),
+    ]);
+  const views = new JournalViews(parts, { index, since });
+  await views.catchUp(isWhole ? row : undefined, unauthentic.length > 0 || row.hasGap === true);
   // On the first start, store the tracking start time at once, so that it survives a crash.
   if (position === undefined) await views.write();
   return views;
@@ -92,53 +104,62 @@ export class JournalViews {
   #applied: number;
   /** The position of the rows; -1 until this process has written them. */
   #written = -1;
+  #needsRebuild = false;
+  #isClosed = false;
   #writing: Promise<void> | undefined;
-  #unsubscribe: () => void = () => undefined;
   readonly #timer: NodeJS.Timeout;
 
   constructor(parts: JournalViewsParts, position: Position) {
     const { journal, node } = parts;
     this.#parts = parts;
     this.#lastUsage = new LastUsageView(node);
-    this.counters = new CountersView(node);
+    this.counters = parts.counters;
     this.#keyOutputs = new KeyOutputsView(node);
     this.#accessKeys = new AccessKeyUsesView(node);
     this.#receipts = new ReceiptsView(node);
-    this.receipts = (topic) => this.#receipts.get(parts.store, topic);
-    this.accessKeyUse = (accessKeyId) => this.#accessKeys.get(parts.store, accessKeyId);
-    this.keyOutputs = (keyArn) => this.#keyOutputs.get(parts.store, keyArn);
+    this.receipts = (topic) => this.#receipts.get(parts.rows, topic);
+    this.accessKeyUse = (accessKeyId) => this.#accessKeys.get(parts.rows, accessKeyId);
+    this.keyOutputs = (keyArn) => this.#keyOutputs.get(parts.rows, keyArn);
     this.lastUsage = {
-      get: (keyArn) => this.#lastUsage.get(parts.store, keyArn),
+      get: (keyArn) => this.#lastUsage.get(parts.rows, keyArn),
       trackingStart: position.since,
     };
     this.missingEntries = Math.max(0, position.index - journal.size);
-    this.#applied = this.missingEntries > 0 ? 0 : position.index;
+    this.#applied = position.index;
+    parts.rows.onUnauthentic = (id) => this.#requestRebuild(id);
     this.#timer = setInterval(() => void this.write(), WRITE_MS).unref();
   }
 
   /** Applies the entries after the stored position, or all entries without one. Only `openJournalViews` calls this. */
-  async catchUp(row: JsonObject): Promise<void> {
-    const { journal, store } = this.#parts;
-    for (const session of parseOpenSessions(row)) this.counters.begin(session);
-    await this.counters.load(store);
-    await this.#readEarlierReceipts(row.hasReceipts === true ? this.#applied : 0);
-    if (this.#applied < journal.size) await this.#keyOutputs.load(store);
-    while (this.#applied < journal.size) {
-      for await (const entry of journal.read(this.#applied)) this.#apply(entry);
+  async catchUp(row: JsonObject | undefined, hasGap: boolean): Promise<void> {
+    const { journal, rows } = this.#parts;
+    for (const session of parseOpenSessions(row ?? {})) this.counters.begin(session);
+    await this.counters.load(rows);
+    const from = row === undefined ? 0 : this.#applied;
+    if (hasGap || from < journal.first) this.#receipts.recordGap(await firstTime(this.#parts));
+    this.#applied = Math.max(from, journal.first);
+    let hasUses = false;
+    for await (const entry of journal.read(this.#applied)) {
+      // After a clean stop no key use is left to apply, so the counts of all keys need not be read.
+      if (!hasUses && entryFacts(entry).uses.length > 0) {
+        hasUses = true;
+        await this.#keyOutputs.load(rows);
+      }
+      this.#apply(entry);
     }
     this.#keyOutputs.loaded();
-    this.#unsubscribe = journal.subscribe((entry) => this.#apply(entry));
+    journal.subscribe((entry) => this.#apply(entry));
   }
 
-  /** Rows from earlier versions have no receipts, so those are read from what is left of the journal. */
-  async #readEarlierReceipts(from: number): Promise<void> {
-    const { journal } = this.#parts;
-    if (from < journal.first) this.#receipts.recordGap(await firstTime(this.#parts));
-    if (from === this.#applied) return;
-    for await (const entry of journal.read(journal.first)) {
-      const facts = entryFacts(entry);
-      if (!isOwnerCopy(facts)) this.#receipts.apply(entry, facts);
-    }
+  #requestRebuild(id: string): void {
+    if (this.#needsRebuild) return;
+    this.#needsRebuild = true;
+    const { report = process.emitWarning } = this.#parts;
+    report(
+      new Error(
+        `row last-usage ${id} is not authentic. Find out who can write to the store, and restart the server to rebuild the row from the journal`,
+      ),
+    );
   }
 
   /** Writes the rows. Never rejects. */
@@ -149,9 +170,11 @@ export class JournalViews {
     return this.#writing;
   }
 
+  /** Writes the rows for the last time. Later entries are still applied in memory, for the closing counters. */
   async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     clearInterval(this.#timer);
-    this.#unsubscribe();
     await this.#writing;
     await this.write();
   }
@@ -173,25 +196,23 @@ export class JournalViews {
       this.#receipts.size,
     );
     const due = this.#applied - this.#written >= WRITE_ENTRIES || keys >= WRITE_KEYS;
-    if (due && this.#writing === undefined) void this.write();
+    if (due && !this.#isClosed) void this.write();
   }
 
   /** Flushes all views. The position row is written last, so that it is never ahead of the data. */
   async #write(): Promise<void> {
-    const { store, node, report = process.emitWarning } = this.#parts;
+    const { rows, node, report = process.emitWarning } = this.#parts;
     const index = this.#applied;
-    if (index === this.#written) return;
-    const position: ViewRowChange = [
-      positionId(node),
-      { index, since: this.lastUsage.trackingStart, open: this.counters.toJson(), hasReceipts: true },
-    ];
+    if (index === this.#written && !this.#needsRebuild) return;
+    const reached = { index, since: this.lastUsage.trackingStart, open: this.counters.toJson() };
     const usage = [...this.#lastUsage.beginFlush(), ...this.#accessKeys.beginFlush()];
-    const flushing = this.#keyOutputs.beginFlush(store);
+    const flushing = this.#keyOutputs.beginFlush(rows);
     try {
       const keyOutputs = await flushing;
-      const counters = await this.counters.beginFlush(store);
-      const receipts = await this.#receipts.beginFlush(store);
-      await writeViewRows(store, [...usage, ...receipts, ...keyOutputs, ...counters, position]);
+      const counters = await this.counters.beginFlush(rows);
+      const receipts = await this.#receipts.beginFlush(rows);
+      const position: ViewRowChange = [positionId(node), { ...reached, needsRebuild: this.#needsRebuild }];
+      await rows.write([...usage, ...receipts, ...keyOutputs, ...counters, position]);
       this.#lastUsage.commitFlush();
       this.#accessKeys.commitFlush();
       this.#keyOutputs.commitFlush();

@@ -4,10 +4,9 @@
  */
 import { type KmsArn, PARTITION, parseKmsArn } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
-import type { Store } from '../../database/contract.ts';
 import type { EventFacts, JournalEntry } from '../contract.ts';
 import { type EntryFacts, parseBody } from '../entry.ts';
-import { readViewRow, scanViewRows, type ViewRowChange } from './view-rows.ts';
+import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export interface KeyOutputs {
   /** Ciphertexts and wrapped data keys. */
@@ -61,11 +60,11 @@ export class KeyOutputsView {
   }
 
   /** MUST be called before entries are applied that the rows may have counted already. */
-  async load(store: Store): Promise<void> {
-    for await (const { id, value } of scanViewRows(store, PREFIX)) {
+  async load(rows: ViewRows): Promise<void> {
+    for await (const { id, value } of rows.scan(PREFIX)) {
       const [, account, region, key, node] = id.split('/');
       if (node === this.#node)
-        this.#counted.set(`arn:${PARTITION}:kms:${region}:${account}:key/${key}`, parsed(value).index);
+        this.#counted.set(`arn:${PARTITION}:kms:${region}:${account}:key/${key}`, parsed(value ?? {}).index);
     }
   }
   /** Declares that all further entries are new. */
@@ -85,15 +84,15 @@ export class KeyOutputsView {
   }
 
   /** Returns the counts of all nodes, from rows and memory. */
-  async get(store: Store, keyArn: string): Promise<KeyOutputs> {
+  async get(rows: ViewRows, keyArn: string): Promise<KeyOutputs> {
     const arn = parseKmsArn(keyArn);
     const total = noSums();
     if (arn === undefined) return total;
     // Read memory before the rows, so that counts that are written in the meantime are in one of the two.
     const parts = [...(this.#flushing.get(keyArn) ?? []), ...(this.#recent.get(keyArn) ?? [])];
     let written = 0;
-    for await (const { id, value } of scanViewRows(store, rowPrefix(arn))) {
-      const sums = parsed(value);
+    for await (const { id, value } of rows.scan(rowPrefix(arn))) {
+      const sums = parsed(value ?? {});
       if (id === rowPrefix(arn) + this.#node) written = sums.index;
       addAll(total, sums);
     }
@@ -102,7 +101,7 @@ export class KeyOutputsView {
   }
 
   /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
-  async beginFlush(store: Store): Promise<readonly ViewRowChange[]> {
+  async beginFlush(rows: ViewRows): Promise<readonly ViewRowChange[]> {
     this.#flushing = this.#recent;
     this.#recent = new Map();
     const changes: ViewRowChange[] = [];
@@ -110,7 +109,10 @@ export class KeyOutputsView {
       const arn = parseKmsArn(key);
       if (arn === undefined) continue;
       const id = rowPrefix(arn) + this.#node;
-      const row = parsed((await readViewRow(store, id)) ?? {});
+      const { value } = (await rows.get(id)) ?? { value: {} };
+      // An unauthentic row is left for the rebuild, which would trust a replacement to be complete.
+      if (value === undefined) continue;
+      const row = parsed(value);
       const written = row.index;
       for (const part of parts) if (part.index > written) addAll(row, part);
       if (row.index > written) changes.push([id, rowOf(row)]);

@@ -3,8 +3,8 @@
  * since the last flush are held in memory.
  */
 import type { JsonObject } from '../../../core/json.ts';
-import type { Store } from '../../database/contract.ts';
-import { scanViewRows, type ViewRowChange } from './view-rows.ts';
+import { RowError } from '../../database/rows-contract.ts';
+import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Dated = JsonObject & {
   /** Milliseconds since the epoch. */
@@ -40,13 +40,18 @@ export class LatestRows<T extends Dated> {
     if (known === undefined || known.time <= value.time) this.#recent.set(name, value);
   }
 
-  /** Returns the latest value in this node's memory or in any node's row. */
-  async get(store: Store, name: string): Promise<T | undefined> {
+  /** Returns the latest value in this node's memory or in any node's row. Rejects with RowError if one is not authentic. */
+  async get(rows: ViewRows, name: string): Promise<T | undefined> {
     const { rowPrefix, parse } = this.#form;
     const prefix = rowPrefix(name);
     if (prefix === undefined) return undefined;
     let last = later(this.#recent.get(name), this.#flushing.get(name));
-    for await (const { value } of scanViewRows(store, prefix)) last = later(last, parse(value));
+    for await (const { id, value } of rows.scan(prefix)) {
+      // No guess is safe: a policy can allow or deny by an early time as well as by a late one.
+      if (value === undefined)
+        throw new RowError(`row last-usage ${id} is not authentic: restart the server to rebuild it`);
+      last = later(last, parse(value));
+    }
     // A newer value may have been recorded while the rows were read.
     return later(last, this.#recent.get(name));
   }

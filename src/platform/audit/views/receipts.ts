@@ -2,10 +2,9 @@
  * Derives from the journal who was issued credentials, and who received plaintext. A row has the first and the last
  * time for one pair, so it outlives the journal's retention, and applying an entry twice changes nothing.
  */
-import type { Store } from '../../database/contract.ts';
 import type { JournalEntry } from '../contract.ts';
 import { type Body, type EntryFacts, parseBody } from '../entry.ts';
-import { readViewRow, scanViewRows, type ViewRowChange } from './view-rows.ts';
+import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Receipt = {
   /** `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as below. */
@@ -94,26 +93,29 @@ export class ReceiptsView {
     this.#record(ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
   }
 
-  /** Returns the receipts of all nodes. A pair can occur more than once. */
-  async get(store: Store, topic: string): Promise<readonly Receipt[]> {
+  /** Returns the receipts of all nodes. A pair can occur more than once. An unauthentic row is a gap without end. */
+  async get(rows: ViewRows, topic: string): Promise<readonly Receipt[]> {
     // Read memory before the rows, so that receipts that are written in the meantime are in one of the two.
     const found = [this.#recent, this.#flushing].flatMap((topics) => [
       ...(topics.get(topic)?.values() ?? []),
     ]);
-    for await (const { value } of scanViewRows(store, rowPrefix(topic)))
+    for await (const { value } of rows.scan(rowPrefix(topic)))
       found.push({ holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity, ...value });
     return found;
   }
 
   /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
-  async beginFlush(store: Store): Promise<readonly ViewRowChange[]> {
+  async beginFlush(rows: ViewRows): Promise<readonly ViewRowChange[]> {
     this.#flushing = this.#recent;
     this.#recent = new Map();
     const changes: ViewRowChange[] = [];
     for (const [topic, receipts] of this.#flushing)
       for (const [pair, receipt] of receipts) {
         const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
-        widen(receipt, { ...receipt, ...(await readViewRow(store, id)) });
+        const { value } = (await rows.get(id)) ?? { value: {} };
+        // An unauthentic row stays a gap until it is rebuilt.
+        if (value === undefined) continue;
+        widen(receipt, { ...receipt, ...value });
         changes.push([id, receipt]);
       }
     return changes;
