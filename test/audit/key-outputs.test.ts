@@ -127,5 +127,6 @@ test('who received plaintext is known after a kill, after a stop, and from rows 
   await end(false);
   const upgraded = await serve(t, folder);
   assert.deepEqual(await upgraded.audit.receipts(keyArn(2)), receipts);
+  assert.deepEqual(await upgraded.audit.receipts('issued'), []);
   assert.deepEqual(await upgraded.count(), expected);
 });

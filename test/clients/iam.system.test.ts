@@ -25,7 +25,7 @@ await requirePrograms('python-clients');
 const ACCOUNT = '000000000000';
 let server: TestServer;
 before(async () => {
-  server = await startServer();
+  server = await startServer({ checksBounds: true });
 });
 after(() => server.stop());
 

@@ -7,7 +7,7 @@ import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.
 import { enforcementFrom } from '../../src/platform/auth/enforcement.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
-import { declare, reporterOf, withCredential } from './collected.ts';
+import { declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
 import { reportedCells } from './running.ts';
 
 let kms: TestKms;
@@ -98,4 +98,34 @@ test('a gap in the journal leaves other accounts unproven for the keys of that t
     return (await reporterOf(kms, { declared, sources: { receipts } }).ask('partner', arn)).ability;
   };
   assert.deepEqual([await withGapUntil(kms.clock.time), await withGapUntil(1)], ['not known', 'no']);
+});
+
+test('a read under the present permissions that has no path is reported as a defect', async () => {
+  const { time } = kms.clock;
+  const read = { holder: `${OTHER_ACCOUNT}/AIDA`, of: 'direct', first: time, last: time, lastRead: time - 5 };
+  const isDefect = async (arn: string, changed: number) => {
+    const sources = {
+      receipts: async (topic: string) => (topic === arn ? [read] : []),
+      permissionsChangedAt: () => changed,
+    };
+    return /defect in Lockholm/.test((await reporterOf(kms, { sources }).ask('anybody', arn)).notes.join());
+  };
+  const closed = await newKey();
+  assert.equal(await isDefect(closed, time - 6), true);
+  assert.equal(await isDefect(closed, time - 4), false);
+  assert.equal(await isDefect(await keyWith(own, allow(rootArn(OTHER_ACCOUNT))), time - 6), false);
+});
+
+test('a "No" has its limits, and says until when the actor could see data in use', async () => {
+  const earlier = [
+    declare('party', { party: 'oldhost', kind: 'host-provider', owner: 'oldhost' }),
+    declare('provider', { party: 'oldhost', host: HOST }),
+  ];
+  const declarations = async () =>
+    [earlier, []].map((facts, i) => ({ from: i * 1000, facts, host: HOST, user: machine.user }));
+  const reporter = reporterOf(kms, { declared: [], sources: { declarations, sessionKeysSince: () => 2000 } });
+  const arn = await newKey();
+  const notes = async (who: string) => (await reporter.ask(who, arn)).notes.join();
+  assert.match(await notes('oldhost'), /assumes true declarations.*Until 1970-01-01T00:00:01.*in use/);
+  assert.doesNotMatch(await notes('anybody'), /Until/);
 });

@@ -1,4 +1,5 @@
 /** A running server with a firm under EU law, and a partner's account and an identity provider under US law. */
+import assert from 'node:assert/strict';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import type { ListedAccess } from '../../src/operator/operations/list-access.ts';
 import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
@@ -36,9 +37,11 @@ export type Partners = Awaited<ReturnType<typeof startPartners>>;
 export async function startPartners() {
   const issuer = await startOidcIssuer();
   const provider = `${new URL(issuer.url).host}/honest`;
-  const server = await startRunning(declarations(['partner', provider, 'misspelled']), () => [
-    `--web-identity-issuers=${issuer.url}/honest`,
-  ]);
+  const server = await startRunning(
+    declarations(['partner', provider, 'misspelled']),
+    () => [`--web-identity-issuers=${issuer.url}/honest`],
+    true,
+  );
   const [call, s3] = [anyCaller(server), s3Caller(server)];
   const must = async (...request: Parameters<typeof call>) => succeeded(await call(...request));
   const { AccountId, AccessKey } = await callOperator<{
@@ -56,10 +59,14 @@ export async function startPartners() {
   );
   await must('iam:CreateOpenIDConnectProvider', { Url: `https://${provider}`, ClientIDList: ['lockholm'] });
   const ask = (Who: string, Subject: string) =>
-    callOperator<Record<'Ability' | 'Answer' | 'Because', string>>(server.data, 'AskCustody', {
-      Who,
-      Subject,
-    });
+    callOperator<Record<'Ability' | 'Answer' | 'Because', string> & { Notes: string[] }>(
+      server.data,
+      'AskCustody',
+      {
+        Who,
+        Subject,
+      },
+    );
   const setPolicy = (RoleName: string, ...statements: readonly object[]) =>
     must('iam:PutRolePolicy', { RoleName, PolicyName: 'own', PolicyDocument: policyOf(...statements) });
   return {
@@ -75,7 +82,11 @@ export async function startPartners() {
     /** A user of the partner, whom its own account allows everything. */
     eve: { credentials: credentialsIn(await must('iam:CreateAccessKey', { UserName: 'eve' }, asRoot)) },
     /** Returns the first words of an answer: `Yes`, `Possibly`, `Not known`, `Not alone` or `No`. */
-    verdict: async (who: string, subject: string) => (await ask(who, subject)).Answer.split(/[,:]/, 1)[0],
+    async verdict(who: string, subject: string) {
+      const { Answer, Notes } = await ask(who, subject);
+      assert.doesNotMatch(Notes.join(), /defect/);
+      return Answer.split(/[,:]/, 1)[0];
+    },
     whoCan: async (Action: string, Subject: string) =>
       (await callOperator<ListedAccess>(server.data, 'ListAccess', { Action, Subject })).Access,
     async role(RoleName: string, trusts: object, ...statements: readonly object[]) {

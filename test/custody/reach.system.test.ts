@@ -1,6 +1,8 @@
 /** Asks who can read through the API, and then tries it. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { S3Client } from '@aws-sdk/client-s3';
+import type { SignatureV4 } from '@smithy/signature-v4';
 import { credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { allow, IAM, type Partners, startPartners, trust } from './partners.ts';
 
@@ -153,4 +155,37 @@ test('who-can includes those who can give themselves access', async () => {
     [`arn:aws:iam::${firm.partner}:user/administrator`]: [`as ${granter}`, 'kms:CreateGrant'],
     [`arn:aws:iam::${firm.partner}:user/eve`]: [`as ${granter}`, 'kms:CreateGrant'],
   });
+});
+
+test('a read through a presigned URL is noted', async () => {
+  const bucket = await bucketWith(
+    'links',
+    'a',
+    allow('s3:GetObject', 'arn:aws:s3:::links/*', { Principal: { AWS: firm.partner } }),
+  );
+  const notes = async () => (await firm.ask('anybody', bucket)).Notes.join();
+  succeeded(await firm.s3('GET', '/links/a', firm.eve));
+  assert.doesNotMatch(await notes(), /was read through|defect/);
+  const signer = (await new S3Client({ ...firm.eve, region: 'us-east-1' }).config.signer()) as SignatureV4;
+  const url = new URL('/links/a', firm.server.endpoint);
+  const { query } = await signer.presign({
+    method: 'GET',
+    protocol: url.protocol,
+    hostname: url.hostname,
+    path: url.pathname,
+    headers: { host: url.host, 'X-Amz-Content-Sha256': 'UNSIGNED-PAYLOAD' },
+  });
+  url.search = String(new URLSearchParams(query as Record<string, string>));
+  assert.equal(await (await fetch(url)).text(), 'secret');
+  assert.match(await notes(), /links was read through a presigned URL/);
+});
+
+test('a new data key needs no path, so it is not reported as a defect', async () => {
+  const Policy = policyOf(
+    allow('kms:*', '*', { Principal: { AWS: `${IAM}:root` } }),
+    allow('kms:GenerateDataKey', '*', { Principal: { AWS: firm.partner } }),
+  );
+  const { arn } = await firm.key({ Policy });
+  await firm.must('kms:GenerateDataKey', { KeyId: arn, KeySpec: 'AES_256' }, firm.eve);
+  assert.equal(await firm.verdict('anybody', arn), 'No');
 });

@@ -24,6 +24,8 @@ export interface ServerOptions {
   /** A folder that an earlier server left; it is not removed. */
   readonly data?: string;
   readonly listen?: string;
+  /** Whether each allowed call is compared with the bounds that the custody report rests on (check-bounds.ts). */
+  readonly checksBounds?: boolean;
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -35,9 +37,10 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   };
   const data = options.data ?? join(folder, 'data');
   const listen = options.listen ?? '127.0.0.1:0';
+  const preload = options.checksBounds ? ['--import', import.meta.resolve('./preload-front.ts')] : [];
   const child = spawn(
     process.execPath,
-    [lockholmMain, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
+    [...preload, lockholmMain, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
     { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...options.env } },
   );
   const exited = once(child, 'exit');

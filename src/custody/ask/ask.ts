@@ -6,13 +6,15 @@ import { detectionSentences } from '../report/headline.ts';
 import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
 import { type Ability, abilities, type ReadAccess, readAccessOfActor } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
-import { explainByPath, limitsOfNo } from './by-path.ts';
+import { explainByPath, isNegative, limitsOfNo } from './by-path.ts';
 import { type FoundActors, findActors } from './find-actors.ts';
 import { reasonSentence } from './reason.ts';
 
 export interface Answer {
   /** The actor's id in the report. */
   readonly actor: string;
+  /** The parties that the question names. */
+  readonly parties: readonly string[];
   readonly ability: Ability;
   readonly answer: string;
   readonly because: string;
@@ -46,6 +48,7 @@ export function ask(
     unsure === undefined ? worst.access : { ability: 'not known', by: 'M', ways: [] };
   return {
     actor: actor.id,
+    parties: asked.actors.flatMap(({ parties }) => parties),
     ability: access.ability,
     answer:
       actor.kind === 'authority' && access.ability === 'no'
@@ -59,7 +62,7 @@ export function ask(
       tenantKinds.includes(actor.kind) && isAble
         ? 'It acts for you, so your own policies and passwords decide.'
         : safeguardSentence(access, unsure !== undefined),
-    notes: [...asked.notes, ...(access.ability === 'no' ? limitsOfNo(actor) : [])],
+    notes: [...asked.notes, ...(isNegative(access.ability) ? limitsOfNo(actor) : [])],
     ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
   };
 }

@@ -1,6 +1,8 @@
 /** The parts of an answer that say how certain it is. */
 import type { Actor } from '../actors.ts';
+import { toIsoTime } from '../basis.ts';
 import { type AccessPath, stepSentence } from '../collect/access-path.ts';
+import type { AccessPeriod } from '../collect/exposures.ts';
 import { ANYBODY, credentialName } from '../collect/names.ts';
 import { coversAny } from '../evaluate/coalition.ts';
 import { goal, type Judged } from '../judge.ts';
@@ -36,3 +38,24 @@ export const limitsOfNo = ({ kind }: Actor): readonly string[] => [
   'It does not cover copies that were made of it. Ask about each of those.',
   ...(kind === 'authority' ? ['An authority can also ask another country for legal assistance.'] : []),
 ];
+
+/** Whether the answer is "No" or "Not alone". */
+export const isNegative = (ability: Answer['ability']): boolean =>
+  ability === 'no' || ability === 'with others';
+
+/** For "No" and "Not alone", returns until when the actor could read the server's memory, if it ever could. */
+export function inUseNotes(
+  { actor, ability, parties }: Answer,
+  periods: readonly AccessPeriod[],
+): readonly string[] {
+  const last = periods.findLast(({ partiesWithAccess }) =>
+    partiesWithAccess.some((party) => parties.includes(party)),
+  );
+  if (last === undefined || !isNegative(ability)) return [];
+  const sight = `${partyWords(actor)} could see any data that was in use on the server`;
+  return [
+    last.to === undefined
+      ? `Until now, ${sight}. It can see this data whenever it is used there.`
+      : `Until ${toIsoTime(last.to)}, ${sight}.`,
+  ];
+}

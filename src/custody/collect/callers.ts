@@ -10,6 +10,7 @@ import { bucketGate, type Gate, keyGate } from './gates.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
 import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName, HIDDEN_ACCOUNT, sseS3Name } from './names.ts';
+import { pastReadNotes, type ReadResource } from './past-reads.ts';
 import type { People } from './people.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
 import type { Credentials, KnownBackup, Sources } from './sources.ts';
@@ -207,6 +208,26 @@ export class Callers {
       kind === 'unknown' ? completed : [],
     );
     return Math.max(gap < 0 ? gap : gap + MAX_SESSION_MS, ...rollbacks);
+  }
+
+  /** Returns notes on the recorded reads of the subject's keys and buckets. */
+  async readNotes({ bucketKeys = [], keys }: Question): Promise<readonly string[]> {
+    const { sources, reach, policiesBindRoot } = this.#parts;
+    const resources = new Map<string, Omit<ReadResource, 'arn'>>();
+    for (const { nameInFacts, record } of keys)
+      if (record)
+        resources.set(nameInFacts, {
+          ...record,
+          loadGate: () => keyGate(sources.rows, record, policiesBindRoot),
+        });
+    for (const { bucket } of bucketKeys)
+      resources.set(bucketArn(bucket.id), {
+        ...bucket.value,
+        loadGate: () => bucketGate(sources.rows, bucket),
+      });
+    return (
+      await Array.fromAsync(resources, ([arn, each]) => pastReadNotes(sources, reach, { ...each, arn }))
+    ).flat();
   }
 
   #unproven(origin: string, because: string): readonly FactWithoutBasis[] {

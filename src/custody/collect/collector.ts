@@ -62,6 +62,8 @@ export interface Question {
 
 export interface Collected {
   readonly facts: Facts;
+  /** Paragraphs about presigned reads, and about reads that contradict the paths. */
+  readonly readNotes: readonly string[];
   /** How each party that can read the subject through the API would do so. */
   readonly paths: readonly AccessPath[];
   readonly holdings: readonly ClusterWithMaterial[];
@@ -167,6 +169,9 @@ export class Collector {
   get history(): readonly DeclaredSince[] {
     return this.#common.history;
   }
+  get accessPeriods(): readonly AccessPeriod[] {
+    return this.#common.accessPeriods;
+  }
   /** Warnings about `--dev`, and about declarations that were corrected or ignored. */
   get warnings(): readonly string[] {
     return this.#common.warnings;
@@ -260,7 +265,11 @@ export class Collector {
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);
     const paths = usable.flatMap((key) => access.get(key.record ?? key)?.paths ?? []);
     const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
-    return { facts: { at: toIsoTime(now), facts: distinct(all) }, ...found };
+    return {
+      facts: { at: toIsoTime(now), facts: distinct(all) },
+      readNotes: await callers.readNotes(question),
+      ...found,
+    };
   }
 
   #use(

@@ -55,6 +55,7 @@ type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts' | 'viewer'>;
 
 /** What the graph is built from. */
 interface Snapshot {
+  readonly openedAt: number;
   readonly viewer: AccountId | undefined;
   readonly accounts: readonly AccountId[];
   readonly entities: ReadonlyMap<string, User | Role>;
@@ -134,6 +135,11 @@ export class Reach {
   /** Returns the graph as it would be without these permits. */
   without(cuts: Cuts): Reach {
     return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts);
+  }
+
+  /** When the first row was read, in ms since the epoch. */
+  get openedAt(): number {
+    return this.#snapshot.openedAt;
   }
 
   get issued(): Issued {
@@ -305,6 +311,7 @@ const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[
     .slice(0, MAX_MENTIONED);
 
 async function readSnapshot({ rows, now, receipts, viewer }: GraphSources): Promise<Snapshot> {
+  const openedAt = now();
   const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
     Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
   const [accounts, users, roles, providers] = await Promise.all([
@@ -333,6 +340,7 @@ async function readSnapshot({ rows, now, receipts, viewer }: GraphSources): Prom
         held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);
   }
   return {
+    openedAt,
     viewer,
     accounts: accounts.map(({ id }) => id),
     entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),

@@ -79,6 +79,8 @@ export interface Sources {
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
+  /** Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other accounts. */
+  readonly permissionsChangedAt?: () => number;
   /** Whether the server is running with `--dev`. */
   readonly checksNoSignatures: () => boolean;
   readonly hsm: HsmFacts;

@@ -15,6 +15,7 @@ import type { FoundSubject } from './found-subject.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
 export const notesOf = (found: FoundSubject, collected: Collected): readonly string[] => [
+  ...collected.readNotes,
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately.',

@@ -8,6 +8,7 @@ import { leafHash } from '../../platform/audit/entry.ts';
 import { cellText, fullText } from '../answers.ts';
 import { type Advice, advise } from '../ask/advice.ts';
 import { type Answer, ask, mostCapable } from '../ask/ask.ts';
+import { inUseNotes } from '../ask/by-path.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
 import { toIsoTime } from '../basis.ts';
@@ -241,7 +242,12 @@ export class Reporter {
       ...answer,
       steps: [],
       ...advice,
-      notes: [...this.#warnings(collector), ...answer.notes],
+      notes: [
+        ...this.#warnings(collector),
+        ...collected.readNotes,
+        ...answer.notes,
+        ...inUseNotes(answer, collector.accessPeriods),
+      ],
     };
   }
 

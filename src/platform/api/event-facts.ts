@@ -30,7 +30,11 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
     ...decisionOf(record, error),
     requestParameters: call.input === undefined ? null : operation.audit(call.input),
     responseElements: error === undefined ? record.responseElements : null,
-    additionalEventData: record.additionalEventData,
+    // CloudTrail marks the use of a presigned URL in this way.
+    additionalEventData:
+      call.signature?.type === 'REST-QUERY-STRING'
+        ? { ...record.additionalEventData, AuthenticationMethod: 'QueryString' }
+        : record.additionalEventData,
   };
   if (error === undefined) return facts;
   const { code, wireMessage } = error;

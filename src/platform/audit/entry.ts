@@ -102,6 +102,7 @@ export type EntryFacts = Pick<
   | 'resources'
   | 'additionalEventData'
   | 'region'
+  | 'readOnly'
 > & {
   /** Set only for an entry that was just appended. */
   readonly caller?: Caller;
@@ -131,6 +132,7 @@ export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: Event
     resources: body?.resources ?? envelope.resources,
     additionalEventData: body?.additionalEventData ?? null,
     region: envelope.region,
+    readOnly: envelope.readOnly,
     ...callerIn(entry),
   };
 }

@@ -51,6 +51,8 @@ export interface Audit {
   readonly accessKeyUse: (accessKeyId: string) => Promise<AccessKeyUse | undefined>;
   /** Returns who was issued credentials, or who received plaintext of a key or bucket. */
   readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
+  /** Returns when permissions may last have changed, in ms since the epoch. */
+  readonly permissionsChangedAt: () => number;
   readonly refusals: Refusals;
   /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
   readonly lastTimeFound: number;
@@ -99,6 +101,7 @@ export async function openAudit(options: AuditOptions): Promise<Audit> {
       keyOutputs: (keyArn) => views().keyOutputs(keyArn),
       accessKeyUse: (accessKeyId) => views().accessKeyUse(accessKeyId),
       receipts: (topic) => views().receipts(topic),
+      permissionsChangedAt: () => views().permissionsChangedAt,
       refusals: new Refusals(journal),
       lastTimeFound,
       get missingEntries() {

@@ -84,6 +84,7 @@ function sourcesOf(
     isBucketKeyOpen,
     keyOutputs: audit.keyOutputs,
     receipts: audit.receipts,
+    permissionsChangedAt: audit.permissionsChangedAt,
     checksNoSignatures: () => settings.dev,
     hsm: new Clusters(clusters),
     journal: audit.journal,

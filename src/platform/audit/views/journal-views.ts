@@ -31,6 +31,18 @@ const WRITE_MS = 60_000;
 const WRITE_ENTRIES = 200_000;
 const WRITE_KEYS = 20_000;
 
+/** Frequent writes that take no permission away. Any other write counts as a change of permissions. */
+const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
+  'PutObject',
+  'CopyObject',
+  'DeleteObject',
+  'DeleteObjects',
+  'CreateMultipartUpload',
+  'UploadPart',
+  'UploadPartCopy',
+  'CompleteMultipartUpload',
+]);
+
 const positionId = (node: string): string => `position/${node}`;
 
 /** The content of a position row: the next entry to read, and since when uses are tracked. */
@@ -59,14 +71,17 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
   const unauthentic = isWhole ? [] : await rows.findUnauthentic('');
   const since = unauthentic.length === 0 && position ? position.since : await firstTime(parts);
   const index = position?.index ?? 0;
+  // Version 0.2 wrote no receipts, so an upgrade with a complete journal leaves no gap.
+  const hasGap =
+    row.hasGap === true || unauthentic.some((id) => journal.size === 0 || id.startsWith('receipt/'));
   // Record the loss before removing its evidence, so that a crash cannot hide it.
   if (unauthentic.length > 0)
     await rows.write([
-      [positionId(node), { index, since, needsRebuild: true, hasGap: true }],
+      [positionId(node), { index, since, needsRebuild: true, hasGap }],
       ...unauthentic.filter((id) => id !== positionId(node)).map((id) => [id, undefined] as const),
     ]);
   const views = new JournalViews(parts, { index, since });
-  await views.catchUp(isWhole ? row : undefined, unauthentic.length > 0 || row.hasGap === true);
+  await views.catchUp(isWhole ? row : undefined, hasGap);
   // On the first start, store the tracking start time at once, so that it survives a crash.
   if (position === undefined) await views.write();
   return views;
@@ -96,6 +111,9 @@ export class JournalViews {
    * the database, or that its end was removed.
    */
   readonly missingEntries: number;
+  /** When permissions may last have changed, in ms since the epoch. A start counts, because settings may differ. */
+  permissionsChangedAt: number;
+  readonly #clock: Clock;
   readonly #parts: JournalViewsParts;
   readonly #lastUsage: LastUsageView;
   readonly #keyOutputs: KeyOutputsView;
@@ -112,6 +130,8 @@ export class JournalViews {
   constructor(parts: JournalViewsParts, position: Position) {
     const { journal, node } = parts;
     this.#parts = parts;
+    this.#clock = parts.clock ?? systemClock;
+    this.permissionsChangedAt = this.#clock.now();
     this.#lastUsage = new LastUsageView(node);
     this.counters = parts.counters;
     this.#keyOutputs = new KeyOutputsView(node);
@@ -140,12 +160,14 @@ export class JournalViews {
     this.#applied = Math.max(from, journal.first);
     let hasUses = false;
     for await (const entry of journal.read(this.#applied)) {
+      const facts = entryFacts(entry);
+      if (row === undefined && facts.name === 'JournalCutShort') this.#receipts.recordGap(facts.time);
       // After a clean stop no key use is left to apply, so the counts of all keys need not be read.
-      if (!hasUses && entryFacts(entry).uses.length > 0) {
+      if (!hasUses && facts.uses.length > 0) {
         hasUses = true;
         await this.#keyOutputs.load(rows);
       }
-      this.#apply(entry);
+      this.#apply(entry, facts);
     }
     this.#keyOutputs.loaded();
     journal.subscribe((entry) => this.#apply(entry));
@@ -179,8 +201,7 @@ export class JournalViews {
     await this.write();
   }
 
-  #apply(entry: JournalEntry): void {
-    const facts = entryFacts(entry);
+  #apply(entry: JournalEntry, facts = entryFacts(entry)): void {
     if (!isOwnerCopy(facts)) {
       this.#lastUsage.apply(facts);
       this.#accessKeys.apply(facts);
@@ -188,6 +209,7 @@ export class JournalViews {
       this.#receipts.apply(entry, facts);
       this.counters.apply(facts);
     }
+    if (!facts.readOnly && !KEEPS_PERMISSIONS.has(facts.name)) this.permissionsChangedAt = this.#clock.now();
     this.#applied = entry.index + 1;
     const keys = Math.max(
       this.#lastUsage.size,

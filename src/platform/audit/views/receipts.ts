@@ -16,6 +16,10 @@ export type Receipt = {
   /** Milliseconds since the epoch. For sessions, `last` is the latest expiry. */
   first: number;
   last: number;
+  /** The last read of existing data, as opposed to a new data key. 0 or absent if there was none. */
+  lastRead?: number;
+  /** The last such read through a presigned URL. */
+  lastPresigned?: number;
 };
 
 /** The topic of credentials. All other topics are ARNs of keys and buckets. */
@@ -42,6 +46,8 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
   ['CopyObject', 'bucket'],
   ['UploadPartCopy', 'bucket'],
 ]);
+
+const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
 /** The members that a caller and an event's `userIdentity` have in common. */
 interface Identity {
@@ -78,9 +84,21 @@ export class ReceiptsView {
   apply(entry: JournalEntry, facts: EntryFacts): void {
     const kind = kinds.get(facts.name);
     if (kind === undefined || facts.errorCode !== undefined) return;
-    const identity = facts.caller ?? (parseBody(entry)?.userIdentity as Identity | undefined);
+    const body = facts.caller === undefined ? parseBody(entry) : undefined;
+    const identity = facts.caller ?? (body?.userIdentity as Identity | undefined);
     if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
-    const receipt = { holder: holderOf(identity), of: 'direct', first: facts.time, last: facts.time };
+    const { time } = facts;
+    const lastRead = kind === 'credentials' || NEW_DATA_KEYS.has(facts.name) ? 0 : time;
+    const lastPresigned =
+      (body ?? facts).additionalEventData?.AuthenticationMethod === 'QueryString' ? lastRead : 0;
+    const receipt = {
+      holder: holderOf(identity),
+      of: 'direct',
+      first: time,
+      last: time,
+      lastRead,
+      lastPresigned,
+    };
     if (kind === 'credentials') this.#recordIssued(receipt, parseBody(entry), facts);
     // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
     else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
@@ -145,9 +163,11 @@ export class ReceiptsView {
   }
 }
 
-function widen(receipt: Receipt, { first, last }: Receipt): void {
+function widen(receipt: Receipt, { first, last, lastRead = 0, lastPresigned = 0 }: Receipt): void {
   receipt.first = Math.min(receipt.first, first);
   receipt.last = Math.max(receipt.last, last);
+  receipt.lastRead = Math.max(receipt.lastRead ?? 0, lastRead);
+  receipt.lastPresigned = Math.max(receipt.lastPresigned ?? 0, lastPresigned);
 }
 
 /** All sessions of a role are one holder, so that callers cannot add rows by choosing session names. */
