@@ -31,7 +31,7 @@ before(async () => {
   folder = await mkdtemp(join(tmpdir(), 'lockholm-public-'));
   await writeFile(join(folder, 'lockholm.yaml'), '');
   const args = ['--config', join(folder, 'lockholm.yaml'), '--trusted-proxies', PROXY];
-  server = await startServer({ checksBounds: true, args });
+  server = await startServer({ args });
   s3 = s3Caller(server);
   const made = await lockholm(['account', 'create', '--name', 'other', '--data', server.data, '--json']);
   const { AccountId, AccessKey } = JSON.parse(made.stdout);

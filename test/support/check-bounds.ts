@@ -81,3 +81,5 @@ PolicyAuthorizer.prototype.authorize = function (call, target) {
     assertPossible(call, target, own, (await target.matchGrant?.(call.caller)) !== undefined),
   );
 };
+
+process.stderr.write('bounds are checked\n');

@@ -30,6 +30,13 @@ export interface ServerOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** It runs from the sources, because a preloaded module cannot reach the classes of a bundle. */
+const CHECKED_PROGRAM = [
+  '--import',
+  import.meta.resolve('./preload-front.ts'),
+  join(import.meta.dirname, '../../src/main.ts'),
+];
+
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
   const remove = () => {
@@ -37,10 +44,10 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   };
   const data = options.data ?? join(folder, 'data');
   const listen = options.listen ?? '127.0.0.1:0';
-  const preload = options.checksBounds ? ['--import', import.meta.resolve('./preload-front.ts')] : [];
+  const program = options.checksBounds ? CHECKED_PROGRAM : [lockholmMain];
   const child = spawn(
     process.execPath,
-    [...preload, lockholmMain, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
+    [...program, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
     { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...options.env } },
   );
   const exited = once(child, 'exit');
@@ -52,6 +59,8 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
     const endpoint = await endpointOf(child);
     // A client that uses HTTPS needs the certificate of the authority.
     if (endpoint.startsWith('http:')) await healthy(endpoint, child);
+    if (options.checksBounds && !log.includes('bounds are checked'))
+      throw new Error('the front did not load check-bounds.ts');
     return {
       endpoint,
       data,
