@@ -5,7 +5,7 @@ import { secretsLocations, secretsTagCommand } from '../../core/secrets-tag.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { ApiClient } from '../api-client.ts';
-import { commandLine } from '../command-line.ts';
+import { commandLine, withTarget } from '../command-line.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
 import { readAnchor } from '../hsm/selection.ts';
 import { parsePath } from '../path-argument.ts';
@@ -45,7 +45,7 @@ export function registerCreate(keyStore: Command): void {
         : `To connect it:\n  ${commandLine(options, 'key-store', 'connect', name)}`;
     await finishTask(
       options,
-      storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId), api.region)),
+      storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId), api)),
     );
   });
 }
@@ -78,7 +78,7 @@ async function createStore(
   return store;
 }
 
-function secretsText(profile: ClusterProfile | undefined, region: string): string {
+function secretsText(profile: ClusterProfile | undefined, { region, target }: ApiClient): string {
   if (profile?.unlockCodeFile === undefined || profile.passwordFile === undefined) return '';
   return `
 
@@ -90,7 +90,7 @@ Its secrets were written to:
 Keep two copies of that folder away from the server, for example in a password manager and in a safe. Then delete
 it here: commands ask for a secret whose file is missing. The server's backups do not contain these secrets.
 Once it is deleted, record that for the custody report:
-  ${secretsTagCommand(profile.clusterId, 'elsewhere', region)}
+  ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}
 After a restart of the HSMs:
   lockholm hsm unlock --cluster-id ${profile.clusterId}`;
 }
