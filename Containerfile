@@ -1,5 +1,5 @@
 # A container image of Lockholm: docker build -f Containerfile -t lockholm .
-# docs/containers.md says how to run it.
+# docs/try/containers.md says how to run it.
 FROM docker.io/library/node:24-trixie-slim AS build
 WORKDIR /build
 COPY . .

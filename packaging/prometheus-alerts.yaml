@@ -98,8 +98,8 @@ groups:
           severity: critical
         annotations:
           summary: A custom key store has failed to connect, so its keys cannot be used.
-          description: "`lockholm status` shows the error code. The tenant disconnects the store, follows docs/custom-key-store.md
-            for that code, and connects it again."
+          description: "`lockholm status` shows the error code. The tenant disconnects the store, follows
+            docs/use/custom-key-store.md for that code, and connects it again."
       - alert: LockholmUploadsRefused
         expr: lockholm_problem{kind="UploadsRefused"} == 1
         for: 1m
@@ -143,8 +143,8 @@ groups:
           severity: warning
         annotations:
           summary: There is no backup of the last hour, or of the last 26 hours without a repository.
-          description: Set up backups as docs/backup.md describes. If they are set up, check that their target is mounted and has
-            space. If this disk fails, keys created since the last backup are lost, with all data under them.
+          description: Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted
+            and has space. If this disk fails, keys created since the last backup are lost, with all data under them.
       - alert: LockholmBackupIncomplete
         expr: lockholm_problem{kind="BackupIncomplete"} == 1
         for: 30m
@@ -160,8 +160,8 @@ groups:
           severity: warning
         annotations:
           summary: The server was restored and not promoted, so it writes no backup and runs no HSM or timer.
-          description: If it replaces a lost server, promote it as docs/backup.md describes. If this is a drill, stop it when you
-            are done.
+          description: If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it
+            when you are done.
       - alert: LockholmAccountsSuspended
         expr: lockholm_problem{kind="AccountsSuspended"} == 1
         for: 30m
@@ -169,8 +169,8 @@ groups:
           severity: warning
         annotations:
           summary: Accounts are still suspended after a restore.
-          description: The restore may have brought back access that was revoked. Review and resume each account as docs/backup.md
-            describes.
+          description: The restore may have brought back access that was revoked. Review and resume each account as
+            docs/operate/backup.md describes.
       - alert: LockholmHsmUnavailable
         expr: lockholm_problem{kind="HsmUnavailable"} == 1
         for: 10m

@@ -1,5 +1,5 @@
 /**
- * Writes docs/compatibility.md from the service model and the operation table: what is built and what is not.
+ * Writes docs/reference/compatibility.md from the service model and the operation table: what is built and what is not.
  *   node tools/generate-compatibility.ts
  */
 
@@ -21,7 +21,7 @@ import { refusedSettings } from '../src/services/s3/operations/refused-settings.
 import { conditionKeyGaps } from './condition-key-gaps.ts';
 import { type TestedTool, testedTools } from './tested-tools.ts';
 
-const FILE = join(import.meta.dirname, '..', 'docs', 'compatibility.md');
+const FILE = join(import.meta.dirname, '..', 'docs', 'reference', 'compatibility.md');
 
 /** Reports whether a member is for external key stores, which are not supported. */
 const isOfExternalStores = (member: string): boolean => member.startsWith('Xks');
@@ -83,7 +83,7 @@ function summaryLines({ name, model, operations: rows }: ServiceDefinition): rea
 }
 
 const toolLine = ({ name, version, ran, test }: TestedTool): string =>
-  `| ${name} | ${version} | ${ran} | ${test === undefined ? 'by hand' : `[test](../${test})`} |`;
+  `| ${name} | ${version} | ${ran} | ${test === undefined ? 'by hand' : `[test](../../${test})`} |`;
 
 /** Returns the Markdown text of the page. */
 export function compatibility(): string {
@@ -136,7 +136,7 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\` and \`AWS_CLOUDHSM\`.
 \`ReplicateKey\` creates a replica in any Region that the server serves. What differs from AWS:
 
 - All Regions are in the one database of the server. A replica lets clients of another Region use the key; it does not
-  protect it from the loss of the server. [Backups](backup.md) do.
+  protect it from the loss of the server. [Backups](../operate/backup.md) do.
 - A replica is usable as soon as \`ReplicateKey\` returns, although the response says \`Creating\` as on AWS.
   \`UpdatePrimaryRegion\` is complete when it returns, so no key is ever \`Updating\`.
 - \`ReplicateKey\` and the rotation of a primary key each write one journal event, which names the related keys as
@@ -144,7 +144,7 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\` and \`AWS_CLOUDHSM\`.
 
 ### Imported key material
 
-Keys of origin \`EXTERNAL\` accept imported material ([byok.md](byok.md)). Expiry, deletion, re-import, and on-demand
+Keys of origin \`EXTERNAL\` accept imported material ([byok.md](../use/byok.md)). Expiry, deletion, re-import, and on-demand
 rotation to new material are supported. Unsupported wrapping algorithms return \`UnsupportedOperationException\`; AWS
 itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 
@@ -185,8 +185,8 @@ Stores of type \`AWS_CLOUDHSM\` are supported, on clusters in the same account a
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
   is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
   caller's permissions.
-- Policies are evaluated as on AWS ([policy-decide.md](policy-decide.md)). In a data folder created by 0.1, they apply
-  to an account's root user only after the operator enables that ([operating.md](operating.md)).
+- Policies are evaluated as on AWS ([policy-decide.md](../use/policy-decide.md)). In a data folder created by 0.1, they apply
+  to an account's root user only after the operator enables that ([operating.md](../operate/operating.md)).
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
   \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
 - A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.
@@ -219,7 +219,7 @@ below have no value here. Policies may name them, but **a Deny that requires one
 ${lines.join('\n')}
 
 The test does not cover \`s3:BypassGovernanceRetention\`, nor the keys that only users, chained
-sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](decisions/condition-keys.md) lists the
+sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](../decisions/condition-keys.md) lists the
 values that are not confirmed on AWS.
 `;
 }
@@ -255,7 +255,7 @@ function cloudHsmSection(): string {
 
 ${built.length} of ${all.length} operations. The others check signature and input, then return
 \`CloudHsmInvalidRequestException\` with "... is not supported". Clients speak AWS JSON or Smithy RPC v2 CBOR. How to use them:
-[hsm.md](hsm.md).
+[hsm.md](../use/hsm.md).
 
 | operation | built |
 |---|---|
@@ -272,7 +272,7 @@ ${lines.join('\n')}
   \`PreCoPassword\` is absent too, because activation creates the first administrator.
 - The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects how HSMs start.
   After that, the tag is read-only and shows the mode that the HSMs report.
-- A cluster's tag \`lockholm:secrets-on\` [informs the custody report](custom-key-store.md#where-the-secrets-are), and cannot be removed.
+- A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../use/custom-key-store.md#where-the-secrets-are), and cannot be removed.
 - A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
 - If the last HSM of an active cluster is locked or halted, it cannot be backed up. It is then deleted only if the
@@ -314,7 +314,7 @@ function s3Section(): string {
 
 The operations below work in path style and, with \`--s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
 (such as those of access points), and every query parameter, condition and \`x-amz-\`
-header that is not in this table, unless it changes nothing. How to use them: [s3.md](s3.md).
+header that is not in this table, unless it changes nothing. How to use them: [s3.md](../use/s3.md).
 
 | operation | conditions and \`x-amz-\` headers supported | parameters supported |
 |---|---|---|
@@ -340,7 +340,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Checksums \`SHA512\`, \`MD5\`, \`XXHASH64\`, \`XXHASH3\` and \`XXHASH128\` are refused.
 - One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.
 - With a presigned URL, every \`x-amz-\` header that is sent must be signed, except \`x-amz-content-sha256: UNSIGNED-PAYLOAD\`.
-- Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](decisions/signature-version-2.md)).
+- Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](../decisions/signature-version-2.md)).
 - Storage classes that need no restore are stored and returned as labels. All objects are stored in the same way.
 - \`public-read\` is accepted, and not stored, for an object that the bucket policy already makes public.
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them

@@ -1,5 +1,5 @@
 /**
- * npm run package: writes the packages, their bill of materials and their checksums (docs/install.md).
+ * npm run package: writes the packages, their bill of materials and their checksums (docs/try/install.md).
  *   --out FOLDER        default: release/
  *   --compression N     gzip's level, from 0 to 9; default: 6
  */
@@ -95,7 +95,7 @@ async function writeRelease(folder, out, level) {
       .map((file) => `${sumOf(file)}  ${file}\n`)
       .join(''),
   );
-  console.log(`Wrote ${names.sbom} and SHA256SUMS. To install, see docs/install.md.`);
+  console.log(`Wrote ${names.sbom} and SHA256SUMS. To install, see docs/try/install.md.`);
 }
 
 await main(async () => {

@@ -1,4 +1,4 @@
-/** The tools in docs/compatibility.md. Add a row only for what you ran, then run `npm run generate`. */
+/** The tools in docs/reference/compatibility.md. Add a row only for what you ran, then run `npm run generate`. */
 export interface TestedTool {
   readonly name: string;
   readonly version: string;
@@ -76,7 +76,7 @@ export const testedTools: readonly TestedTool[] = [
   {
     name: 'Terraform',
     version: '1.15.5, AWS provider 6.46.0',
-    ran: 'apply, plan, update and destroy of [an example](../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
+    ran: 'apply, plan, update and destroy of [an example](../../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
     test: 'test/examples/terraform.system.test.ts',
   },
   {

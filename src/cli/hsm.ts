@@ -38,7 +38,7 @@ import { registerZeroize } from './hsm/zeroize.ts';
 export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
-    .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/hsm.md')
+    .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/use/hsm.md')
     .hook('preAction', (_, command) => applyClusterProfile(command));
   registerInfo(hsm);
   registerActivate(hsm);

@@ -10,7 +10,7 @@ export function registerInit(program: Command): void {
     .command('check')
     .argument('<path>', 'an init file, or a folder of them')
     .description('check an init file without a server: each problem is reported with its line')
-    .addHelpText('after', '\nThe form of the file: schemas/init.json and docs/init.md.')
+    .addHelpText('after', '\nThe form of the file: schemas/init.json and docs/use/init.md.')
     .action((path: string) => {
       const documents = check(path);
       print(`${path} is valid: ${documents} ${documents === 1 ? 'document' : 'documents'}.`);

@@ -7,7 +7,7 @@ import { registerList } from './key-store/list.ts';
 export function registerKeyStore(program: Command): void {
   const keyStore = program
     .command('key-store')
-    .description('keep KMS keys in HSMs: docs/custom-key-store.md');
+    .description('keep KMS keys in HSMs: docs/use/custom-key-store.md');
   registerCreate(keyStore);
   registerConnect(keyStore);
   registerDisconnect(keyStore);

@@ -4,7 +4,7 @@ import { registerImport } from './key/import.ts';
 import { registerList } from './key/list.ts';
 
 export function registerKey(program: Command): void {
-  const key = program.command('key').description('create, import and list KMS keys: docs/keys.md');
+  const key = program.command('key').description('create, import and list KMS keys: docs/use/keys.md');
   registerCreate(key);
   registerImport(key);
   registerList(key);

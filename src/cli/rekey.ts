@@ -1,4 +1,4 @@
-/** `lockholm rekey` (docs/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
+/** `lockholm rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseKeyId } from '../core/ids.ts';
 import * as kms from '../core/shapes/kms.ts';

@@ -84,7 +84,9 @@ function backupText({ Backup }: Status): readonly string[] {
   const { Repository, Problem, NewestPoint, IncompletePoints, NotBackedUp, Drill } = Backup;
   if (Drill) return ['RESTORED and not promoted: no backup is written, and no HSM or timer runs'];
   if (Repository === undefined)
-    return ['NO REPOSITORY: if this disk is lost, so is everything since the last snapshot (docs/backup.md)'];
+    return [
+      'NO REPOSITORY: if this disk is lost, so is everything since the last snapshot (docs/operate/backup.md)',
+    ];
   const age = NewestPoint && duration(Math.max(0, Date.now() - Date.parse(NewestPoint)) / 1000);
   return [
     age ? `${Repository}, newest point ${NewestPoint} (${age} ago)` : Repository,

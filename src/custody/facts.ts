@@ -1,6 +1,6 @@
 /**
  * The vocabulary of the custody report: facts, each with its basis. They are the only input of the rules, so a file of
- * facts gives the same verdicts without a server. docs/custody.md explains each fact.
+ * facts gives the same verdicts without a server. docs/reference/custody.md explains each fact.
  */
 
 type Field =

@@ -1,5 +1,5 @@
 /**
- * The conditions of `--fail-if`: `ACTOR QUESTION ANSWER` (docs/custody.md, "Checks"). A condition holds if the verdict
+ * The conditions of `--fail-if`: `ACTOR QUESTION ANSWER` (docs/reference/custody.md, "Checks"). A condition holds if the verdict
  * is the given answer or a worse one, now or after the next start. An unknown verdict counts as `alone`.
  */
 import { partyKinds } from './facts.ts';

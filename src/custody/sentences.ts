@@ -58,7 +58,7 @@ function gainWords(atom: string): string {
   return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;
 }
 
-/** By the part of a name before its colon: docs/custody.md, "Names". */
+/** By the part of a name before its colon: docs/reference/custody.md, "Names". */
 const things = new Map([
   ['front', 'the server’s front process'],
   ['engine', 'the key engine'],

@@ -118,7 +118,7 @@ test('the commands that are printed for an object with a hostile name run as pri
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {
   const keys = await keyCount();
   assert.match(
-    await run(shortWay('docs/custom-key-store.md')),
+    await run(shortWay('docs/use/custom-key-store.md')),
     /^vault +cks-[\s\S]*is DISCONNECTED[\s\S]*is CONNECTED/m,
   );
   assert.equal(await keyCount(), keys);
@@ -151,7 +151,7 @@ test('an existing key is not mistaken for one in HSMs, and gets no new users', a
 });
 
 test('imported material can be imported again, but not replaced', async () => {
-  await run(shortWay('docs/byok.md'));
+  await run(shortWay('docs/use/byok.md'));
   const { KeyId = '', CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/brought');
   await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });
   assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /IncorrectKeyMaterial/);
@@ -166,7 +166,7 @@ test('material is not imported into an empty key that another client has named',
 });
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
-  const shown = await run(shortWay('docs/hsm-to-kms.md'));
+  const shown = await run(shortWay('docs/use/hsm-to-kms.md'));
   assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*HSM key exported to KMS/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
@@ -185,7 +185,7 @@ lockholm hsm key wrap aes-kw --payload-filter attr.label=archive --wrapping-filt
 });
 
 test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
-  const [create = '', forbid = ''] = shellBlocks('docs/keys.md');
+  const [create = '', forbid = ''] = shellBlocks('docs/use/keys.md');
   assert.match(await run(create), /^alias\/payroll .* Enabled .* key store vault$/m);
   await run(
     'lockholm key create managed --admin billing --json\nlockholm key create invoices --user billing --json',

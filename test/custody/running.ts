@@ -1,5 +1,5 @@
 /**
- * A running server for the worked cases: people declared as docs/custody.md has them, keys made by the stock SDK, answers
+ * A running server for the worked cases: people declared as docs/reference/custody.md has them, keys made by the stock SDK, answers
  * read from `lockholm custody`. A case of HSMs is one more `arrange` of worked-cases-running.system.test.ts.
  */
 import assert from 'node:assert/strict';

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/backup.md in order, with `--tls auto`. */
+/** Runs the commands of docs/operate/backup.md in order, with `--tls auto`. */
 import assert from 'node:assert/strict';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ test('set-up, drill, disaster and going back in time work, and keep the certific
   const { path: cwd, remove } = await temporaryFolder();
   t.after(remove);
   for (const name of ['seal', 'backups']) await mkdir(join(cwd, name), { mode: 0o700 });
-  const page = shellBlocks('docs/backup.md')
+  const page = shellBlocks('docs/operate/backup.md')
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)
     .replace('account resume', '$& --yes')

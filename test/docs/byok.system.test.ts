@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/byok.md in their order, in one shell, as a reader would. */
+/** Runs the shell blocks of docs/use/byok.md in their order, in one shell, as a reader would. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ after(async () => {
 });
 
 test('key material is imported, deleted and reimported as the page describes', async () => {
-  const blocks = longWay('docs/byok.md');
+  const blocks = longWay('docs/use/byok.md');
   const { code, stdout, stderr } = await runShell(blocks.join('\n'), {
     cwd: folder,
     env: { ...clientEnvironment(server), AWS_DEFAULT_OUTPUT: 'json' },

@@ -15,7 +15,7 @@ before(async () => {
 });
 after(() => kms.stop());
 
-const page = join(import.meta.dirname, '..', '..', 'docs', 'compatibility.md');
+const page = join(import.meta.dirname, '..', '..', 'docs', 'reference', 'compatibility.md');
 
 test('the page matches the output of its generator', async () => {
   assert.equal(await readFile(page, 'utf8'), compatibility());

@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/custody.md in their order, as a reader would. */
+/** Runs the shell blocks of docs/reference/custody.md in their order, as a reader would. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,7 @@ aws() { '${python}' -m awscli "$@"; }
 `;
 
 test('every command on the page works', async () => {
-  const script = [lockholmFunction, setting, ...shellBlocks('docs/custody.md')].join('\n');
+  const script = [lockholmFunction, setting, ...shellBlocks('docs/reference/custody.md')].join('\n');
   const { code, stdout, stderr } = await runShell(script, {
     cwd: folder,
     env: { ...clientEnvironment(server), HOME: folder, LOCKHOLM_DATA: server.data },

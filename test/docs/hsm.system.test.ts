@@ -33,13 +33,13 @@ before(async () => {
   server = await startServer();
   const script = [
     lockholmFunction,
-    ...shellBlocks('docs/hsm.md'),
+    ...shellBlocks('docs/use/hsm.md'),
     LOOKED_UP,
     `echo '${NEXT_PAGE}'`,
-    ...longWay('docs/custom-key-store.md'),
+    ...longWay('docs/use/custom-key-store.md'),
     ONE_HSM,
     `echo '${NEXT_PAGE}'`,
-    ...longWay('docs/hsm-to-kms.md'),
+    ...longWay('docs/use/hsm-to-kms.md'),
   ];
   const { code, stdout, stderr } = await runShell(script.join('\n'), {
     cwd: folder,

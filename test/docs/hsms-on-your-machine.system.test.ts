@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/hsms-on-your-machine.md in their order, in one shell, with ports that are free. */
+/** Runs the shell blocks of docs/use/hsms-on-your-machine.md in their order, in one shell, with ports that are free. */
 import assert from 'node:assert/strict';
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const endJobs = `set -m; trap 'for job in $(jobs -p); do kill -- -$job; done; wa
 test('a server uses HSMs of another machine as the page says', { timeout: 120_000 }, async () => {
   const folder = await temporaryFolder();
   const port = 20_000 + 8 * randomInt(1_500);
-  const blocks = shellBlocks('docs/hsms-on-your-machine.md').join('\n').replaceAll(':2220', `:${port}`);
+  const blocks = shellBlocks('docs/use/hsms-on-your-machine.md').join('\n').replaceAll(':2220', `:${port}`);
   try {
     const { code, stdout, stderr } = await runShell([lockholmFunction, endJobs, blocks].join('\n'), {
       cwd: folder.path,

@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/iam.md as one session, as a reader would. */
+/** Runs the shell blocks of docs/use/iam.md as one session, as a reader would. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { clientEnvironment } from '../clients/environment.ts';
@@ -14,8 +14,8 @@ before(async () => {
 });
 after(() => server.stop());
 
-test('the commands of docs/iam.md do what the page says', { timeout: 300_000 }, async () => {
-  const blocks = shellBlocks('docs/iam.md');
+test('the commands of docs/use/iam.md do what the page says', { timeout: 300_000 }, async () => {
+  const blocks = shellBlocks('docs/use/iam.md');
   assert.equal(blocks.length, 5);
   const options = { cwd: server.data, env: clientEnvironment(server) };
   const { code, stdout, stderr } = await runShell(blocks.join('\n'), options);

@@ -1,4 +1,4 @@
-/** Runs docs/install.md as an ordinary user without a registry. It packs once, and without compression. */
+/** Runs docs/try/install.md as an ordinary user without a registry. It packs once, and without compression. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -35,7 +35,7 @@ const [release, tools, newNode, noNode] = [
   join(work, 'no-node'),
 ];
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
-const [pack = '', check = '', ...installs] = shellBlocks('docs/install.md').map((block) =>
+const [pack = '', check = '', ...installs] = shellBlocks('docs/try/install.md').map((block) =>
   block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`),
 );
 const inRelease = (ending: string): string =>

@@ -1,4 +1,4 @@
-/** Runs each shell block of docs/operating.md in its order, as a reader would: `lockholm serve` in the background. */
+/** Runs each shell block of docs/operate/operating.md in its order, as a reader would: `lockholm serve` in the background. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('python-clients', 'bash');
 
-const page = 'docs/operating.md';
+const page = 'docs/operate/operating.md';
 let folder: string;
 let running: ChildProcess | undefined;
 let endpoint = '';

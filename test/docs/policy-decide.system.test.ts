@@ -22,7 +22,7 @@ const run = (script: string) =>
   });
 
 test('the commands of the page print what the page shows', async () => {
-  const [commands = ''] = shellBlocks('docs/policy-decide.md');
+  const [commands = ''] = shellBlocks('docs/use/policy-decide.md');
   const { code, stdout, stderr } = await run(commands);
   assert.equal(code, 0, stderr);
   assert.deepEqual(

@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/s3.md in their order, as a reader would, against a running server. */
+/** Runs the shell blocks of docs/use/s3.md in their order, as a reader would, against a running server. */
 import assert from 'node:assert/strict';
 import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -30,7 +30,7 @@ test('every command on the page works', { timeout: 240_000 }, async () => {
   }
   const { PATH = '' } = clientEnvironment(server);
   const env = { PATH, HOME: folder, AWS_EC2_METADATA_DISABLED: 'true' };
-  const outcome = await runShell(shellBlocks('docs/s3.md').join('\n'), { cwd: folder, env });
+  const outcome = await runShell(shellBlocks('docs/use/s3.md').join('\n'), { cwd: folder, env });
   assert.equal(outcome.code, 0, `${outcome.stdout}\n${outcome.stderr}`);
   for (const expected of [
     /^for your eyes\nAES256\n/m,

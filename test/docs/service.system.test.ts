@@ -1,4 +1,4 @@
-/** The systemd unit that is shipped: valid, and its commands work with the settings beside it, as docs/operating.md has it. */
+/** The systemd unit that is shipped: valid, and its commands work with the settings beside it, as docs/operate/operating.md has it. */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -30,7 +30,7 @@ test('systemd accepts the unit', { skip: skipWithout('systemd-analyze') }, () =>
   // Its user is not on this machine.
   writeFileSync(path, unit.replace(/^(User|Group)=.*$/gm, '$1=root'));
   // The lines of the page about a host of HSMs are checked in the same way.
-  const page = readFileSync(join(root, 'docs', 'operating.md'), 'utf8');
+  const page = readFileSync(join(root, 'docs', 'operate', 'operating.md'), 'utf8');
   mkdirSync(`${path}.d`);
   writeFileSync(
     join(`${path}.d`, 'override.conf'),

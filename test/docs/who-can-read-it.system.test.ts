@@ -1,4 +1,4 @@
-/** Runs the commands of docs/who-can-read-it.md: the tour as a reader starts it, and the report of a server. */
+/** Runs the commands of docs/try/who-can-read-it.md: the tour as a reader starts it, and the report of a server. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { startServer } from '../support/server.ts';
 
 await requirePrograms('bash');
 
-const page = 'docs/who-can-read-it.md';
+const page = 'docs/try/who-can-read-it.md';
 const [tour = '', report = ''] = shellBlocks(page);
 
 let folder: string;

@@ -1,4 +1,4 @@
-/** The words that docs/glossary.md bans are not in comments, documents, test names or printed text. */
+/** The words that docs/reference/glossary.md bans are not in comments, documents, test names or printed text. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { projectFiles, read, sourceFiles, stringsOf } from './source.ts';
@@ -8,7 +8,7 @@ const isAboutCustody = (path: string): boolean => /custody|tour|who-can-read-it/
 const unnamedActors = /\b(?:somebody|nobody|whoever)\b/gi;
 
 /** The first column of the last table of the glossary. */
-const banned = read('docs/glossary.md')
+const banned = read('docs/reference/glossary.md')
   .split('| not | but |')
   .slice(1)
   .flatMap((table) => [...table.matchAll(/^\| ([^|]+) \|/gm)])
@@ -52,7 +52,9 @@ function findBanned(paths: readonly string[], textsOf: (path: string) => readonl
 }
 
 test('comments and documents have none of the words that the glossary bans', () => {
-  const paths = projectFiles().filter((path) => /\.(ts|mjs|md)$/.test(path) && path !== 'docs/glossary.md');
+  const paths = projectFiles().filter(
+    (path) => /\.(ts|mjs|md)$/.test(path) && path !== 'docs/reference/glossary.md',
+  );
   assert.deepEqual(findBanned(paths, textLines), []);
 });
 

@@ -1,4 +1,4 @@
-/** Causes faults on one running server, and waits for their alerts in a Prometheus set up as in docs/monitoring.md. */
+/** Causes faults on one running server, and waits for their alerts in a Prometheus set up as in docs/operate/monitoring.md. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -26,9 +26,9 @@ import { endpointOf, startServer } from '../support/server.ts';
 await requirePrograms('prometheus', 'promtool', 'rsyslogd', 'bash');
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const page = read('docs/monitoring.md');
+const page = read('docs/operate/monitoring.md');
 const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
-const [checkCommand = '', shipCommand = ''] = shellBlocks('docs/monitoring.md');
+const [checkCommand = '', shipCommand = ''] = shellBlocks('docs/operate/monitoring.md');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-'));
 const [disk, cert, key] = [join(folder, 'disk'), join(folder, 'cert'), join(folder, 'key')];
@@ -160,7 +160,7 @@ async function events(name: string, account: string) {
 test('a server without a backup needs attention, and none once it has one', async () => {
   const { code, stdout } = await check();
   assert.equal(code, 1);
-  assert.match(stdout, /BackupStale \(warning\).*docs\/backup\.md/s);
+  assert.match(stdout, /BackupStale \(warning\).*docs\/operate\/backup\.md/s);
   await fires('BackupStale');
   const made = await lockholm(['backup', 'create', join(folder, 'backup'), '--data', server.data]);
   assert.equal(made.code, 0, made.stderr);

@@ -46,5 +46,5 @@ export async function runShell(
   return { code, stdout, stderr };
 }
 
-/** `lockholm` in a shell, as docs/operating.md defines it. */
+/** `lockholm` in a shell, as docs/operate/operating.md defines it. */
 export const lockholmFunction = `lockholm() { '${process.execPath}' '${lockholmMain}' "$@"; }`;

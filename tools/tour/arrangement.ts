@@ -2,7 +2,7 @@
 export const BUCKET = 'tour';
 
 export interface Arrangement {
-  /** The number of the worked case, as in docs/who-can-read-it.md. */
+  /** The number of the worked case, as in docs/try/who-can-read-it.md. */
   readonly number: string;
   readonly name: string;
   /** The key of the object in BUCKET. */

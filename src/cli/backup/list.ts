@@ -18,7 +18,8 @@ export function registerList(backup: Command): void {
       {},
     );
     if (json) return printJson(listed);
-    if (listed.Backups.length === 0) return print('No backup was made. To set one up, see docs/backup.md.');
+    if (listed.Backups.length === 0)
+      return print('No backup was made. To set one up, see docs/operate/backup.md.');
     printTable(
       ['BACKUP', 'KIND', 'FROM', 'STATUS', 'DOMAIN KEYS', 'PATH'],
       listed.Backups.map((each) => [

@@ -103,7 +103,7 @@ function nextSteps(
     ...(newestPoint === null
       ? [
           'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
-          'To keep it, stop the old server, start this one with a new repository (docs/backup.md), and run:',
+          'To keep it, stop the old server, start this one with a new repository (docs/operate/backup.md), and run:',
           `  lockholm backup promote ${where}`,
         ]
       : [

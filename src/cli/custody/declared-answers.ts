@@ -1,5 +1,5 @@
 /**
- * Converts the answers to the questions of `lockholm custody declare` into facts. docs/operating.md, "Declared
+ * Converts the answers to the questions of `lockholm custody declare` into facts. docs/operate/operating.md, "Declared
  * facts".
  */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';

@@ -80,7 +80,7 @@ export async function selectHsms(
 ): Promise<Selection> {
   const { Hsms = [] } = await describeCluster(api, clusterId);
   if (Hsms.length === 0)
-    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/hsm.md.`);
+    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/use/hsm.md.`);
   const hsm = Hsms.map(({ EniIp = '' }) => ({ ...parseAddress(EniIp), ...(host !== undefined && { host }) }));
   return { hsm, clusterId, data, trustAnchor: anchorPath(clusterId) };
 }

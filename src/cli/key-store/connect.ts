@@ -40,6 +40,6 @@ export async function connectStore(api: ApiClient, name: string, asAdmin: AsAdmi
   const store = await settledStore(api, name);
   if (store.ConnectionState === 'CONNECTED') return store;
   throw new Failure(
-    `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See "Connect it" in docs/custom-key-store.md.`,
+    `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See "Connect it" in docs/use/custom-key-store.md.`,
   );
 }

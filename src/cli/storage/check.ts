@@ -60,7 +60,7 @@ function show({ Done, Unread, Damaged, Problems }: StorageCheckDescription): voi
     print('No damage was found.');
     return;
   }
-  print(`${Damaged} are damaged. Copy them from a restored backup (docs/backup.md), or delete them:`);
+  print(`${Damaged} are damaged. Copy them from a restored backup (docs/operate/backup.md), or delete them:`);
   printLines(Problems.map((problem) => `  ${problem.Object}: ${problem.What}`));
   if (Problems.length < Damaged) print(`  and ${Damaged - Problems.length} more`);
 }

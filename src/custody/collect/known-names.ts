@@ -1,4 +1,4 @@
-/** The names that declarations can refer to: docs/custody.md, "Names". */
+/** The names that declarations can refer to: docs/reference/custody.md, "Names". */
 import { backupExists } from './backups.ts';
 import type { KnownNames, Names } from './declared.ts';
 import {

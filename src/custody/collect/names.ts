@@ -1,4 +1,4 @@
-/** The names of the system's parts in facts. Declarations use the same names (docs/custody.md, "Names"). */
+/** The names of the system's parts in facts. Declarations use the same names (docs/reference/custody.md, "Names"). */
 
 export const FRONT = 'front';
 export const ENGINE = 'engine';

@@ -1,6 +1,6 @@
 /**
  * Lists the worst-case assumptions of a report, each with the declaration that would replace it: an item of the setting
- * `facts` (docs/operating.md, "Declared facts"), without its author and date.
+ * `facts` (docs/operate/operating.md, "Declared facts"), without its author and date.
  */
 import { withDefaults } from '../defaults.ts';
 import type { Fact, Facts } from '../facts.ts';

@@ -46,7 +46,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...backupNotes(found, collected),
   ...(isLockedHere(collected)
     ? [
-        'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/hsms-on-your-machine.md.',
+        'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/use/hsms-on-your-machine.md.',
       ]
     : []),
   ...(collected.holdings.some(({ cluster }) => cluster.isRemoteAtLocalAddress)

@@ -1,4 +1,4 @@
-/** The data model of the report (docs/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
+/** The data model of the report (docs/reference/custody.md, "Report"). `--json` prints it in the form defined in packed.ts. */
 import type { NoticedBy, Verdict, Way } from '../answers.ts';
 import type { AccessPath } from '../collect/access-path.ts';
 import type { Cost, Figure } from '../cost/cost.ts';

@@ -21,7 +21,7 @@ export const use = atom('use');
 export const pass = atom('pass');
 export const next = atom('next');
 
-/** The numbers that the rules have in docs/custody.md. */
+/** The numbers that the rules have in docs/reference/custody.md. */
 export const ruleNumbers = {
   rootControlsHost: 1,
   providerControlsHost: 2,

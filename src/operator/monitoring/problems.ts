@@ -1,6 +1,6 @@
 /**
  * Every kind of problem that needs the operator. Health checks, `lockholm status`, the metric `lockholm_problem`, the
- * alert rules and docs/alerts.md all derive from this table. A row without a detector is a type error (monitor.ts).
+ * alert rules and docs/operate/alerts.md all derive from this table. A row without a detector is a type error (monitor.ts).
  */
 
 export interface ProblemRow {
@@ -73,7 +73,7 @@ export const problemRows = {
     minutes: 5,
     summary: 'A custom key store has failed to connect, so its keys cannot be used.',
     advice:
-      '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/custom-key-store.md ' +
+      '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/use/custom-key-store.md ' +
       'for that code, and connects it again.',
   },
   UploadsRefused: {
@@ -113,7 +113,7 @@ export const problemRows = {
     minutes: 30,
     summary: 'There is no backup of the last hour, or of the last 26 hours without a repository.',
     advice:
-      'Set up backups as docs/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
+      'Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
       'If this disk fails, keys created since the last backup are lost, with all data under them.',
   },
   BackupIncomplete: {
@@ -128,14 +128,14 @@ export const problemRows = {
     minutes: 30,
     summary: 'The server was restored and not promoted, so it writes no backup and runs no HSM or timer.',
     advice:
-      'If it replaces a lost server, promote it as docs/backup.md describes. If this is a drill, stop it when you are done.',
+      'If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it when you are done.',
   },
   AccountsSuspended: {
     level: 'warning',
     minutes: 30,
     summary: 'Accounts are still suspended after a restore.',
     advice:
-      'The restore may have brought back access that was revoked. Review and resume each account as docs/backup.md describes.',
+      'The restore may have brought back access that was revoked. Review and resume each account as docs/operate/backup.md describes.',
   },
   HsmUnavailable: {
     level: 'warning',

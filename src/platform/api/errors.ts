@@ -68,5 +68,5 @@ export const unknownOperation = (name = ''): ServiceError =>
     'UnknownOperationException',
     name === ''
       ? 'The request names no operation.'
-      : `Lockholm does not support ${name.slice(0, 128)}. See docs/compatibility.md for what it supports.`,
+      : `Lockholm does not support ${name.slice(0, 128)}. See docs/reference/compatibility.md for what it supports.`,
   );

@@ -1,4 +1,4 @@
-/** The Prometheus metrics (docs/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
+/** The Prometheus metrics (docs/operate/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { lockholmVersion } from '../../cli/version.ts';
 import { lanes } from '../../engine/protocol/ipc.ts';

@@ -1,6 +1,6 @@
 /**
  * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables, the
- * keys of the YAML file and the table in docs/operating.md come from it. A flag overrides a variable, which overrides
+ * keys of the YAML file and the table in docs/operate/operating.md come from it. A flag overrides a variable, which overrides
  * the file, which overrides the default. The result is one frozen value of plain data, because the front gets it as
  * JSON.
  */
@@ -290,7 +290,7 @@ export const settingRows: readonly SettingRow[] = [
     parse: path,
   }),
   row('facts', {
-    description: 'declared facts for the custody report: docs/operating.md',
+    description: 'declared facts for the custody report: docs/operate/operating.md',
     default: '[]',
     defaultText: 'none',
     parse: declaredFacts,

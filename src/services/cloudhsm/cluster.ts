@@ -62,7 +62,7 @@ export interface ClusterRecord extends AccountRegion {
   readonly deleted?: number;
   readonly hsmType: string;
   readonly mode: ClusterMode;
-  /** How its HSMs start (docs/hsm.md). Once it has HSMs, this follows the mode that they report. */
+  /** How its HSMs start (docs/use/hsm.md). Once it has HSMs, this follows the mode that they report. */
   readonly start: Mode;
   /** Subnet by availability zone. */
   readonly subnets: Readonly<Record<string, string>>;

@@ -10,7 +10,7 @@ import { putCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
 import type { Tagged } from './resources.ts';
 
-/** `attended` or `unattended`, given to CreateCluster: docs/hsm.md. */
+/** `attended` or `unattended`, given to CreateCluster: docs/use/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';
 const OWN = 'lockholm:';
 

@@ -93,7 +93,7 @@ export async function startS3(platform: Platform) {
       if (removed > 0) log.warn('files that belong to no object were removed', { removed });
       for (let at = 0; at < missing.length; at += OBJECTS_PER_LOG_LINE)
         log.error(
-          'objects have no content: put the files of the data folder back (docs/backup.md), or delete them',
+          'objects have no content: put the files of the data folder back (docs/operate/backup.md), or delete them',
           {
             missing: missing.length,
             objects: missing.slice(at, at + OBJECTS_PER_LOG_LINE),

@@ -11,7 +11,7 @@ export interface Searched {
   readonly lookedFor: readonly string[];
   /** Secrets that were found where they should not be. */
   readonly found: readonly string[];
-  /** Files that hold plaintext secrets by design (docs/operating.md). */
+  /** Files that hold plaintext secrets by design (docs/operate/operating.md). */
   readonly openers: readonly string[];
 }
 

@@ -95,7 +95,7 @@ export async function inKeyStore(parts: Parts, storeId: string): Promise<Arrange
   });
 }
 
-/** Stores the file under a key exported from an HSM to KMS. Only the HSM's backup is kept (docs/hsm-to-kms.md). */
+/** Stores the file under a key exported from an HSM to KMS. Only the HSM's backup is kept (docs/use/hsm-to-kms.md). */
 export async function exported(
   parts: Parts,
   cluster: TenantCluster,

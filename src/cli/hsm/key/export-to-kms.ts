@@ -13,7 +13,9 @@ export function registerExportToKms(key: Command): void {
   const command = key
     .command('export-to-kms')
     .argument('<alias>', 'the name of the KMS key', parseAlias)
-    .description('copy an extractable key into KMS, where the HSMs no longer protect it: docs/hsm-to-kms.md')
+    .description(
+      'copy an extractable key into KMS, where the HSMs no longer protect it: docs/use/hsm-to-kms.md',
+    )
     .requiredOption('--filter <filter>', `the key to export: ${FILTER}`, parseFilter)
     .option('--yes', 'export it without being asked');
   addProfileOptions(addLoginOptions(command)).action(

@@ -124,7 +124,7 @@ function storeAdvice(
 ): Advice {
   if (state === 'FAILED')
     return {
-      Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/custom-key-store.md for that error code, and connect it.`,
+      Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/use/custom-key-store.md for that error code, and connect it.`,
       Command: `aws kms disconnect-custom-key-store --custom-key-store-id ${id} --region ${region}`,
     };
   if (isServed || state === 'DISCONNECTED') return {};
