@@ -128,5 +128,5 @@ export const backupFiles: Files = [
   [/^(?:points|snapshots|partial)\//, 'rows'],
   [/^(?:ranges\/|files\/\w\w\/objects\+)/, 'key-material'],
   [/^(?:clusters\/|files\/\w\w\/hsm-backups\+)/, 'hsm-storage-key'],
-  [/^(?:content\/|start\/|files\/\w\w\/journal\+|repository\.json$)/, noSecret],
+  [/^(?:content\/|start\/|end\/|files\/\w\w\/journal\+|repository\.json$)/, noSecret],
 ];
