@@ -1,14 +1,15 @@
 /** Histories and copies that rule out a "No". */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { rootArn } from '../../src/core/ids.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { declarationsFor } from '../../src/custody/tenant/declarations.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/receipts.ts';
+import { recordExport } from '../../src/services/kms/export-receipts.ts';
 import { importing, plain } from '../kms/importing.ts';
-import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
+import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
 import { backupAt, declare, type Given, HOST, machine, reporterOf, withCredential } from './collected.ts';
 
 const kms = await startKms();
@@ -16,6 +17,12 @@ after(() => kms.stop());
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
 const ability = async (who: string, key: string, given: Given = {}) =>
   (await reporterOf(kms, given).ask(who, key)).ability;
+
+const importingAs = (options: CallOptions) =>
+  importing(() => ({
+    ...kms,
+    call: (name, input) => kms.call(name, input, options),
+  }));
 
 test('a key counts as usable by the users of another key with the same material', async () => {
   const { emptyKey, importInto } = importing(() => kms);
@@ -36,6 +43,48 @@ test('a key counts as usable by the users of another key with the same material'
   const { Mac } = await kms.call('GenerateMac', { KeyId: twin, ...signed });
   assert.ok((await kms.call('VerifyMac', { KeyId: key, Mac, ...signed })).MacValid);
   assert.equal(await ability(OTHER_ACCOUNT, key, { declared }), 'yes');
+});
+
+test('a sole holder may have imported the same material into another account', async () => {
+  const bytes = randomBytes(32);
+  const importAs = async (options: CallOptions) => {
+    const { emptyKey, importInto } = importingAs(options);
+    const { Arn } = await emptyKey();
+    return { arn: Arn, material: (await importInto(Arn, bytes)).KeyMaterialId };
+  };
+  const { arn, material } = await importAs({});
+  const declared = [declare('sole', { party: 'tenant', material })];
+  const askAsTenant = () => reporterOf(kms, { declared, sources: { viewer: ACCOUNT } }).ask('anybody', arn);
+  const before = await askAsTenant();
+  assert.deepEqual([before.ability, await ability('anybody', arn, { declared })], ['not known', 'no']);
+  const twin = await importAs({ account: OTHER_ACCOUNT });
+  assert.deepEqual(await askAsTenant(), before);
+  assert.equal(await ability('anybody', arn, { declared }), 'not known');
+  const heldBy = (party: string) =>
+    ability('anybody', arn, { declared: [...declared, declare('sole', { party, material: twin.material })] });
+  assert.deepEqual([await heldBy('tenant'), await heldBy('rival')], ['not known', 'no']);
+  const abroad = await importAs({ region: 'us-east-1' });
+  assert.ok(JSON.stringify((await reporterOf(kms).about(arn)).subjects[0]?.facts).includes(abroad.material));
+});
+
+test('keys of two accounts that imported the same key of an HSM are copies of each other', async () => {
+  const bytes = randomBytes(32);
+  const from = {
+    clusterId: 'cluster-1',
+    hsmId: 'hsm-1',
+    lineage: 'one',
+    time: 1,
+    origin: 'generated',
+  } as const;
+  const [own, twin] = await Array.fromAsync([ACCOUNT, OTHER_ACCOUNT], async (account) => {
+    const { emptyKey, request } = importingAs({ account });
+    const input = await request((await emptyKey()).Arn, bytes);
+    const wrappedHash = hash('sha256', input.EncryptedKeyMaterial);
+    await kms.rows.commit(await recordExport(kms.rows, ACCOUNT, { ...from, wrappedHash }));
+    return kms.call('ImportKeyMaterial', input, { account });
+  });
+  const facts = (await reporterOf(kms).about(own.KeyId)).subjects[0]?.facts;
+  assert.ok(facts?.some((fact) => fact.fact === 'material' && fact.material === twin.KeyMaterialId));
 });
 
 test('a restore loses the record of later reads', async () => {

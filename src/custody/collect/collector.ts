@@ -22,6 +22,7 @@ import {
   hsmExportsOf,
   interchangeableKeys,
   namesInHsms,
+  withUntracedImports,
 } from './copies.ts';
 import { type Account, activeCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
 import { dataKeyFacts } from './data-keys.ts';
@@ -191,7 +192,7 @@ export class Collector {
     } = withEarlierMaterials(question, this.backups);
     const { people, declared, machine, domainKeys, backups, erasurePending, accessPeriods } = this.#common;
     const now = this.#sources.now();
-    const copies = await copiesOf(this.#sources.rows, own);
+    const copies = await copiesOf(this.#sources, own);
     const keys = [
       ...new Map([...copies.map(({ key }) => key), ...own].map((key) => [key.nameInFacts, key])).values(),
     ];
@@ -255,7 +256,7 @@ export class Collector {
       ...(await callers.receivedFacts(question, keys, others)),
     ];
     const all = [
-      ...facts,
+      ...(await withUntracedImports(this.#sources, keys, facts)),
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),

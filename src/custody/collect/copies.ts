@@ -1,12 +1,14 @@
 /** Finds copies of key material on this server: in other keys, and through exports from HSMs. */
 import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { type Export, exportsOf, importsOf, sameMaterial } from '../../services/kms/index.ts';
-import { recorded, withBasis } from '../basis.ts';
-import type { Fact, FactWithoutBasis } from '../facts.ts';
+import { allImports, type Export, exportsOf, importsOf, sameMaterial } from '../../services/kms/index.ts';
+import { assumed, recorded, withBasis } from '../basis.ts';
+import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import type { HsmMaterialName } from './hsm-facts.ts';
 import { type KeyHistory, type KeyName, kmsKeyHistory, type MaterialHistory } from './key-history.ts';
+import { ANYBODY } from './names.ts';
+import type { Sources } from './sources.ts';
 
 /** One export of key material from an HSM. */
 export interface HsmExport extends Export {
@@ -38,14 +40,14 @@ export interface Copy {
 }
 
 /** Finds the other KMS keys that have the same material as one of `keys`. */
-export async function copiesOf(rows: Rows, keys: readonly KeyHistory[]): Promise<readonly Copy[]> {
+export async function copiesOf(sources: Sources, keys: readonly KeyHistory[]): Promise<readonly Copy[]> {
   const all = keys.flatMap((key) => key.materials.map((material) => ({ key, material })));
   const found = await Promise.all(
     all.map(async (of) => {
-      const places = await placesOf(rows, of.key, of.material);
+      const places = await placesOf(sources, of.key, of.material);
       const copies = places.map(async (place): Promise<readonly Copy[]> => {
         const named = materialIn(place);
-        const key = named && (await kmsKeyHistory(rows, named.key));
+        const key = named && (await kmsKeyHistory(sources.rows, named.key));
         return key === undefined || key.nameInFacts === of.key.nameInFacts
           ? []
           : [{ of, key, material: named?.id ?? '' }];
@@ -81,15 +83,65 @@ export function interchangeableKeys(
 
 /** Returns the keys that have this material, as `<account>/<region>/<key id>/<material id>`. */
 async function placesOf(
-  rows: Rows,
+  { rows, hsm }: Sources,
   { account }: KeyHistory,
   material: MaterialHistory,
 ): Promise<readonly string[]> {
   const fingerprint = material.lineage.find((record) => record.fingerprint !== '')?.fingerprint;
   const twins = fingerprint === undefined ? [] : await sameMaterial(rows, account, fingerprint);
-  const { lineage } = material.inHsm ?? {};
-  const left = lineage === undefined ? [] : await hsmExportsOf(rows, account, lineage);
-  return [...twins.map((twin) => `${account}/${twin}`), ...left.flatMap(({ arrivedIn }) => arrivedIn)];
+  const places = new Set(twins.map((twin) => `${account}/${twin}`));
+  for (const { lineage, clusterId } of namesInHsms(material)) {
+    if (lineage === undefined) continue;
+    const left = await hsmExportsOf(rows, (await hsm.ownerOf(clusterId)) ?? account, lineage);
+    for (const place of left.flatMap(({ arrivedIn }) => arrivedIn)) places.add(place);
+  }
+  return [...places];
+}
+
+/**
+ * A sole holder may have imported its copy into another account, where fingerprints differ. Unless that is ruled out,
+ * this returns the facts with that party as a mere keeper, so the material has an unknown holder again.
+ */
+export async function withUntracedImports(
+  { rows, viewer }: Sources,
+  keys: readonly KeyHistory[],
+  facts: readonly Fact[],
+): Promise<readonly Fact[]> {
+  const soles = factsOfKind(facts, 'sole');
+  if (soles.length === 0) return facts;
+  const judged = new Map(
+    keys.flatMap((key) => key.materials.map((material) => [material.id, { key, material }])),
+  );
+  const outside = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
+    from === 'outside' ? material : [],
+  );
+  const mayHaveTwin = async ({ party, material: id }: FactOf<'sole'>): Promise<boolean> => {
+    const own = judged.get(id);
+    if (own === undefined || own.material.backend === 'client' || !outside.includes(id)) return false;
+    // A tenant's answer must not depend on what other accounts have imported.
+    if (viewer !== undefined) return true;
+    for await (const { account, materialId } of allImports(rows)) {
+      const isCompared = account === own.key.account && own.material.backend === 'engine';
+      const isOthers = soles.some((sole) => sole.material === materialId && sole.party !== party);
+      if (!isCompared && !isOthers && !judged.has(materialId)) return true;
+    }
+    return false;
+  };
+  const because =
+    viewer === undefined
+      ? 'may have access through another imported key, whose material cannot be compared and is not declared to have a different sole holder'
+      : 'may have access through an import of the same material into another account, which only the operator’s report can rule out';
+  const checked = await Array.fromAsync(facts, async (fact) =>
+    fact.fact === 'sole' && (await mayHaveTwin(fact))
+      ? withBasis(
+          assumed('its sole holder may have imported the material twice'),
+          { fact: 'keeper', party: fact.party, secret: fact.material },
+          { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
+          { fact: 'unproven', party: ANYBODY, because },
+        )
+      : [fact],
+  );
+  return checked.flat();
 }
 
 function materialIn(place: string): { readonly key: KeyName; readonly id: string } | undefined {

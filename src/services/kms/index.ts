@@ -85,6 +85,7 @@ export {
 } from './key-store.ts';
 export { KeyStores } from './key-stores.ts';
 export {
+  allImports,
   type Holder,
   type HsmExportRecord,
   importsOf,

@@ -210,6 +210,14 @@ export const importsOf = (rows: Rows, wrappedHash: string): Promise<readonly str
     id.slice(arrivalPrefix(wrappedHash).length),
   );
 
+/** Yields every import on this server, including those of material that was deleted since. */
+export async function* allImports(rows: Rows): AsyncGenerator<{ account: string; materialId: string }> {
+  for await (const { id } of scanAll(rows, lineageIds, 'arrival/')) {
+    const [account = '', _region, _key, materialId = ''] = id.split('/').slice(2);
+    yield { account, materialId };
+  }
+}
+
 /**
  * Returns the change that records the removal of material from engine and store. Other holders stay on record, except
  * HSMs if `erasure` confirms that all of them erased it.
