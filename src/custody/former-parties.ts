@@ -12,8 +12,8 @@ import { has, reach } from './rules/clause.ts';
 
 type Each = <Name extends FactName>(name: Name) => readonly FactOf<Name>[];
 
-/** Facts that tie a party to the server now. */
-const ties = ['root', 'provider', 'account', 'reader', 'keeper', 'share', 'chooses'] as const;
+/** Facts that tie a party to the server now. A share does not, because former holders keep theirs. */
+const ties = ['root', 'provider', 'account', 'reader', 'keeper', 'chooses'] as const;
 
 /** Returns the past exposures to parties that have no current access, and all those of object keys. */
 export function exposuresToFormerParties(each: Each): readonly FactOf<'ever'>[] {

@@ -12,7 +12,7 @@ import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { startServer } from '../support/server.ts';
-import { declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
+import { backupAt, declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
 import { assertCounted, reportedCells } from './running.ts';
 import { alone, both } from './verdicts.ts';
 
@@ -80,6 +80,22 @@ test('a former keeper of the seal still counts as one, regardless of later decla
   };
   assert.equal(await keeps([then(1, [...staff, keeper]), then(2, staff)]), true);
   assert.equal(await keeps([then(1, staff)]), false);
+});
+
+test('former holders of shares can still rebuild the seal, by the quorum of their time', async () => {
+  const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
+  const split = (...holders: string[]) => [
+    ...holders.map((party) => declare('share', { party, secret: 'seal' })),
+    declare('quorum', { secret: 'seal', k: String(holders.length) }),
+  ];
+  const declared = split('cem', 'dan', 'eve');
+  const sources = { declarations: async () => [then(1, split('ann', 'bob')), then(2, declared)] };
+  const backups = [backupAt(kms.clock.time)];
+  const [found] = (await reporterOf(kms, { declared, sources, backups }).about(arn)).subjects;
+  const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
+  assert.ok(
+    ways.some(({ needs }) => needs.map(({ count, of }) => `${count} of ${of}`).join() === '2 of ann,bob'),
+  );
 });
 
 test('facts about the time before the first record are marked as assumed', async () => {

@@ -56,11 +56,13 @@ export const accessPeriodsOf = (
     })
     .map(withFormerReaders);
 
+const secretHolders = (people: People) => [...people.each('keeper'), ...people.each('share')];
+
 /** A former reader of the data folder may have found the seal there. A keeper of the seal could open any copy. */
 function withFormerReaders(period: AccessPeriod, _index: number, all: readonly AccessPeriod[]): AccessPeriod {
   const { people, partiesWithAccess } = period;
   const present = all.at(-1)?.people.each('reader') ?? [];
-  const keepers = people.each('keeper').flatMap(({ party, secret }) => (secret === SEAL ? party : []));
+  const keepers = secretHolders(people).flatMap(({ party, secret }) => (secret === SEAL ? party : []));
   const former = people
     .each('reader')
     .filter(({ party, place }) => place === DATA_FOLDER || keepers.includes(party))
@@ -129,11 +131,13 @@ const NEVER = Number.POSITIVE_INFINITY;
 
 /**
  * Returns facts about parties that once had access but have been removed or replaced. A former keeper still counts as
- * having its secret, such as the seal, because nobody can prove that no copy is left.
+ * having its secret, such as the seal, because nobody can prove that no copy is left. The same goes for shares, and for
+ * earlier quorums: splitting a secret again does not invalidate its old shares.
  */
 export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: readonly Fact[]): readonly Fact[] {
   const before = accessPeriods.slice(0, -1);
-  const kept = before.flatMap(({ people }) => people.each('keeper'));
+  const kept = before.flatMap(({ people }) => secretHolders(people));
+  const quorums = before.flatMap(({ people }) => people.each('quorum'));
   const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
   const known = [
     ...before.flatMap(({ partiesWithAccess }) => partiesWithAccess),
@@ -144,5 +148,5 @@ export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: reado
   const former = [...gone].map(
     (party): FactWithoutBasis => ({ fact: 'party', party, kind: 'former-administrator', owner: party }),
   );
-  return [...withBasis(recorded('store'), ...former), ...laws, ...kept];
+  return [...withBasis(recorded('store'), ...former), ...laws, ...kept, ...quorums];
 }
