@@ -140,10 +140,11 @@ test('a former reader of the data folder may have kept its keys', async () => {
   assert.equal(await ability('US authority', key, { declared, sources: { declarations } }), 'not known');
 });
 
-test('an answer warns of declarations that were lost', async () => {
+test('lost declarations make an answer not known, with a warning', async () => {
   const sources = { declarationsEntries: () => [{ time: 1 }] };
-  const { notes } = await reporterOf(kms, { sources }).ask('anybody', await newKey());
-  assert.match(notes.join(), /missing from the database/);
+  const answer = await reporterOf(kms, { sources }).ask('anybody', await newKey());
+  assert.equal(answer.ability, 'not known');
+  assert.match(answer.notes.join(), /missing from the database/);
 });
 
 test('a tenant sees the law of every party that is named after its account', () => {

@@ -39,6 +39,7 @@ interface CallersParts {
   readonly backups: readonly KnownBackup[];
   readonly credentials: readonly Credentials[];
   readonly policiesBindRoot: boolean;
+  readonly hasLostDeclarations: boolean;
 }
 
 /** The collectors tie parties of these kinds to whatever they have, so the absence of a fact is meaningful. */
@@ -193,6 +194,10 @@ export class Callers {
       ...doubt(
         sources.isDevFolder() && !sources.checksNoSignatures() ? [ANYBODY] : [],
         'may have taken data or credentials while the server ran with --dev',
+      ),
+      ...doubt(
+        this.#parts.hasLostDeclarations ? [ANYBODY] : [],
+        'may have had access to the server or its seal at a time whose declarations are lost',
       ),
     );
   }

@@ -5,7 +5,7 @@ import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
-import type { DeclaredSince } from '../declarations.ts';
+import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
@@ -152,6 +152,7 @@ export class Collector {
         credentials,
         reach: reach ?? (await Reach.open(sources)),
         policiesBindRoot: (await openEnforcement(rows)).isOn,
+        hasLostDeclarations: missingDeclarations(sources.declarationsEntries(), history).length > 0,
       }),
     };
     return new Collector(sources, { ...read, accountNames });
