@@ -74,6 +74,17 @@ for (const [title, history, readers] of [
     assert.deepEqual(titles, found.includes(THIEF) ? ['HSM secrets on disk'] : []);
   });
 
+test('an answer that relies on secrets being kept off the server says so', async () => {
+  const assumption = /assumes that the unlock code .* lockholm:secrets-on/;
+  await put(FIRST, {});
+  for (const who of ['anybody', THIEF])
+    assert.match((await reporter().ask(who, FIRST)).notes.join(), assumption);
+  assert.match((await reporter().explain(FIRST, THIEF)).answer, assumption);
+  assert.match((await reporter().about(FIRST)).subjects[0]?.notes.join() ?? '', assumption);
+  await put(FIRST, { server: 1 });
+  assert.doesNotMatch((await reporter().ask('anybody', FIRST)).notes.join(), assumption);
+});
+
 test('the seal is a finding only for keys that it opens', async () => {
   await put(FIRST, { server: 1 }, { elsewhere: undefined });
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;

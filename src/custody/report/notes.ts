@@ -1,6 +1,7 @@
 /** Notes beside the table of a subject: why an answer is not known, and what to do. */
 
 import { DAY_MS } from '../../core/clock.ts';
+import { SECRETS_TAG } from '../../core/secrets-tag.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
 import { toIsoTime } from '../basis.ts';
 import type { Collected } from '../collect/collector.ts';
@@ -44,6 +45,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ),
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
+  ...unsavedSecretsNotes(collected),
   ...(isLockedHere(collected)
     ? [
         'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/use/hsms-on-your-machine.md.',
@@ -59,6 +61,17 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       `No HSM of ${cluster} can be asked now which keys left it. Unlock one, or add the receipt of an exported key: lockholm custody receipt add FILE`,
   ),
 ];
+
+/** The server cannot see a file that `--unlock-code-file` wrote, so the verdicts rely on the cluster's tag. */
+export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] {
+  const ids = holdings.flatMap(({ cluster: { id, savedSecrets = [] } }) =>
+    savedSecrets.some(({ to }) => to === undefined) ? [] : id,
+  );
+  return [...new Set(ids)].map(
+    (id) =>
+      `This assumes that the unlock code and passwords of ${id} are not saved on the machine of the server or of the HSMs, as by --unlock-code-file. If they ever were, record it with the cluster’s tag ${SECRETS_TAG}: docs/use/custom-key-store.md.`,
+  );
+}
 
 function relatedNote(key: KeyRecord): readonly string[] {
   const others = relatedArns(key);

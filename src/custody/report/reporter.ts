@@ -8,7 +8,7 @@ import { leafHash } from '../../platform/audit/entry.ts';
 import { cellText, fullText } from '../answers.ts';
 import { type Advice, advise } from '../ask/advice.ts';
 import { type Answer, ask, mostCapable } from '../ask/ask.ts';
-import { inUseNotes } from '../ask/by-path.ts';
+import { inUseNotes, isNegative } from '../ask/by-path.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
 import { toIsoTime } from '../basis.ts';
@@ -34,6 +34,7 @@ import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { transferredKeySubjects } from './hsm-subjects.ts';
+import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
 import { pageOfSubjects } from './pages.ts';
 import { readAccessBy } from './read-access.ts';
@@ -202,13 +203,16 @@ export class Reporter {
   /** Returns the derivation of one cell. Rejects like `about`, and also for an unknown actor or question. */
   async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
     const { collector, found, who } = await this.#openQuestion(actorId, name);
-    const { facts, paths: calls } = await this.#collecting(collector)(found);
+    const collected = await this.#collecting(collector)(found);
+    const { facts, paths: calls } = collected;
     const named = findActors(facts, found.subject, who);
     const { judged } = named;
     const { actor, access } = mostCapable(named);
     const asked = question ?? access.by;
     const cell = verdictsOf(judged)(actor, asked);
     const { now, fromNextStart } = cell;
+    const shown = readAccessBy(cellReport(cell, actor), asked);
+    const assumptions = isNegative(shown.ability) ? unsavedSecretsNotes(collected) : [];
     const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
       explain(judged, actor, asked, from).map(({ others, step }) => ({
         others,
@@ -219,9 +223,7 @@ export class Reporter {
       actor: actorId,
       question: asked,
       cell: cellText(now, actor),
-      answer: [accessWords(readAccessBy(cellReport(cell, actor), asked)), named.unsure ?? []]
-        .flat()
-        .join('. '),
+      answer: [accessWords(shown), named.unsure ?? [], assumptions.join(' ') || []].flat().join('. '),
       inFull: fullText(now),
       paths: paths('now'),
       ...(fromNextStart && { fromNextStart: paths('nextStart') }),
@@ -246,6 +248,7 @@ export class Reporter {
         ...this.#warnings(collector),
         ...collected.readNotes,
         ...answer.notes,
+        ...(isNegative(answer.ability) ? unsavedSecretsNotes(collected) : []),
         ...inUseNotes(answer, collector.accessPeriods),
       ],
     };
