@@ -32,6 +32,7 @@ import { entityGate, type Gate, takeovers } from './gates.ts';
 import { Issued, originOf } from './issued.ts';
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from './names.ts';
 import { NodeIndex } from './node-index.ts';
+import { MAX_STEPS, SearchBudget, unexaminedStep } from './search-budget.ts';
 import type { Sources } from './sources.ts';
 import { type PrincipalNode, Steps } from './steps.ts';
 
@@ -79,15 +80,20 @@ export class Reach {
   readonly #slice = new TimeSlice();
   /** The nodes that need no other to act: anybody, issuers and accounts. */
   readonly #origins: PrincipalNode[] = [];
-  readonly #accounts = new Set<string>();
+  readonly #accounts = new Map<string | undefined, PrincipalNode>();
   /** The nodes that another can become, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
   /** How many accounts were added for the gates of each account and kind. */
   readonly #mentioned = new Map<string, number>();
+  readonly #maxSteps: number;
+  readonly #budget: SearchBudget;
   #storedSteps = 0;
 
-  private constructor(snapshot: Snapshot, cuts: Cuts) {
+  private constructor(snapshot: Snapshot, cuts: Cuts, maxSteps: number) {
+    this.#maxSteps = maxSteps;
+    // A tenant's question is refused instead, by `#reserve`.
+    this.#budget = new SearchBudget(snapshot.viewer === undefined ? maxSteps : Infinity);
     this.#snapshot = snapshot;
     this.#cuts = cuts;
     this.#steps = new Steps(cuts);
@@ -128,13 +134,13 @@ export class Reach {
   }
 
   /** Reads all users, roles and issuers. Their policies are read when a search arrives at them. */
-  static async open(sources: GraphSources): Promise<Reach> {
-    return new Reach(await readSnapshot(sources), []);
+  static async open(sources: GraphSources, maxSteps = MAX_STEPS): Promise<Reach> {
+    return new Reach(await readSnapshot(sources), [], maxSteps);
   }
 
   /** Returns the graph as it would be without these permits. */
   without(cuts: Cuts): Reach {
-    return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts);
+    return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts, this.#maxSteps);
   }
 
   /** When the first row was read, in ms since the epoch. */
@@ -163,6 +169,7 @@ export class Reach {
     for (const gate of gates) {
       this.#addMentioned(gate);
       for (const origin of this.#origins) {
+        await this.#slice.yieldIfDue();
         const { paths, index } = await this.#closures.getOrInsertComputed(origin, () =>
           this.#closure(origin),
         );
@@ -181,11 +188,16 @@ export class Reach {
     this.#addMentioned(last);
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
     const found = new Map<string, Path>();
+    const budget = new SearchBudget(this.#maxSteps);
     const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: last, rest: [] }];
     for (const { gate, rest, to } of queue)
       for (const node of await this.#candidates(index, gate, to)) {
         const known = found.get(node.name);
-        const step = mayImprove(rest, known) && (await this.#step(node, gate, to));
+        const isAssumed = to !== undefined && budget.isSpent(node);
+        if (!mayImprove(rest, known) || (isAssumed && known)) continue;
+        await this.#slice.yieldIfDue();
+        budget.spend(node, 1);
+        const step = isAssumed ? unexaminedStep(node, to) : await this.#step(node, gate, to);
         if (!step || !mayImprove([step, ...rest], known)) continue;
         found.set(node.name, [step, ...rest]);
         const own = this.#gates.get(node);
@@ -198,18 +210,33 @@ export class Reach {
   async #closure(origin: PrincipalNode): Promise<Closure> {
     const paths = new Map<PrincipalNode, Path>([[origin, []]]);
     const frontier = new Set([origin]);
+    // Once an account's budget is spent, reaching one of its roles counts as reaching the whole account.
+    const widenIfSpent = (node: PrincipalNode): boolean => {
+      const account = this.#budget.isSpent(node) && this.#accounts.get(node.account);
+      if (!account) return false;
+      const before = paths.get(node);
+      if (before && !paths.has(account)) {
+        paths.set(account, [...before, unexaminedStep(node, account)]);
+        frontier.add(account);
+      }
+      return paths.has(account);
+    };
     while (frontier.size > 0) {
       const index = await this.#indexOf(frontier);
       frontier.clear();
       for (const [to, gate] of this.#gates) {
-        if (to.account === origin.id || !mayImprove([], paths.get(to))) continue;
+        if (to.account === origin.id || widenIfSpent(to) || !mayImprove([], paths.get(to))) continue;
         for (const from of await this.#candidates(index, gate, to)) {
           const [before = [], known] = [paths.get(from), paths.get(to)];
-          const step = mayImprove(before, known) && (await this.#step(from, gate, to));
+          if (widenIfSpent(from) || !mayImprove(before, known)) continue;
+          this.#budget.spend(from, 1);
+          const step = await this.#step(from, gate, to);
           if (!step || !mayImprove([...before, step], known)) continue;
           this.#reserve(before.length + 1);
           paths.set(to, [...before, step]);
           frontier.add(to);
+          this.#budget.spend(from.kind === 'entity' ? from : to, before.length + 1);
+          widenIfSpent(to);
         }
       }
     }
@@ -263,7 +290,7 @@ export class Reach {
   /** Throws SubjectError if a tenant's question would take too much memory. */
   #reserve(steps: number): void {
     this.#storedSteps += steps;
-    if (this.#snapshot.viewer !== undefined && this.#storedSteps > MAX_TENANT_STEPS)
+    if (this.#snapshot.viewer !== undefined && this.#storedSteps > this.#maxSteps)
       throw new SubjectError(
         'outsiders can assume the roles of this account in too many ways: ask the operator',
       );
@@ -280,7 +307,7 @@ export class Reach {
     for (const account of accounts) {
       if (this.#accounts.has(account)) continue;
       const node = this.#accountNode(account);
-      this.#accounts.add(account);
+      this.#accounts.set(account, node);
       this.#origins.push(node);
       this.#gates.set(node, {
         kind: 'account',
@@ -302,7 +329,6 @@ export class Reach {
 const MAX_MENTIONED = 8;
 /** Each added account costs a search of all roles. In a tenant's view, HIDDEN_ACCOUNT stands for the rest. */
 const MAX_MENTIONED_BY_OWNER = 64;
-const MAX_TENANT_STEPS = 50_000;
 
 /** Returns the accounts that a gate mentions, which may be created later. */
 const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[] =>

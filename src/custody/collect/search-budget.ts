@@ -1,0 +1,35 @@
+/** Limits the search through each account's roles, so that one tenant cannot spend the budget of the others. */
+import type { AccessStep } from './access-path.ts';
+import type { PrincipalNode } from './steps.ts';
+
+/** How many steps may be tried or stored for the users and roles of one account. */
+export const MAX_STEPS = 50_000;
+
+export class SearchBudget {
+  readonly #limit: number;
+  readonly #spent = new Map<string | undefined, number>();
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  /** Charges the account of a user or role. Other nodes are free, because their number is limited. */
+  spend({ kind, account }: PrincipalNode, steps: number): void {
+    if (kind === 'entity') this.#spent.set(account, (this.#spent.get(account) ?? 0) + steps);
+  }
+
+  isSpent({ kind, account }: PrincipalNode): boolean {
+    return kind === 'entity' && (this.#spent.get(account) ?? 0) >= this.#limit;
+  }
+}
+
+/** Returns a step that counts as possible because it was not examined. */
+export const unexaminedStep = (from: PrincipalNode, to: PrincipalNode): AccessStep => ({
+  from: from.name,
+  to: to.name,
+  action: '',
+  effect: 'becomes',
+  permits: [],
+  conditions: [`if the roles of account ${from.account}, which are too many to analyse, allow it`],
+  isCertain: false,
+});
