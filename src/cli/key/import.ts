@@ -7,7 +7,7 @@ import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
 import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
-import { importMaterial, importParameters } from './material.ts';
+import { importMaterial, importParameters, requireAuthenticServer } from './material.ts';
 import { createNamedKey } from './named-key.ts';
 
 const KEY_SIZE = 32;
@@ -29,6 +29,7 @@ async function importKey(alias: string, file: string, options: TaskOptions & Acc
       EXIT_USAGE,
     );
   const api = await ApiClient.open(options);
+  requireAuthenticServer(api);
   const result = await createNamedKey(api, {
     alias,
     request: { Origin: 'EXTERNAL' },

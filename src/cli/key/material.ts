@@ -1,11 +1,24 @@
 /** The two calls that import key material into KMS. */
 import { assertDefined } from '../../core/ids.ts';
+import { isLoopback } from '../../core/loopback.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { showStep } from '../task.ts';
 import type { Key } from './named-key.ts';
 
 export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';
+
+/** Throws a Failure for plain HTTP beyond loopback. Only the connection authenticates a wrapping key. */
+export function requireAuthenticServer({ endpoint }: ApiClient): void {
+  const host = endpoint.hostname.replace(/^\[|\]$/g, '');
+  if (endpoint.protocol === 'https:' || isLoopback(host) || ['0.0.0.0', '::'].includes(host)) return;
+  throw new Failure(
+    `${endpoint.origin} uses plain HTTP, so an attacker on the network could replace the wrapping key and read your key material. ` +
+      'Set --endpoint-url to an https:// address of the server, or to an SSH tunnel on 127.0.0.1.',
+    EXIT_USAGE,
+  );
+}
 
 /** `publicKey` is SPKI in DER, and `validTo` is in ms since the epoch. */
 export async function importParameters(api: ApiClient, { KeyId }: Key) {

@@ -5,7 +5,7 @@ import { messageOf } from '../../../core/errors.ts';
 import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
 import { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
-import { importMaterial, importParameters, WRAPPING } from '../../key/material.ts';
+import { importMaterial, importParameters, requireAuthenticServer, WRAPPING } from '../../key/material.ts';
 import { createNamedKey, type Key } from '../../key/named-key.ts';
 import { callOperator } from '../../operator-client.ts';
 import { printNotice } from '../../output.ts';
@@ -30,6 +30,7 @@ interface WrappedKey {
 
 export async function exportToKms(alias: string, options: ExportOptions): Promise<void> {
   const api = await ApiClient.open(options);
+  requireAuthenticServer(api);
   const result = await withUserSession(options, async (hsm) => {
     const { handle, extractable, owner } = await findOne(hsm.connection, options.filter);
     if (!extractable) throw new Failure('A key created without --extractable cannot be exported.');

@@ -1,0 +1,24 @@
+/** Key material is wrapped only for a server that the connection authenticates. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ApiClient } from '../../src/cli/api-client.ts';
+import { requireAuthenticServer } from '../../src/cli/key/material.ts';
+import { lockholm } from '../support/command-line.ts';
+
+test('key import refuses plain HTTP to another machine before its first call', async () => {
+  const { code, stderr } = await lockholm(
+    ['key', 'import', 'mine', '-', '--endpoint-url', 'http://127.0.0.1.invalid'],
+    {
+      input: 'k'.repeat(32),
+      env: { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_REGION: 'eu-central-1' },
+      cwd: import.meta.dirname,
+    },
+  );
+  assert.match(stderr, /uses plain HTTP.*https:/s);
+  assert.equal(code, 2);
+});
+
+test('HTTPS and loopback are accepted', () => {
+  for (const url of ['https://kms.example', 'http://localhost:4566', 'http://127.0.0.1', 'http://[::1]'])
+    assert.doesNotThrow(() => requireAuthenticServer({ endpoint: new URL(url) } as ApiClient));
+});
