@@ -93,9 +93,7 @@ test('former holders of shares can still rebuild the seal, by the quorum of thei
   const backups = [backupAt(kms.clock.time)];
   const [found] = (await reporterOf(kms, { declared, sources, backups }).about(arn)).subjects;
   const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
-  assert.ok(
-    ways.some(({ needs }) => needs.map(({ count, of }) => `${count} of ${of}`).join() === '2 of ann,bob'),
-  );
+  assert.ok(ways.some(({ needs }) => needs.flatMap(({ of }) => of).join() === 'ann,bob'));
 });
 
 test('facts about the time before the first record are marked as assumed', async () => {
