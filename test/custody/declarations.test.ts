@@ -238,3 +238,12 @@ test('a declaration does not override facts that the server observed', async () 
   const chooses = subjects[0]?.facts.filter((fact) => fact.fact === 'chooses' && fact.process === 'engine');
   assert.ok(chooses?.some((fact) => 'party' in fact && fact.party === 'root'));
 });
+
+test('a share without a declared quorum counts as the whole seal', async () => {
+  const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
+  const declared = [declare('share', { party: 'ann', secret: 'seal' })];
+  const backups = [backupAt(kms.clock.time)];
+  const [found] = (await reporterOf(kms, { declared, backups }).about(arn)).subjects;
+  const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
+  assert.ok(ways.some(({ needs }) => needs.length === 1 && needs[0]?.of.includes('ann')));
+});

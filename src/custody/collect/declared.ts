@@ -75,7 +75,7 @@ export function checkDeclarations(declared: readonly Fact[], known: KnownNames):
     fact.fact === 'place' && known.places.includes(fact.place) ? [fact.host ?? known.host] : [],
   );
   const names = { ...known, hosts: [known.host, ...known.hosts, ...elsewhere] };
-  const checked = here.map((fact) => checkedFact(fact, names, parties));
+  const checked = here.map((fact) => checkedFact(fact, names, parties, declared));
   return {
     facts: checked.flatMap(({ counts, because }) => (because === undefined ? (counts ?? []) : [])),
     atWorst: checked.flatMap(({ counts, because }) => (because === undefined ? [] : (counts ?? []))),
@@ -94,7 +94,12 @@ interface CheckedFact {
   readonly because?: string;
 }
 
-function checkedFact(fact: Fact, known: KnownNames, parties: ReadonlySet<string>): CheckedFact {
+function checkedFact(
+  fact: Fact,
+  known: KnownNames,
+  parties: ReadonlySet<string>,
+  all: readonly Fact[],
+): CheckedFact {
   switch (fact.fact) {
     case 'approve':
       return {
@@ -107,6 +112,8 @@ function checkedFact(fact: Fact, known: KnownNames, parties: ReadonlySet<string>
       return parties.has(fact.party) ? { counts: fact } : { because: `no party is called ${fact.party}` };
     case 'place':
       return checkedPlace(fact, known);
+    case 'share':
+      return checkedShare(fact, known, all);
     default:
       return checkedNames(fact, known);
   }
@@ -127,6 +134,20 @@ function checkedPlace(fact: Fact & { readonly fact: 'place' }, known: KnownNames
   if (fact.until === undefined || !known.present.includes(fact.place)) return { counts: fact };
   const { until: _, ...there } = fact;
   return { counts: there, because: `${fact.place} is still where it was` };
+}
+
+/** Without a quorum, one share may be enough, so it counts as the whole secret. */
+function checkedShare(
+  fact: Fact & { readonly fact: 'share' },
+  known: KnownNames,
+  all: readonly Fact[],
+): CheckedFact {
+  if (all.some((other) => other.fact === 'quorum' && other.secret === fact.secret))
+    return checkedNames(fact, known);
+  return {
+    because: `no quorum is declared for ${fact.secret}`,
+    ...checkedNames({ ...fact, fact: 'keeper' }, known),
+  };
 }
 
 interface Named {
