@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { copyFile, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import {
   CreateKeyCommand,
   DecryptCommand,
@@ -22,6 +23,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { canonicalContext } from '../../src/core/encryption-context.ts';
 import { SeizedFolder } from '../../tools/tour/order/seized-folder.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { oaep } from '../support/wrapping.ts';
 import { assertCounted, type RunningServer, startRunning } from './running.ts';
@@ -150,7 +152,10 @@ test('cases 3 and 3d: imported material, and after its deletion', async () => {
   assert.deepEqual(found?.lineage[0]?.inBackups, [id]);
   assert.equal(found?.lineage[0]?.outlivedByBackup, true);
   await drop(id);
-  assert.deepEqual(await server.cells(KeyId, actors), everywhere('not known'));
+  // The import scheduled an erasure. Until that job has run, the report counts no material as destroyed.
+  await waitFor('the material to count as destroyed', async () =>
+    isDeepStrictEqual(await server.cells(KeyId, actors), everywhere('not known')),
+  );
 });
 
 test('real attempts by each actor obtain no more than the report states', async () => {
