@@ -1,4 +1,4 @@
-/** What a user's commands remember about a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret. */
+/** A user's saved settings for a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret. */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { readFileIfExists } from '../../platform/database/durable-file.ts';

@@ -1,6 +1,6 @@
 /** How a caller gets to a key or bucket through the API, as data for answers, advice and pictures. */
 
-/** What allows a step. Removing it is the smallest change that could end the step. */
+/** A permit allows a step. Removing it is the smallest change that could end the step. */
 export interface Permit {
   readonly kind:
     | 'key policy'
@@ -31,7 +31,7 @@ export interface AccessStep {
   readonly effect: 'reads' | 'becomes' | 'resource' | 'account';
   /** The resource's own permit comes first. Empty if ownership is enough. */
   readonly permits: readonly Permit[];
-  /** What the step depends on: `if ...` or `unless ...`. */
+  /** The conditions of the step: `if ...` or `unless ...`. */
   readonly conditions: readonly string[];
   /** False if the step has a condition, or needs a change of permissions. */
   readonly isCertain: boolean;

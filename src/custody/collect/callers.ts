@@ -168,7 +168,7 @@ export class Callers {
     for (const { arn, created } of topics) {
       if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
       for (const receipt of await sources.receipts(arn)) {
-        // What S3 decrypts for a caller is on record for the bucket that it came from.
+        // Data that S3 decrypts for a caller is on record for the bucket that it came from.
         if (receipt.last < created || (receipt.of === 'service' && bucketKeys.length > 0)) continue;
         for (const holder of reach.issued.holdersOf(receipt))
           origins.add(holder === caller?.holder ? caller.origin : originOf(holder));

@@ -25,14 +25,14 @@ export interface Gate {
   readonly account: AccountId;
   readonly attempts: readonly Attempt[];
   readonly policy?: string | undefined;
-  /** By the account id or the unique id in the name of the grantee. */
+  /** The keys are the account id or the unique id in the name of the grantee. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
   readonly keys?: FixedKeys;
   /** Whether only callers of its own account can pass, whatever the policy says. */
   readonly isPrivate?: boolean;
   /** Whether its account can pass, whatever the policy says. */
   readonly admitsOwner?: boolean;
-  /** What else must hold for the data to be behind this gate: `if ...`. */
+  /** Further conditions for the data to be behind this gate: `if ...`. */
   readonly conditions?: readonly string[];
 }
 

@@ -2,7 +2,7 @@ import { HOURS_PER_YEAR, prices } from '../../../custody/cost/prices.ts';
 
 const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 
-/** What a user must know before a key leaves the HSMs. */
+/** The warning that is shown before a key leaves the HSMs. */
 export const exportWarning =
   (): string => `WARNING: An exported key is no longer protected by the HSMs. This cannot be undone.
 You give up: anyone who can unwrap the copy has the key. In KMS, that includes the server's operator, root on its
