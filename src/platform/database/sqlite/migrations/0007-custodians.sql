@@ -1,2 +1,2 @@
--- No column changes. An older Lockholm would ignore the tables of schema 7, such as the rules of custodians.
+-- No column changes. An older Lockholm would ignore the tables below.
 SELECT 1;
