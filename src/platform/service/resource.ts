@@ -7,6 +7,7 @@ import { isId } from '../database/check.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import type { Table } from '../database/table.ts';
 import type { KmsDataKey } from './data-keys.ts';
+import type { Disclosure } from './disclosure.ts';
 import type { OperationRequest } from './operation.ts';
 
 export interface ResourceName extends AccountRegion {
@@ -34,6 +35,8 @@ export interface ResourceType<Row> {
   readonly policy: { of(row: Row): string | undefined } | 'none';
   /** The KMS keys whose data keys encrypt the resource. They make it a subject of the custody report. */
   readonly encryptedUnder: { of(row: Row): readonly Pick<KmsDataKey, 'keyArn' | 'materialId'>[] } | 'none';
+  /** How a legal order produces the resource's content. `withheld` is the sentence that the authority gets instead. */
+  readonly disclosure: Disclosure<Row> | { readonly withheld: string };
 }
 
 /** The tagging API changes tags with the service's own operations, so that their permissions and rules apply. */

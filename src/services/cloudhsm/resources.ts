@@ -20,6 +20,10 @@ const tagging: Omit<TagAccess<object>, 'of'> = {
   untag: (ResourceId, TagKeyList) => ['UntagResource', { ResourceId, TagKeyList }],
 };
 
+const disclosure = {
+  withheld: 'Keys in an HSM are used only by its users, and the operator is not one of them.',
+};
+
 export const clusterResource = regionalResource({
   type: 'cloudhsm:cluster',
   table: clusterTable,
@@ -28,6 +32,7 @@ export const clusterResource = regionalResource({
   tags: { ...tagging, of: (cluster) => (cluster.state === 'DELETED' ? [] : tagsOf(cluster)) },
   policy: 'none',
   encryptedUnder: 'none',
+  disclosure,
 });
 
 export const backupResource = regionalResource({
@@ -38,6 +43,7 @@ export const backupResource = regionalResource({
   tags: { ...tagging, of: ({ state, tags }) => (state === 'DELETED' ? [] : tags) },
   policy: 'none',
   encryptedUnder: 'none',
+  disclosure,
 });
 
 export type Tagged =

@@ -25,4 +25,7 @@ export const keyResource = regionalResource({
   },
   policy: { of: ({ policy }) => policy },
   encryptedUnder: 'none',
+  disclosure: {
+    withheld: 'Key material is never disclosed. An order can name content that is encrypted under the key.',
+  },
 });

@@ -7,6 +7,7 @@ import type { OperationRequest } from '../../platform/service/operation.ts';
 import type { ResourceName, ResourceType } from '../../platform/service/resource.ts';
 import type { S3Input } from './behaviour.ts';
 import { toOperationRow } from './behaviour.ts';
+import { bucketDisclosure } from './disclosure.ts';
 import { noSuchBucket } from './errors.ts';
 import { bucketArn, isBucketName } from './model/names.ts';
 import type { BucketRow } from './model/rows.ts';
@@ -56,4 +57,5 @@ export const bucketResource: ResourceType<BucketRow> = {
   policy: { of: ({ policy }) => policy },
   // Each object has its own key, so the custody report reads the objects (custody/collect/objects.ts).
   encryptedUnder: 'none',
+  disclosure: bucketDisclosure,
 };

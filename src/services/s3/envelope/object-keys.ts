@@ -72,6 +72,11 @@ export class ObjectKeys {
     this.#kms = kms;
   }
 
+  /** Returns keys that reach KMS through `kms`. */
+  withDataKeys(kms: DataKeys): ObjectKeys {
+    return new ObjectKeys(this.#roots, kms);
+  }
+
   /** Wraps the key of a new object under the S3 root of the bucket's owner. The caller still has to erase `key`. */
   async wrap(
     key: ObjectKey,
