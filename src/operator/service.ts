@@ -5,6 +5,7 @@
  */
 import type { Operation, Service } from '../core/call.ts';
 import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
+import type { OperatorOperation } from '../platform/service/operator/operation.ts';
 import { acknowledgeClock } from './operations/acknowledge-clock.ts';
 import { createAccessKey } from './operations/create-access-key.ts';
 import { createAccount } from './operations/create-account.ts';
@@ -17,7 +18,7 @@ import type { OperatorParts } from './parts.ts';
 export const OPERATOR_EVENTS = 'lockholm';
 
 /** Builds the service from the core operations and `more`, such as those for backups. Throws on a duplicate name. */
-export function operatorService(parts: OperatorParts, more: readonly Operation[] = []): Service {
+export function operatorService(parts: OperatorParts, more: readonly OperatorOperation[] = []): Service {
   const all = [
     getStatus(parts),
     createAccount(parts),

@@ -9,6 +9,8 @@ import type { TableName } from '../platform/database/contract.ts';
 import { jobTable } from '../platform/database/job-record.ts';
 import type { Table } from '../platform/database/table.ts';
 import { settingTable, untypedTable } from '../platform/database/table.ts';
+import { actionTable } from '../platform/service/custodians/actions.ts';
+import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { services } from '../services/index.ts';
 import { backupTable } from './backup/record.ts';
 
@@ -24,6 +26,8 @@ export const serverTables: readonly Table<object>[] = [
   jobTable,
   declarationTable,
   backupTable,
+  rulesTable,
+  actionTable,
 ];
 
 export const allTables: readonly Table<object>[] = [

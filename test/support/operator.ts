@@ -6,7 +6,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import type { Operation } from '../../src/core/call.ts';
 import { assertDefined, parseRegion } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
@@ -27,6 +26,7 @@ import { type JobHandler, JobRunner } from '../../src/platform/database/job-runn
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import type { OperatorOperation } from '../../src/platform/service/operator/operation.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { startEngines, type TestEngines } from './engines.ts';
 
@@ -53,7 +53,7 @@ export interface TestOperatorOptions {
   readonly missingEntries?: number;
   readonly jobs?: Readonly<Record<string, JobHandler>>;
   /** Operations of other parts. */
-  readonly more?: (parts: OperatorParts) => readonly Operation[];
+  readonly more?: (parts: OperatorParts) => readonly OperatorOperation[];
 }
 
 export async function startOperator(options: TestOperatorOptions = {}): Promise<TestOperator> {

@@ -3,14 +3,13 @@
  * from the same state. HSM clusters are kept, because their processes keep running.
  */
 
-import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { Table } from '../../platform/database/table.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import type { RunningService } from '../../platform/service/host.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure } from '../../platform/service/operator/shapes.ts';
 import { InitError } from '../init/error.ts';
 import { serverTables } from '../tables.ts';
@@ -25,12 +24,13 @@ export interface ResetParts {
 const PAGE = 500;
 
 /** Empties the tables as their `onReset` says, then reapplies the init file. */
-export const reset = ({ rows, running, initialise }: ResetParts): Operation =>
+export const reset = ({ rows, running, initialise }: ResetParts): OperatorOperation =>
   operatorOperation({
     name: 'Reset',
     input: structure({}),
     output: structure({}),
     readOnly: false,
+    approval: 'none',
     audit: [],
     async run() {
       for (const table of serverTables) await clearTable(table, rows);

@@ -1,16 +1,16 @@
-import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 
 /** Records that an operator confirmed the server's clock, so that destructive jobs resume. */
-export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts): Operation =>
+export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'AcknowledgeClock',
     input: structure({}),
     output: structure({ Clock: text }),
     readOnly: false,
+    approval: 'none',
     audit: [],
     async run(_, call) {
       const { clock: state, held } = jobs.status();

@@ -1,10 +1,13 @@
-import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
 import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { OPERATOR_ACCOUNT, operatorOperation } from '../../platform/service/operator/operation.ts';
+import {
+  OPERATOR_ACCOUNT,
+  type OperatorOperation,
+  operatorOperation,
+} from '../../platform/service/operator/operation.ts';
 import { accountId, displayName, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 import { accessKeySecret, secretOf } from './access-key-secret.ts';
@@ -12,7 +15,7 @@ import { accessKeySecret, secretOf } from './access-key-secret.ts';
 /**
  * Creates an account with an administrator, and access keys for it and the root. Only this response has the secrets.
  */
-export const createAccount = ({ rows, engine, clock }: OperatorParts): Operation =>
+export const createAccount = ({ rows, engine, clock }: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'CreateAccount',
     input: structure(
@@ -31,6 +34,7 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts): Operation
       Administrator: structure({ UserName: text, AccessKey: accessKeySecret }),
     }),
     readOnly: false,
+    approval: 'none',
     audit: ['Name', 'AccountId'],
     async run(input, call) {
       const id = requestedId(input.AccountId) ?? randomId();

@@ -1,6 +1,5 @@
-import type { Operation } from '../../core/call.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure, text } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../backup/errors.ts';
 import { backupTable } from '../backup/record.ts';
@@ -9,7 +8,7 @@ import type { BackupParts } from '../backup/status.ts';
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
 /** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
-export const createBackup = ({ lone }: BackupParts): Operation =>
+export const createBackup = ({ lone }: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -18,6 +17,7 @@ export const createBackup = ({ lone }: BackupParts): Operation =>
     }),
     output: structure({ BackupId: text, Path: text }),
     readOnly: false,
+    approval: 'none',
     audit: ['Path'],
     async run({ Path }, call) {
       const record = await lone

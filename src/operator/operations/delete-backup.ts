@@ -1,6 +1,5 @@
-import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { flag, structure } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../backup/errors.ts';
 import { type BackupRecord, backupTable } from '../backup/record.ts';
@@ -9,7 +8,7 @@ import type { BackupParts } from '../backup/status.ts';
 import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
 
 /** Deletes a backup's files but keeps its record, because the custody report needs to list what it contained. */
-export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts): Operation =>
+export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'DeleteBackup',
     input: structure(
@@ -22,6 +21,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
     ),
     output: backupShape,
     readOnly: false,
+    approval: 'none',
     audit: ['BackupId', 'Gone'],
     async run({ BackupId, Gone = false }, call) {
       const stored = await requireBackup(rows, BackupId);

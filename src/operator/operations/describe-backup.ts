@@ -1,7 +1,6 @@
-import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -41,12 +40,13 @@ export const backupShape = structure(
 export const backupId = { type: 'string', pattern: '[0-9A-Za-z-]{1,64}' } as const;
 
 /** Returns the record of a backup, with its progress if it is running. */
-export const describeBackup = ({ lone, rows }: BackupParts): Operation =>
+export const describeBackup = ({ lone, rows }: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'DescribeBackup',
     input: structure({ BackupId: backupId }),
     output: backupShape,
     readOnly: true,
+    approval: 'none',
     audit: ['BackupId'],
     async run({ BackupId }) {
       const stored = await requireBackup(rows, BackupId);

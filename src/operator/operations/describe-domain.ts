@@ -1,6 +1,5 @@
-import type { Operation } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -29,12 +28,13 @@ const output = structure(
 );
 
 /** Returns the epoch, the ids and ages of the domain keys, and the progress of a running rotation. */
-export const describeDomain = ({ domain, rows, clock }: DomainOperationParts): Operation =>
+export const describeDomain = ({ domain, rows, clock }: DomainOperationParts): OperatorOperation =>
   operatorOperation({
     name: 'DescribeDomain',
     input: structure({}),
     output,
     readOnly: true,
+    approval: 'none',
     audit: [],
     async run() {
       const status = await rotationStatus(rows);

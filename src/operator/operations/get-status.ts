@@ -1,10 +1,9 @@
 import { dirname } from 'node:path';
-import type { Operation } from '../../core/call.ts';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { JobStatus } from '../../platform/database/job-runner.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
   flag,
@@ -85,12 +84,13 @@ const output = structure(
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
-export const getStatus = (parts: OperatorParts): Operation =>
+export const getStatus = (parts: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'GetStatus',
     input: structure({}),
     output,
     readOnly: true,
+    approval: 'none',
     audit: [],
     async run() {
       const { server, clock, journal } = parts;

@@ -1,11 +1,10 @@
-import type { Operation } from '../../core/call.ts';
 import { assertDefined, parseAccountId } from '../../core/ids.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { getAccount } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   accessKeyId,
   accountId,
@@ -35,13 +34,14 @@ const listed = structure(
 const output = structure({ AccessKeys: listOf(listed) });
 
 /** Lists by account, then by age. Secrets cannot be listed, because only the engine can open them. */
-export const listAccessKeys = ({ rows }: OperatorParts): Operation =>
+export const listAccessKeys = ({ rows }: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'ListAccessKeys',
     // Without an account, the keys of all accounts are listed.
     input: structure({ AccountId: accountId }, ['AccountId']),
     output,
     readOnly: true,
+    approval: 'none',
     audit: ['AccountId'],
     async run({ AccountId }) {
       if (AccountId !== undefined) await requireAccount(rows, AccountId);

@@ -1,7 +1,6 @@
-import type { Operation } from '../../core/call.ts';
 import { refuseUnknown } from '../../custody/api.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 
 export type ListedAccess = ValueOf<typeof output>;
@@ -22,12 +21,13 @@ const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3):[A-Za-z0-9]+' } as const;
 
 /** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
-export const listAccess = (reporter: Reporter): Operation =>
+export const listAccess = (reporter: Reporter): OperatorOperation =>
   operatorOperation({
     name: 'ListAccess',
     input: structure({ Action: action, Subject: subject }),
     output,
     readOnly: true,
+    approval: 'none',
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
       const { arn, paths } = await reporter.whoCan(Action, Subject).catch(refuseUnknown);

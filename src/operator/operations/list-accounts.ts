@@ -1,16 +1,16 @@
-import type { Operation } from '../../core/call.ts';
 import { listAccounts as allAccounts } from '../../platform/auth/accounts.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { accountId, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 
 /** Lists all accounts in one response, without paging. */
-export const listAccounts = ({ rows }: OperatorParts): Operation =>
+export const listAccounts = ({ rows }: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'ListAccounts',
     input: structure({}),
     output: structure({ Accounts: listOf(structure({ AccountId: accountId, Name: text, Created: text })) }),
     readOnly: true,
+    approval: 'none',
     audit: [],
     async run() {
       const accounts = await allAccounts(rows);

@@ -1,17 +1,17 @@
-import type { Operation } from '../../core/call.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure } from '../../platform/service/operator/shapes.ts';
 import { listBackups as allBackups } from '../backup/record.ts';
 import type { BackupParts } from '../backup/status.ts';
 import { backupShape, shownBackup } from './describe-backup.ts';
 
 /** Lists every backup that was started, oldest first. It does not check whether the files still exist. */
-export const listBackups = ({ lone, rows }: BackupParts): Operation =>
+export const listBackups = ({ lone, rows }: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'ListBackups',
     input: structure({}),
     output: structure({ Backups: listOf(backupShape) }),
     readOnly: true,
+    approval: 'none',
     audit: [],
     async run() {
       const all = await allBackups(rows);

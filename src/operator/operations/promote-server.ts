@@ -1,8 +1,7 @@
-import type { Operation } from '../../core/call.ts';
 import { messageOf, validationError } from '../../core/errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { flag, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import { backupTable, getBackup } from '../backup/record.ts';
 import { unknownBackupsId } from '../backup/restore/finish.ts';
@@ -12,7 +11,7 @@ import type { BackupParts } from '../backup/status.ts';
 import { resumption } from './resume-account.ts';
 
 /** Makes a restored server the real one. If it is interrupted, it can be called again. */
-export const promoteServer = (parts: BackupParts): Operation =>
+export const promoteServer = (parts: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'PromoteServer',
     input: structure({
@@ -21,6 +20,7 @@ export const promoteServer = (parts: BackupParts): Operation =>
     }),
     output: structure({ RestoredTo: text, SuspendedAccounts: listOf(text) }),
     readOnly: false,
+    approval: 'none',
     audit: ['UpToDate'],
     async run({ UpToDate }, call) {
       const { suspension, rows, continuous } = parts;

@@ -1,16 +1,16 @@
-import type { Operation } from '../../core/call.ts';
 import { messageOf, validationError } from '../../core/errors.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import type { BackupParts } from '../backup/status.ts';
 
 /** Takes a snapshot, and removes everything before it from the repository. */
-export const pruneBackup = ({ continuous, suspension }: BackupParts): Operation =>
+export const pruneBackup = ({ continuous, suspension }: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'PruneBackup',
     input: structure({}),
     output: structure({ OldestPoint: text }),
     readOnly: false,
+    approval: 'none',
     audit: [],
     async run(_, call) {
       if (continuous === undefined || suspension.isDrill())

@@ -1,6 +1,5 @@
-import type { Operation } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
 
 /** The changed settings, named as in the settings file, or the reason why the reload was refused without effect. */
@@ -14,12 +13,13 @@ export type ReloadedSettings = ValueOf<typeof output>;
 const output = structure({ Changed: listOf(text), NeedRestart: listOf(text), SettingsFile: text });
 
 /** Reads the settings again, as a SIGHUP does. */
-export const reloadSettings = (reload: () => Promise<ReloadOutcome>): Operation =>
+export const reloadSettings = (reload: () => Promise<ReloadOutcome>): OperatorOperation =>
   operatorOperation({
     name: 'ReloadSettings',
     input: structure({}),
     output,
     readOnly: false,
+    approval: 'none',
     audit: [],
     async run(_, call) {
       const outcome = await reload();

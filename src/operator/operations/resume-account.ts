@@ -1,4 +1,3 @@
-import type { Operation } from '../../core/call.ts';
 import { validationError } from '../../core/errors.ts';
 import { rootArn } from '../../core/ids.ts';
 import type { Account } from '../../platform/auth/accounts.ts';
@@ -6,7 +5,7 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import { jobTable } from '../../platform/database/job-record.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { ValueOf } from '../../platform/service/operator/shapes.ts';
 import { accountId, flag, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import { bucketTable } from '../../services/s3/index.ts';
@@ -29,12 +28,13 @@ export function resumption(account: Stored<Account>): RowsChange {
 }
 
 /** Lets the credentials and timers of a restored account work again. */
-export const resumeAccount = ({ rows, suspension }: BackupParts): Operation =>
+export const resumeAccount = ({ rows, suspension }: BackupParts): OperatorOperation =>
   operatorOperation({
     name: 'ResumeAccount',
     input: structure({ AccountId: accountId, DryRun: flag }, ['DryRun']),
     output,
     readOnly: false,
+    approval: 'none',
     audit: ['AccountId', 'DryRun'],
     async run({ AccountId, DryRun }, call) {
       await suspension.load();

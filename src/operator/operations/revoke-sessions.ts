@@ -1,10 +1,9 @@
-import type { Operation } from '../../core/call.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { count, structure } from '../../platform/service/operator/shapes.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 
 /** Ends the STS sessions of all accounts. When it returns, the change is durable and in force. */
-export const revokeSessions = (domain: Domain): Operation =>
+export const revokeSessions = (domain: Domain): OperatorOperation =>
   operatorOperation({
     name: 'RevokeSessions',
     input: structure({}),
@@ -13,6 +12,7 @@ export const revokeSessions = (domain: Domain): Operation =>
       Epoch: count,
     }),
     readOnly: false,
+    approval: 'none',
     audit: [],
     async run(_, call) {
       const { epoch } = await domain.revokeSessions();

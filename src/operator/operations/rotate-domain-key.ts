@@ -1,8 +1,7 @@
-import type { Operation } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import { ServiceError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { count, structure } from '../../platform/service/operator/shapes.ts';
 import type { Domain } from '../domain-keys/domain.ts';
 import { rotationStatus, scheduleRotation } from '../domain-keys/rotation.ts';
@@ -14,7 +13,7 @@ export interface DomainOperationParts {
 }
 
 /** Begins a rotation, which runs in the background. DescribeDomain returns its progress. */
-export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts): Operation =>
+export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts): OperatorOperation =>
   operatorOperation({
     name: 'RotateDomainKey',
     input: structure({}),
@@ -23,6 +22,7 @@ export const rotateDomainKey = ({ domain, rows, clock }: DomainOperationParts): 
       FromKey: count,
     }),
     readOnly: false,
+    approval: 'none',
     audit: [],
     async run(_, call) {
       if ((await rotationStatus(rows)) !== undefined)

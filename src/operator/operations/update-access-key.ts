@@ -1,7 +1,6 @@
-import type { Operation } from '../../core/call.ts';
 import { type AccessKey, accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { noSuchAccessKey } from '../../platform/service/operator/not-found.ts';
-import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { accessKeyId, displayName, structure, type ValueOf } from '../../platform/service/operator/shapes.ts';
 import type { OperatorParts } from '../parts.ts';
 
@@ -13,12 +12,13 @@ const members = { AccessKeyId: accessKeyId, Status: status, Name: displayName };
 const output = structure({ ...members, AccountId: { type: 'string' } }, ['Name']);
 
 /** Sets the status or name of an access key. An inactive key is refused from the next request on. */
-export const updateAccessKey = ({ rows }: OperatorParts): Operation =>
+export const updateAccessKey = ({ rows }: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'UpdateAccessKey',
     input: structure(members, ['Status', 'Name']),
     output,
     readOnly: false,
+    approval: 'none',
     audit: ['AccessKeyId', 'Status', 'Name'],
     async run({ AccessKeyId, Status, Name }, call) {
       const stored = await rows.get(accessKeyTable, AccessKeyId);

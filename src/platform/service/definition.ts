@@ -3,7 +3,7 @@
  * because the generators and the commands read it without a server. See "Adding a service" in CONTRIBUTING.md.
  */
 
-import type { FaultNames, Operation, Service } from '../../core/call.ts';
+import type { FaultNames, Service } from '../../core/call.ts';
 import type { ServiceError } from '../../core/errors.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Model } from '../../core/shapes/operation-model.ts';
@@ -17,6 +17,7 @@ import type { FileRef, Table } from '../database/table.ts';
 import type { Effects } from './effects.ts';
 import type { InitSection } from './init/section.ts';
 import type { OperationRow } from './operation.ts';
+import type { OperatorOperation } from './operator/operation.ts';
 import type { Platform } from './platform.ts';
 import type { ResourceType } from './resource.ts';
 
@@ -48,7 +49,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   /** Returns the handlers of durable jobs, by kind (platform/database/job-record.ts). */
   jobs(started: Started): Readonly<Record<string, JobHandler>>;
   /** Returns the operations that the service adds to the operator's socket. */
-  operatorOperations(started: Started): readonly Operation[];
+  operatorOperations(started: Started): readonly OperatorOperation[];
 }
 
 export type ProtocolChoice<Started> =

@@ -1,6 +1,5 @@
 /** Connects the custody report with the services of this front. */
 
-import type { Operation } from '../../core/call.ts';
 import { custodyApi } from '../../custody/api.ts';
 import { Clusters } from '../../custody/collect/clusters.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
@@ -16,6 +15,7 @@ import type { ServerFacts } from '../../operator/parts.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { dueTimeOf, jobTable, kindPrefix } from '../../platform/database/job-record.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { OperatorOperation } from '../../platform/service/operator/operation.ts';
 import type { CloudHsm, ClusterRecord } from '../../services/cloudhsm/index.ts';
 import { recordExports } from '../../services/cloudhsm/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
@@ -34,7 +34,7 @@ export interface CustodyParts {
 }
 
 /** Connects the report with the service `lockholm`, and returns the same operations for the operator. */
-export function bindCustody(parts: CustodyParts, server: ServerFacts): readonly Operation[] {
+export function bindCustody(parts: CustodyParts, server: ServerFacts): readonly OperatorOperation[] {
   const sources = sourcesOf(parts, server);
   parts.services.questions.connect(async (account) =>
     custodyApi(new Reporter(await tenantSources(sources, account))),

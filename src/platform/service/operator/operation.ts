@@ -2,21 +2,57 @@
 import type { Call, Operation } from '../../../core/call.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../../../core/ids.ts';
 import type { Json, JsonObject } from '../../../core/json.ts';
+import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import type { StructureShape } from '../../../core/shape.ts';
 import { OPERATOR_SERVICE } from '../../auth/authorizer.ts';
 import type { RowsChange } from '../../database/rows-contract.ts';
+import type { ApprovedAction } from '../custodians/actions.ts';
+import type { CoveredAction, Rules } from '../custodians/rules.ts';
 import type { ValueOf } from './shapes.ts';
 
 /** The account under which the journal lists what operators do. No tenant can have it. */
 export const OPERATOR_ACCOUNT: AccountId = assertDefined(parseAccountId('999999999999'), 'account');
 
-export type OperatorCall = Call<RowsChange>;
+export interface OperatorCall extends Call<RowsChange> {
+  /** It is set if custodians approved the call. `commit` then also spends the request and journals its signatures. */
+  readonly approved?: ApprovedAction;
+}
+
+export interface Description {
+  /** Full sentences that say what will happen. They MUST NOT depend on the time. */
+  readonly effects: readonly string[];
+  /** The accounts whose logs get the action, its signatures and its review. */
+  readonly accounts: readonly AccountId[] | 'all';
+}
+
+/**
+ * Makes an operation need approval on a server with custodians. Its input MUST have no blobs and no secrets. Its `run`
+ * MUST call `commit` before any other effect, with the rows of the action or of its job.
+ */
+export interface Coverage<Input> {
+  readonly action: CoveredAction;
+  /** Returns true for input that needs no approval, such as a dry run. */
+  isExempt?(input: Input): boolean;
+  /**
+   * Describes the action for its approvers, or throws ServiceError if it cannot be done. It is called again before
+   * `run`, and the request is refused if the sentences have changed.
+   */
+  describe(input: Input): MaybePromise<Description>;
+  /** Returns the rules that the action puts in force. Every key that is new in them must sign too. */
+  newRules?(input: Input): Promise<Rules>;
+}
+
+export interface OperatorOperation extends Operation {
+  readonly approval: Coverage<JsonObject> | 'none';
+}
 
 interface Row<Input extends StructureShape, Output extends StructureShape> {
   readonly name: string;
   readonly input: Input;
   readonly output: Output;
   readonly readOnly: boolean;
+  /** Use `none` only if the operation can neither give access to a tenant's data nor destroy it. */
+  readonly approval: Coverage<ValueOf<Input>> | 'none';
   /** Input members that the journal shows. Never a secret. */
   readonly audit: readonly (keyof Input['members'] & string)[];
   run(input: ValueOf<Input>, call: OperatorCall): Promise<ValueOf<Output>> | ValueOf<Output>;
@@ -28,7 +64,7 @@ interface Row<Input extends StructureShape, Output extends StructureShape> {
  */
 export function operatorOperation<Input extends StructureShape, Output extends StructureShape>(
   row: Row<Input, Output>,
-): Operation {
+): OperatorOperation {
   const { name, input, output, readOnly } = row;
   const operation: Operation<unknown, unknown, null, RowsChange> = {
     name,
@@ -42,7 +78,7 @@ export function operatorOperation<Input extends StructureShape, Output extends S
     run: (given, call) => row.run(given as ValueOf<Input>, call),
     audit: (given) => shownMembers(given as JsonObject, row.audit),
   };
-  return operation as unknown as Operation;
+  return { ...operation, approval: row.approval } as unknown as OperatorOperation;
 }
 
 function shownMembers(input: JsonObject, members: readonly string[]): JsonObject {

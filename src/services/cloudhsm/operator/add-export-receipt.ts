@@ -1,4 +1,3 @@
-import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../../../core/ids.ts';
 import { certificateFingerprint, parseCertificate } from '../../../hsm/protocol/chain.ts';
@@ -7,7 +6,7 @@ import { decodeReceipt, type ExportStatement, readReceipt } from '../../../hsm/p
 import { getAccount } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import {
   accountId,
   isoTime,
@@ -46,7 +45,7 @@ const output = structure({
  * Records that an HSM of this server exported a key, so that a later import of the same bytes has its origin. A receipt
  * proves no more than what the HSM signed.
  */
-export const addExportReceipt = ({ rows, clusters }: ReceiptParts): Operation =>
+export const addExportReceipt = ({ rows, clusters }: ReceiptParts): OperatorOperation =>
   operatorOperation({
     name: 'AddExportReceipt',
     input: structure(
@@ -60,6 +59,7 @@ export const addExportReceipt = ({ rows, clusters }: ReceiptParts): Operation =>
     ),
     output,
     readOnly: false,
+    approval: 'none',
     audit: ['AccountId'],
     async run(input, call) {
       const { statement, cluster } = await verifyReceipt(input.Receipt, clusters);

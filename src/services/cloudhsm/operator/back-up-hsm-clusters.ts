@@ -1,6 +1,5 @@
-import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { listOf, structure, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import type { ClusterBackups } from './cluster-backups.ts';
 import { savedClusterShape, shownSavedCluster } from './saved-clusters.ts';
@@ -13,7 +12,7 @@ const output = structure({
 });
 
 /** Backs up the keys of HSM clusters. The backups stay in the data folder. */
-export const backUpHsmClusters = (clusters: ClusterBackups): Operation =>
+export const backUpHsmClusters = (clusters: ClusterBackups): OperatorOperation =>
   operatorOperation({
     name: 'BackUpHsmClusters',
     input: structure(
@@ -25,6 +24,7 @@ export const backUpHsmClusters = (clusters: ClusterBackups): Operation =>
     ),
     output,
     readOnly: false,
+    approval: 'none',
     audit: ['ClusterId'],
     async run({ ClusterId: wanted }, call) {
       const made = await clusters.make({ ...(wanted !== undefined && { only: wanted }) });

@@ -1,5 +1,4 @@
-import type { Operation } from '../../../core/call.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { count, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
 
@@ -34,12 +33,13 @@ const cluster = structure(
 const output = structure({ Clusters: listOf(cluster) });
 
 /** Lists the addresses of the HSMs of all accounts. A client needs a login as well. */
-export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>): Operation =>
+export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>): OperatorOperation =>
   operatorOperation({
     name: 'ListHsmClusters',
     input: structure({}),
     output,
     readOnly: true,
+    approval: 'none',
     audit: [],
     async run() {
       return { Clusters: (await clusters.everywhere()).map(shown) };

@@ -1,7 +1,6 @@
-import type { Operation } from '../../../core/call.ts';
 import { enforcementFrom, openEnforcement } from '../../../platform/auth/enforcement.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { arnOf, keyTable } from '../key.ts';
 import { alwaysAllows } from '../key-access.ts';
@@ -21,12 +20,13 @@ const output = structure({
 const ACTIONS = ['kms:Encrypt', 'kms:Decrypt', 'kms:GenerateDataKey', 'kms:DescribeKey', 'kms:PutKeyPolicy'];
 
 /** Makes policies apply to root users too. If a key would then refuse its root user, this requires `Accept`. */
-export const enforcePolicies = ({ rows }: Kms): Operation =>
+export const enforcePolicies = ({ rows }: Kms): OperatorOperation =>
   operatorOperation({
     name: 'EnforcePolicies',
     input: structure({ Accept: flag }, ['Accept']),
     output,
     readOnly: false,
+    approval: 'none',
     audit: ['Accept'],
     async run({ Accept = false }, call) {
       const { isOn: WereEnforced } = await openEnforcement(rows);

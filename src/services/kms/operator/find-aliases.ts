@@ -1,7 +1,6 @@
-import type { Operation } from '../../../core/call.ts';
 import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '../../../core/ids.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
 import { aliasTable } from '../aliases.ts';
 import type { Kms } from '../kms.ts';
@@ -11,12 +10,13 @@ export type FoundAliases = ValueOf<typeof output>;
 const output = structure({ Aliases: listOf(structure({ Arn: text, KeyArn: text })) });
 
 /** Lists the aliases of all accounts and Regions. The audit commands need them, because events name keys by ARN. */
-export const findAliases = ({ rows }: Pick<Kms, 'rows'>): Operation =>
+export const findAliases = ({ rows }: Pick<Kms, 'rows'>): OperatorOperation =>
   operatorOperation({
     name: 'FindAliases',
     input: structure({}),
     output,
     readOnly: true,
+    approval: 'none',
     audit: [],
     run: async () => ({
       Aliases: await Array.fromAsync(scanAll(rows, aliasTable, ''), ({ id, value }) => {

@@ -1,6 +1,5 @@
-import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { putKey } from '../change.ts';
 import { arnOf } from '../key.ts';
@@ -13,12 +12,13 @@ import { findNamedKey } from './find-key.ts';
  * Restores the default policy of a key if no principal can change its policy unconditionally. The event is committed
  * with the change, and journalled under the account that owns the key.
  */
-export const resetKeyPolicy = (kms: Kms): Operation =>
+export const resetKeyPolicy = (kms: Kms): OperatorOperation =>
   operatorOperation({
     name: 'ResetKeyPolicy',
     input: structure({ Key: text }),
     output: structure({ KeyArn: text }),
     readOnly: false,
+    approval: 'none',
     audit: ['Key'],
     async run({ Key }, call) {
       const stored = await findNamedKey(Key, kms);

@@ -1,9 +1,8 @@
-import type { Operation } from '../../../core/call.ts';
 import { parseAccountId } from '../../../core/ids.ts';
 import { listAccounts } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import {
   accountId,
   count,
@@ -44,13 +43,14 @@ const output = structure({
 });
 
 /** Measures the buckets of S3. */
-export const getStorageUsage = (rows: Rows): Operation =>
+export const getStorageUsage = (rows: Rows): OperatorOperation =>
   operatorOperation({
     name: 'GetStorageUsage',
     /** Default: all accounts. */
     input: structure({ AccountId: accountId }, ['AccountId']),
     output,
     readOnly: true,
+    approval: 'none',
     audit: ['AccountId'],
     async run({ AccountId }) {
       const all = await listAccounts(rows);

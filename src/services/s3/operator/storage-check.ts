@@ -1,6 +1,5 @@
-import type { Operation } from '../../../core/call.ts';
 import { ServiceError } from '../../../core/errors.ts';
-import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import {
   count,
   isoTime,
@@ -33,12 +32,13 @@ const output = structure(
 );
 
 /** Starts a background check of all S3 objects. Fails with CheckInProgressException if one is running. */
-export const startStorageCheck = (check: StorageCheck): Operation =>
+export const startStorageCheck = (check: StorageCheck): OperatorOperation =>
   operatorOperation({
     name: 'StartStorageCheck',
     input: structure({}),
     output: structure({}),
     readOnly: false,
+    approval: 'none',
     audit: [],
     run(_, call) {
       if (check.start(call)) return {};
@@ -47,12 +47,13 @@ export const startStorageCheck = (check: StorageCheck): Operation =>
   });
 
 /** Returns the state of the latest check. Fails with NotFoundException if none has run since the server started. */
-export const describeStorageCheck = (check: StorageCheck): Operation =>
+export const describeStorageCheck = (check: StorageCheck): OperatorOperation =>
   operatorOperation({
     name: 'DescribeStorageCheck',
     input: structure({}),
     output,
     readOnly: true,
+    approval: 'none',
     audit: [],
     run() {
       const { state } = check;

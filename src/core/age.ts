@@ -1,0 +1,32 @@
+/** Encrypts to age recipients (https://c2sp.org/age). The library is loaded on first use. */
+
+const library = () => import('age-encryption');
+
+async function encrypterFor(recipient: string) {
+  const encrypter = new (await library()).Encrypter();
+  encrypter.addRecipient(recipient);
+  return encrypter;
+}
+
+/** Returns the secret as an ASCII-armored age file. Rejects if the recipient is invalid. */
+export async function encryptToRecipient(recipient: string, secret: string | Uint8Array): Promise<string> {
+  const encrypted = await (await encrypterFor(recipient)).encrypt(secret);
+  return (await library()).armor.encode(encrypted);
+}
+
+/** Returns the stream as a binary age file, with backpressure. Rejects if the recipient is invalid. */
+export async function encryptStreamToRecipient(
+  recipient: string,
+  plaintext: ReadableStream<Uint8Array>,
+): Promise<ReadableStream<Uint8Array>> {
+  return (await encrypterFor(recipient)).encrypt(plaintext);
+}
+
+/** Whether the text is a usable recipient (`age1...`). A trial encryption also detects points of low order. */
+export async function isAgeRecipient(text: string): Promise<boolean> {
+  await library();
+  return encryptToRecipient(text, '').then(
+    () => true,
+    () => false,
+  );
+}
