@@ -12,6 +12,7 @@ export const programs = [
   'engine/main',
   'hsm/main',
   'hsm-host/main',
+  'volume-host/main',
   'server/front',
   'services/s3/content/body-worker',
   'operator/backup/repository/main',

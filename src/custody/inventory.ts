@@ -114,6 +114,8 @@ export const dataFolderFiles: Files = [
   [/^credentials$/, 'access-key-secret'],
   [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
   [/^objects\//, 'key-material'],
+  [/^volumes\/[^/]+\/slots-/, 'key-material'],
+  [/^volumes\/(?:lock\.|[^/.]+\/[^/.]+\.map)/, noSecret],
   [/^hsm(?:-backups)?\//, 'hsm-storage-key'],
   [
     /^tls\//,

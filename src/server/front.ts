@@ -13,6 +13,7 @@ import { StoreError } from '../platform/database/contract.ts';
 import { DataFolderError } from '../platform/database/data-folder.ts';
 import { diskFull, isDiskFull } from '../platform/database/disk-space.ts';
 import { RowError } from '../platform/database/rows-contract.ts';
+import { VolumeClient } from '../volume-host/client.ts';
 import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
@@ -36,12 +37,14 @@ const REFUSALS = [
 
 exitWithParent();
 const pairs = new EnginePairs();
+const volumeHost = new VolumeClient(() => supervisor.volumeHostWanted());
 let front: Front | undefined;
 
 const supervisor = listenToSupervisor({
   engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
   silent: (lane, silent) => pairs.watch.silent(lane, silent),
   hsmHost: (socket) => hsmHost.attach(socket),
+  volumeHost: (socket) => volumeHost.connect(socket),
   reloaded: async (reloaded) => {
     // This message may arrive together with the initial settings, before `live` exists.
     await supervisor.settings;
@@ -77,7 +80,7 @@ async function drain(): Promise<void> {
 }
 
 try {
-  front = await Front.start(live, { pairs, hsmHost }, log);
+  front = await Front.start(live, { pairs, hsmHost, volumeHost }, log);
   supervisor.ready(front.endpoint);
 } catch (thrown) {
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;

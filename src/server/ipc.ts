@@ -11,7 +11,7 @@ export { exitWithParent } from '../engine/protocol/parent.ts';
  * - `settings`: always the first message.
  * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
  * - `silent`: whether the engine has stopped answering.
- * - `hsm-host`: carries a socket to the HSM host.
+ * - `hsm-host`, `volume-host`: carries a socket to that host.
  * - `reloaded`: the result of reloading the settings.
  * - `ping`: answer with `pong` immediately.
  * - `drain`: finish pending requests, accept no new ones, then exit with 0.
@@ -21,6 +21,7 @@ export type ToFront =
   | { readonly type: 'engine'; readonly lane: Lane; readonly restarts: number }
   | { readonly type: 'silent'; readonly lane: Lane; readonly silent: boolean }
   | { readonly type: 'hsm-host' }
+  | { readonly type: 'volume-host' }
   | { readonly type: 'reloaded'; readonly reloaded: Reloaded }
   | { readonly type: 'ping' }
   | { readonly type: 'drain' };
@@ -40,7 +41,7 @@ export type Reloaded =
 /**
  * Messages to the supervisor.
  * - `pair-lost`: the socket to that engine has closed; requests a new one.
- * - `hsm-host-wanted`: requests a socket to the HSM host. The first request starts the host.
+ * - `hsm-host-wanted`, `volume-host-wanted`: requests a socket to that host. The first request starts the host.
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `ready`: clients can connect to `endpoint`.
  * - `refused`: the front cannot start until the operator fixes the problem in `message`.
@@ -48,6 +49,7 @@ export type Reloaded =
 export type FromFront =
   | { readonly type: 'pair-lost'; readonly lane: Lane }
   | { readonly type: 'hsm-host-wanted' }
+  | { readonly type: 'volume-host-wanted' }
   | { readonly type: 'reload' }
   | { readonly type: 'pong' }
   | { readonly type: 'ready'; readonly endpoint: string }
@@ -59,6 +61,7 @@ export interface FrontChannel {
   silent(lane: Lane, silent: boolean): void;
   /** The socket is paused. */
   hsmHost(socket: Socket): void;
+  volumeHost(socket: Socket): void;
   reloaded(reloaded: Reloaded): void;
   drain(): void;
 }
@@ -74,6 +77,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     else if (message.type === 'silent') channel.silent(message.lane, message.silent);
     else if (socket === undefined) return;
     else if (message.type === 'hsm-host') channel.hsmHost(socket as Socket);
+    else if (message.type === 'volume-host') channel.volumeHost(socket as Socket);
     else channel.engine(message.lane, socket as Socket, message.restarts);
   });
   const send = (message: FromFront, done: () => void = () => undefined): void => {
@@ -84,6 +88,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     settings: settings.promise,
     pairLost: (lane) => send({ type: 'pair-lost', lane }),
     hsmHostWanted: () => send({ type: 'hsm-host-wanted' }),
+    volumeHostWanted: () => send({ type: 'volume-host-wanted' }),
     reload: () => send({ type: 'reload' }),
     ready: (endpoint) => send({ type: 'ready', endpoint }),
     refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
@@ -94,6 +99,7 @@ export interface SupervisorChannel {
   readonly settings: Promise<JsonObject>;
   pairLost(lane: Lane): void;
   hsmHostWanted(): void;
+  volumeHostWanted(): void;
   /** Requests a reload. Its result is passed to `reloaded`. */
   reload(): void;
   ready(endpoint: string): void;
@@ -106,6 +112,7 @@ export function isFromFront(message: unknown): message is FromFront {
   const { type, lane, endpoint, message: text } = Object(message) as Record<string, unknown>;
   if (type === 'ready') return typeof endpoint === 'string';
   if (type === 'refused') return typeof text === 'string';
-  if (type === 'hsm-host-wanted' || type === 'reload' || type === 'pong') return true;
+  if (type === 'hsm-host-wanted' || type === 'volume-host-wanted' || type === 'reload' || type === 'pong')
+    return true;
   return type === 'pair-lost' && lanes.some((name) => name === lane);
 }

@@ -52,6 +52,7 @@ export async function serve(
     front: { main: FRONT, argv: [], settings: plainData({ ...settings, data }), env: frontEnvironment },
     data,
     sealFile: settings.seal,
+    volumeListen: volumeAddress(settings),
     drainMs: settings.drainTimeout * 1000,
     reload: reloader(settings, data, read, settingsFile),
     onReady: resolve,
@@ -143,4 +144,12 @@ const holdsData = (data: string): boolean =>
 function createSeal(path: string): void {
   requireSealFolder(path);
   createSealFile(path);
+}
+
+/** IANA's port for NBD. */
+const NBD_PORT = 10_809;
+
+/** A server on any free port shares its machine with others, so its volumes take a free port too. */
+function volumeAddress({ volumeListen, listen }: Settings): Settings['listen'] {
+  return volumeListen ?? { host: listen.host, port: listen.port === 0 ? 0 : NBD_PORT };
 }

@@ -13,6 +13,7 @@ import { HostProcess } from '../hsm-host/host-process.ts';
 import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
+import { VolumeProcess, type VolumeProcessOptions } from '../volume-host/host-process.ts';
 import { Engines } from './engines.ts';
 import { isFromFront, type Reloaded, type ToFront } from './ipc.ts';
 
@@ -24,8 +25,10 @@ export interface SupervisorOptions {
     readonly settings: JsonObject;
     readonly env: Readonly<NodeJS.ProcessEnv>;
   };
-  /** The data folder, for the files of HSMs. */
+  /** The data folder, for the files of HSMs and volumes. */
   readonly data: string;
+  /** The address for NBD clients. Default: any free port on loopback. */
+  readonly volumeListen?: VolumeProcessOptions['listen'];
   /** Path of the file seal, which MUST exist (createSealFile). */
   readonly sealFile: string;
   /** Milliseconds that the front may take to drain. Default 10,000. */
@@ -70,6 +73,7 @@ class Running implements Supervisor {
   readonly #liveness: Liveness;
   readonly #engines: Engines;
   readonly #hsms: HostProcess;
+  readonly #volumes: VolumeProcess;
   readonly #finished: (code: number) => void;
   readonly #onSignal = (): void => this.stop();
   /** SIGHUP reloads the settings. On a terminal it means that the terminal was closed, so it stops the server. */
@@ -106,6 +110,13 @@ class Running implements Supervisor {
       log: this.#log,
       backoff,
     });
+    this.#volumes = new VolumeProcess({
+      data: options.data,
+      listen: options.volumeListen ?? { host: '127.0.0.1', port: 0 },
+      onPair: (socket) => this.#sendToFront({ type: 'volume-host' }, socket),
+      log: this.#log,
+      backoff,
+    });
     const plan = {
       name: 'front',
       spawn: () => this.#spawnFront(),
@@ -116,6 +127,7 @@ class Running implements Supervisor {
         else if (message.type === 'ready') this.#frontReady(message.endpoint);
         else if (message.type === 'refused') options.onRefused?.(message.message);
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
+        else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
         else if (message.type === 'reload') this.#reload();
         else this.#engines.requestPair(message.lane);
       },
@@ -201,6 +213,7 @@ class Running implements Supervisor {
     this.#stopping = true;
     if (drainMs > 0) await this.#drain(drainMs);
     await this.#front.stop(this.#graceMs ?? GRACE_MS);
+    await this.#volumes.stop();
     await this.#hsms.stop(this.#graceMs);
     await this.#engines.stop(this.#graceMs);
     for (const signal of signals) process.off(signal, this.#onSignal);

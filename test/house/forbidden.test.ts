@@ -13,7 +13,7 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in services/s3/envelope/, those of TLS in server/tls/; key material is encrypted for its import',
+    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in services/s3/envelope/, of volumes in their host, those of TLS in server/tls/; key material is encrypted for its import',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
@@ -21,15 +21,16 @@ const rules: readonly Rule[] = [
       'engine/',
       'hsm/',
       'services/s3/envelope/',
+      'volume-host/store/cipher.ts',
       'server/tls/',
       'core/import-wrapping.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
   {
-    name: 'secret keys are wrapped in engine/ and hsm/, and for a day of signatures in platform/auth/sigv4/',
+    name: 'secret keys are wrapped in engine/, hsm/ and the volume host, and for a day of signatures in platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
-    allowed: ['engine/', 'hsm/', 'platform/auth/sigv4/'],
+    allowed: ['engine/', 'hsm/', 'platform/auth/sigv4/', 'volume-host/store/cipher.ts'],
     catches: ['createSecretKey(bytes)'],
   },
   {
@@ -51,9 +52,9 @@ const rules: readonly Rule[] = [
     catches: ['Math.random()'],
   },
   {
-    name: 'only platform/processes/, server/, hsm-host/ and cli/ start processes',
+    name: 'only platform/processes/, server/, the two hosts and cli/ start processes',
     pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
-    allowed: ['platform/processes/', 'server/', 'hsm-host/', 'cli/'],
+    allowed: ['platform/processes/', 'server/', 'hsm-host/', 'volume-host/host-process.ts', 'cli/'],
     catches: ['spawn(process.execPath)', 'fork(path)'],
   },
   {
@@ -83,7 +84,10 @@ for (const rule of rules) {
 
 test('node:child_process, node:sqlite and node:worker_threads are imported where they belong', () => {
   const homes = new Map([
-    ['node:child_process', ['platform/processes/', 'server/', 'hsm-host/', 'cli/']],
+    [
+      'node:child_process',
+      ['platform/processes/', 'server/', 'hsm-host/', 'volume-host/host-process.ts', 'cli/'],
+    ],
     ['node:sqlite', ['platform/database/sqlite/']],
     ['node:worker_threads', ['platform/database/sqlite/', 'platform/audit/', 'services/s3/content/body-']],
   ]);

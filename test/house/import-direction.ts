@@ -14,6 +14,7 @@ export const order = [
   'platform/auth',
   'platform/api',
   'hsm-host',
+  'volume-host',
   'platform/service',
   ...services.map(({ name }) => `services/${name}`),
   'services',

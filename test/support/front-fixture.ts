@@ -18,6 +18,7 @@ const supervisor = listenToSupervisor({
   engine: (lane, socket) => client.attach(lane, socket),
   silent: (lane, silent) => note(`silent-${lane}`, String(silent)),
   hsmHost: () => undefined,
+  volumeHost: () => undefined,
   reloaded: () => undefined,
   drain() {
     note('drain', '');

@@ -6,6 +6,7 @@ import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
+import type { VolumeClient } from '../../volume-host/client.ts';
 import type { Journal } from '../audit/contract.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
@@ -26,6 +27,7 @@ export interface SharedPlatform {
   readonly log: Log;
   readonly engine: Engine;
   readonly hsmHost: HostClient;
+  readonly volumeHost: VolumeClient;
   readonly authorizer: Authorizer;
   readonly backup: BackupView;
   /** Reads the journal and the views that are derived from it. */

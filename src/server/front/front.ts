@@ -4,6 +4,7 @@ import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
+import type { VolumeClient } from '../../volume-host/client.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';
@@ -15,6 +16,7 @@ import { unseal } from './unseal.ts';
 export interface Siblings {
   readonly pairs: EnginePairs;
   readonly hsmHost: HostClient;
+  readonly volumeHost: VolumeClient;
 }
 
 /** A running front. It owns every resource that `start` opened, until `stop` closes them. */
@@ -30,7 +32,7 @@ export class Front {
   }
 
   /** Resolves when clients can connect. On failure it closes everything it opened, then rejects. */
-  static async start(live: LiveSettings, { pairs, hsmHost }: Siblings, log: Log): Promise<Front> {
+  static async start(live: LiveSettings, { pairs, hsmHost, volumeHost }: Siblings, log: Log): Promise<Front> {
     await using closing = new AsyncDisposableStack();
     const opening = {
       settings: live.current,
@@ -42,7 +44,7 @@ export class Front {
     };
     const storage = await openStoreAndJournal(opening);
     const unsealed = await unseal(opening, pairs, storage);
-    const services = await startServices(opening, storage, unsealed, hsmHost);
+    const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost);
     const { endpoint, listeners } = await startListening(opening, storage, unsealed, services);
     return new Front(endpoint, listeners, closing.move());
   }

@@ -23,6 +23,7 @@ import { services } from '../../services/index.ts';
 import { kmsService } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
+import type { VolumeClient } from '../../volume-host/client.ts';
 import { restoreAuthority } from '../tls/stored-authority.ts';
 import { bindBackup } from './backup.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
@@ -34,6 +35,7 @@ export async function startServices(
   storage: StoreAndJournal,
   unsealed: Unsealed,
   hsmHost: HostClient,
+  volumeHost: VolumeClient,
 ) {
   const { settings, live, log, clock, closing } = opening;
   const { store, commits, node, audit, events } = storage;
@@ -42,6 +44,7 @@ export async function startServices(
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
 
   closing.defer(() => hsmHost.close());
+  closing.defer(() => volumeHost.close());
 
   const { erase, problem: erasureProblem } = createEraser(store, erasureFailedPath(data), warn);
 
@@ -81,6 +84,7 @@ export async function startServices(
     log,
     engine,
     hsmHost,
+    volumeHost,
     authorizer,
     audit,
     live,

@@ -62,6 +62,13 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
   }),
+  row('volumeListen', {
+    takes: '<host:port>',
+    description: 'where NBD clients connect to attached volumes, always with TLS',
+    default: '',
+    defaultText: 'port 10809 on the host of --listen',
+    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+  }),
   row('dev', {
     takes: '',
     description: 'for tests: any access key and signature is accepted; permanently marks the data folder',

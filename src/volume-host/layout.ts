@@ -1,0 +1,18 @@
+/** The sizes and names of docs/formats/volume.md. */
+import { join } from 'node:path';
+
+/** The unit of encryption, in bytes. */
+export const SECTOR_SIZE = 4096;
+/** The unit of allocation and sharing, in bytes. The EBS direct APIs use the same. */
+export const BLOCK_SIZE = 512 * 1024;
+/** The largest write that a disk is assumed to store wholly or not at all, in bytes. */
+export const ATOMIC_SIZE = 512;
+/** 64 TiB, as on EBS. */
+export const MAX_IMAGE_SIZE = 2 ** 46;
+/** AES-256-XTS takes two keys of 32 bytes. */
+export const DATA_KEY_SIZE = 64;
+
+/** Whether the text can name an image, pool or attachment. Ids become file names. */
+export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(text);
+
+export const volumesPath = (data: string): string => join(data, 'volumes');

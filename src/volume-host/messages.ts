@@ -1,0 +1,119 @@
+/**
+ * Every message from a front to the volume host (docs/formats/volume.md). An image is the content of a volume or
+ * snapshot, and a pool holds the blocks of all images under one data key.
+ *
+ * Each request can be repeated, by any front, and its effect on files is durable when the reply arrives. Nothing
+ * belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
+ */
+import {
+  bytes,
+  type Field,
+  type FieldType,
+  FrameError,
+  flag,
+  list,
+  optional,
+  struct,
+  text,
+  u32,
+  u64,
+} from '../engine/protocol/codec.ts';
+import { define, empty } from '../hsm/protocol/link.ts';
+import { isId } from './layout.ts';
+
+function checkId(value: string): string {
+  if (!isId(value)) throw new FrameError('an id is malformed');
+  return value;
+}
+const id: Field<string> = {
+  write: (writer, value) => writer.text(checkId(value)),
+  read: (reader) => checkId(reader.text()),
+};
+/** A data key of 64 bytes. It MUST be present if the image is encrypted, and absent otherwise. */
+const key = optional(bytes);
+/** The block index at which to continue; absent at the end. */
+const next = optional(u32);
+
+/** The most items in a reply of `list`, `listBlocks` or `listChanges`. */
+export const MAX_PAGE = 10_000;
+
+export const toVolumeHost = {
+  /** Creates an empty, writable image. All images of a pool MUST have the same data key, or none. */
+  create: define(1, struct({ id, pool: id, size: u64, encrypted: flag }), empty),
+  /**
+   * Creates an image that shares the pool and present content of `source`, which may be in use. It needs no key. `size`
+   * defaults to that of the source, and cannot be less. If `id` exists, nothing changes.
+   */
+  clone: define(2, struct({ id, source: id, frozen: flag, size: optional(u64) }), empty),
+  /** Makes an image read-only for good. */
+  freeze: define(3, struct({ id }), empty),
+  /** Enlarges a writable image, unless it is that large already. NBD clients see the size when they next connect. */
+  grow: define(4, struct({ id, size: u64 }), empty),
+  /** Ends the attachments of an image, and deletes it and the blocks that only it has. It need not exist. */
+  remove: define(5, struct({ id }), empty),
+  /** `blocks` counts the blocks of the image, and `poolBlocks` the distinct ones of its whole pool. */
+  describe: define(
+    6,
+    struct({ id }),
+    struct({ pool: id, size: u64, encrypted: flag, frozen: flag, blocks: u32, poolBlocks: u32 }),
+  ),
+  /** Lists image ids that sort after `after`, in order. An empty reply is the end. */
+  list: define(7, struct({ after: text }), struct({ ids: list(id) })),
+
+  /**
+   * Lists mapped blocks from index `from` on. Two blocks of frozen images that have the same pool, index and `version`
+   * have the same stored bytes, even if one image was deleted before the other was made.
+   */
+  listBlocks: define(
+    8,
+    struct({ id, from: u32, limit: u32 }),
+    struct({ blocks: list(struct({ index: u32, version: u64 })), next }),
+  ),
+  /** Lists the blocks whose versions differ between two images of one pool. */
+  listChanges: define(
+    9,
+    struct({ first: id, second: id, from: u32, limit: u32 }),
+    struct({ blocks: list(struct({ index: u32, inFirst: flag, inSecond: flag })), next }),
+  ),
+  /** Returns the plaintext of a block; zeros if it is not mapped. */
+  readBlock: define(10, struct({ id, index: u32, key }), struct({ data: bytes })),
+  /** Replaces a whole block. It is mapped afterwards, even if it has only zeros. */
+  writeBlock: define(11, struct({ id, index: u32, key, data: bytes }), empty),
+  /** Returns a block as it is stored, for backups. */
+  readStored: define(12, struct({ id, index: u32 }), struct({ data: bytes })),
+  /** Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the block. */
+  writeStored: define(13, struct({ id, index: u32, data: bytes }), empty),
+  /** Copies the next few mapped blocks of a frozen image into a writable one, which may have another key. */
+  copyBlocks: define(
+    14,
+    struct({ source: id, sourceKey: key, target: id, targetKey: key, from: u32 }),
+    struct({ next }),
+  ),
+
+  /**
+   * Exports a writable image over NBD under its id, to clients with the TLS identity `attachment` and the pre-shared
+   * key `psk` (32 to 64 bytes). Returns the listener's address. A restart of the host ends all attachments.
+   */
+  attach: define(15, struct({ id, attachment: id, key, psk: bytes }), struct({ host: text, port: u32 })),
+  /** Closes the connections and drops the keys. A delayed `attach` of this attachment then fails with `state`. */
+  detach: define(16, struct({ attachment: id }), empty),
+  /** `port` is 0 before the first attachment. `problems` are for the operator. Counters begin at the host's start. */
+  status: define(
+    17,
+    empty,
+    struct({
+      host: text,
+      port: u32,
+      attachments: list(struct({ id, attachment: id, connections: u32 })),
+      problems: list(text),
+      bytesRead: u64,
+      bytesWritten: u64,
+      failedRequests: u64,
+      refusedConnections: u64,
+    }),
+  ),
+} as const;
+
+export type VolumeMessageName = keyof typeof toVolumeHost;
+export type VolumeRequest<N extends VolumeMessageName> = FieldType<(typeof toVolumeHost)[N]['request']>;
+export type VolumeReply<N extends VolumeMessageName> = FieldType<(typeof toVolumeHost)[N]['reply']>;
