@@ -10,6 +10,7 @@ import { jobTable } from '../platform/database/job-record.ts';
 import type { Table } from '../platform/database/table.ts';
 import { settingTable, untypedTable } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
+import { disclosedTable, noticeTable } from '../platform/service/custodians/notices.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { services } from '../services/index.ts';
 import { backupTable } from './backup/record.ts';
@@ -24,6 +25,8 @@ export const serverTables: readonly Table<object>[] = [
   iamTable,
   nameTable,
   jobTable,
+  noticeTable,
+  disclosedTable,
   declarationTable,
   backupTable,
   rulesTable,

@@ -25,7 +25,7 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
     ...['s3-root', 'bucket-by-account', 'public-access-block'],
     ...encryptedTypes.map(({ table }) => table.name),
   ],
-  member: ['iam', 'access-key', 'bucket'],
+  member: ['iam', 'access-key', 'bucket', 'order-notice', 'order-disclosed'],
   bucket: ['object', 'object-version', 'upload', 'upload-part'],
   server: ['setting'],
 };

@@ -1,2 +1,6 @@
 -- No column changes. An older Lockholm would ignore the tables below.
 SELECT 1;
+-- legal-order
+-- order-item
+-- order-notice
+-- order-disclosed
