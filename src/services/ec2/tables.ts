@@ -1,0 +1,124 @@
+/** The rows of volumes and snapshots. Each names the image of the same id on the volume host. */
+
+import type { AccountRegion } from '../../core/ids.ts';
+import { defineTable } from '../../platform/database/table.ts';
+
+export const GIB = 2 ** 30;
+
+export interface Tag {
+  readonly Key: string;
+  readonly Value: string;
+}
+
+/** A data key of 64 bytes, as KMS encrypted it. */
+export interface ImageKey {
+  readonly keyArn: string;
+  readonly materialId: string;
+  /** In base64. */
+  readonly wrapped: string;
+  /** The value of `aws:ebs:id` in the encryption context. */
+  readonly contextId: string;
+}
+
+export interface Grant {
+  readonly keyArn: string;
+  readonly grantId: string;
+}
+
+/** The members that volumes and snapshots share. */
+export interface ImageRecord extends AccountRegion {
+  readonly id: string;
+  /** The id of the first image with this data key. Images of a pool share blocks, even across accounts. */
+  readonly pool: string;
+  /** In GiB. */
+  readonly size: number;
+  /** In milliseconds since the epoch. */
+  readonly created: number;
+  readonly tags: readonly Tag[];
+  /** It is absent if the image is not encrypted. */
+  readonly dataKey?: ImageKey;
+  /** A `pending` image is incomplete, and one in `error` can only be deleted. */
+  readonly state: 'pending' | 'ready' | 'error';
+  readonly stateMessage?: string;
+  /** It is present while blocks are copied from the image `source-<id>`, a clone of the source. `next` is a block index. */
+  readonly copy?: { readonly sourceKey?: ImageKey; readonly grants: readonly Grant[]; readonly next: number };
+}
+
+export interface Attachment {
+  /** It is new for each AttachVolume, and is the client's identity in TLS. */
+  readonly id: string;
+  readonly instanceId: string;
+  readonly device: string;
+  readonly time: number;
+  readonly state: 'attached' | 'detaching';
+  /** The pre-shared key is derived from these random bytes, in base64, and the data key. */
+  readonly salt: string;
+  readonly grants: readonly Grant[];
+  /** The ARNs of the users and roles that have fetched the pre-shared key. */
+  readonly keyHolders: readonly string[];
+}
+
+/** These values are stored and reported, but do not change how fast a volume is. */
+export interface Performance {
+  readonly type: string;
+  readonly iops?: number;
+  readonly throughput?: number;
+}
+
+export interface VolumeRecord extends ImageRecord {
+  readonly zone: string;
+  readonly performance: Performance;
+  readonly snapshotId?: string;
+  readonly attachment?: Attachment;
+  /** The last ModifyVolume, with the values from before it. It has `ended` once the image has the row's size. */
+  readonly modification?: Pick<VolumeRecord, 'size' | 'performance'> & {
+    readonly started: number;
+    readonly ended?: number;
+  };
+}
+
+export interface SnapshotRecord extends ImageRecord {
+  /** As on AWS, it is `vol-ffffffff` unless CreateSnapshot made the snapshot. */
+  readonly volumeId: string;
+  readonly description: string;
+  /** The ids of the other accounts that may read the snapshot. */
+  readonly sharedWith: readonly string[];
+}
+
+const common = {
+  sinceSchema: 7,
+  secret: 'none',
+  backup: 'sync',
+  onReset: 'clear',
+  token: 'none',
+  files: 'none',
+} as const;
+
+/** Ids are `<account>/<region>/<volume id>`. */
+export const volumeTable = defineTable<VolumeRecord>({ ...common, name: 'volume', secret: 'data-key' });
+/** Ids are `<account>/<region>/<snapshot id>`. */
+export const snapshotTable = defineTable<SnapshotRecord>({ ...common, name: 'snapshot', secret: 'data-key' });
+
+/** The snapshots that are shared with an account. Ids are `<that account>/<region>/<snapshot id>`. */
+export const shareTable = defineTable<{ readonly owner: AccountRegion['account'] }>({
+  ...common,
+  name: 'snapshot-share',
+});
+
+/** The devices that are in use. Ids are `<account>/<region>/<instance id>/<device>`. */
+export const deviceTable = defineTable<{ readonly volumeId: string }>({ ...common, name: 'volume-device' });
+
+/** Recent calls of CreateVolume. Ids are `<account>/<region>/<hash of the ClientToken>`. */
+export const requestTable = defineTable<{ readonly volumeId: string; readonly inputHash: string }>({
+  ...common,
+  name: 'volume-request',
+});
+
+export interface EncryptionDefaults {
+  readonly isEnabled: boolean;
+  /** Without it, the default key is `alias/aws/ebs`. */
+  readonly keyArn?: string;
+}
+
+/** Ids are `<account>/<region>/`. */
+export const defaultsTable = defineTable<EncryptionDefaults>({ ...common, name: 'volume-defaults' });
