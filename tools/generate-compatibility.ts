@@ -55,13 +55,15 @@ const sections: Readonly<Record<string, () => string>> = {
   cloudhsm: cloudHsmSection,
   tagging: taggingSection,
   s3: s3Section,
+  cloudtrail: cloudTrailSection,
   lockholm: () =>
-    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant).\n',
+    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant), and serves [their logs](../use/log.md).\n',
 };
 
 /** The number of operations that AWS has. The models in tools/models cannot supply it, because some are excerpts. */
 const awsOperations: Readonly<Record<string, number>> = {
   cloudhsm: 18,
+  cloudtrail: 60,
   iam: 210,
   kms: 56,
   lockholm: 0,
@@ -294,6 +296,18 @@ or Smithy RPC v2 CBOR. To tag a resource the caller needs the right to tag it in
 
 - \`GetResources\` leaves out resources that have lost their last tag, which AWS lists for a while.
 - There are no tag policies: with \`IncludeComplianceDetails\` every resource is compliant.
+`;
+}
+
+function cloudTrailSection(): string {
+  return `## AWS CloudTrail (2013-11-01)
+
+\`LookupEvents\` reads [the account's log](../use/log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
+trails cannot be created. There are no Insights events.
+
+- Events are available at once, and for the journal's retention period instead of 90 days.
+- They are in the order in which calls finished. A page can be empty and still have a \`NextToken\`.
+- An account may run eight lookups at a time. AWS allows two per second.
 `;
 }
 

@@ -4,7 +4,9 @@ import { registerTail } from './audit/tail.ts';
 import { registerWho } from './audit/who.ts';
 
 export function registerAudit(program: Command): void {
-  const audit = program.command('audit').description('read the journal, with or without a running server');
+  const audit = program
+    .command('audit')
+    .description('read the journal from the data folder, or your own account’s log with --profile');
   registerTail(audit);
   registerShow(audit);
   registerWho(audit);

@@ -25,6 +25,11 @@ export interface Caller {
   readonly arn: string;
   readonly principalId: string;
   readonly accessKeyId?: string;
+  /**
+   * The id of the access key that the operator created, if the caller uses it, or credentials that were obtained with
+   * it in any number of steps. It is `init` for the calls of an init file.
+   */
+  readonly operatorCredential?: string;
   /** Present for temporary credentials. */
   readonly session?: SessionClaims;
   /** The path of a session's role, which the session's ARN omits. The default is `/`. */
@@ -70,6 +75,8 @@ export interface SessionClaims {
   /** The keys of the tags that chained sessions inherit. */
   readonly transitive?: readonly string[];
   readonly sourceIdentity?: string;
+  /** Inherited from the caller that created the session. */
+  readonly operatorCredential?: string;
   /** Issuer, audience and subject of the web identity token that the session was made for. */
   readonly provider?: string;
   readonly audience?: string;

@@ -2,6 +2,7 @@
 
 import type { ServiceDefinition } from '../platform/service/definition.ts';
 import { cloudHsmService } from './cloudhsm/index.ts';
+import { cloudTrailService } from './cloudtrail/index.ts';
 import { iamService } from './iam/index.ts';
 import { kmsService } from './kms/index.ts';
 import { lockholmService } from './lockholm/index.ts';
@@ -16,5 +17,6 @@ export const services: readonly ServiceDefinition[] = [
   cloudHsmService,
   s3Service,
   taggingService,
+  cloudTrailService,
   lockholmService,
 ];

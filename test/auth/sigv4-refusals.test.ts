@@ -54,6 +54,7 @@ describe('incorrectly signed requests', () => {
         account: '111122223333',
         arn: 'arn:aws:iam::111122223333:root',
         principalId: '111122223333',
+        operatorCredential: accessKeyId,
         accessKeyId,
         region: 'eu-central-1',
       },

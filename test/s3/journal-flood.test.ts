@@ -42,5 +42,5 @@ test('floods of unsigned and of refused calls are throttled, and signed reads co
     .filter((line) => line.includes('CallsThrottled'))
     .join();
   assert.match(summaries, /"errorCode":"NoSuchBucket","operation":"s3:DeleteBucket"[^}]*arn:aws:s3:::hidden/);
-  assert.match(summaries, /"errorCode":"ThrottlingException","operation":"s3:HeadObject"/);
+  assert.match(summaries, /"errorCode":"SlowDown","operation":"s3:HeadObject"/);
 });

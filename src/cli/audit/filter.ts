@@ -15,6 +15,7 @@ export interface FilterOptions {
   /** A key, alias, bucket or object. */
   readonly key?: string;
   readonly event?: string;
+  readonly operatorCredential?: string;
   readonly since?: string;
   readonly until?: string;
   /** A day in UTC, instead of `since` and `until`. */
@@ -35,7 +36,7 @@ const AGO = /^([0-9]{1,9})([smhd])$/;
 
 /** Builds a filter from the options. Rejects with a Failure for an invalid option or an unknown alias. */
 export async function makeFilter(data: string, options: FilterOptions, now: number): Promise<Filter> {
-  const { account, key, event } = options;
+  const { account, key, event, operatorCredential } = options;
   if (account !== undefined && parseAccountId(account) === undefined) {
     throw new Failure(`--account takes twelve digits, not ${account}.`, EXIT_USAGE);
   }
@@ -50,6 +51,11 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
     const time = Date.parse(envelope.time);
     if (since !== undefined && time < since) return false;
     if (until !== undefined && time > until) return false;
+    if (
+      operatorCredential !== undefined &&
+      parseBody(entry)?.userIdentity.operatorCredential !== operatorCredential
+    )
+      return false;
     if (account === undefined && event === undefined) return true;
     const body = bodyOf(envelope, entry);
     if (event !== undefined && (body?.eventName ?? envelope.name) !== event) return false;
@@ -103,7 +109,7 @@ interface Times {
   readonly until: number | undefined;
 }
 
-function timesOf({ since, until, day }: FilterOptions, now: number): Times {
+export function timesOf({ since, until, day }: FilterOptions, now: number): Times {
   if (day === undefined)
     return { since: parseTime('--since', since, now), until: parseTime('--until', until, now) };
   if (since !== undefined || until !== undefined)

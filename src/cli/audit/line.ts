@@ -1,28 +1,30 @@
 /** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
 
 import { printable } from '../../core/printable.ts';
-import type { JournalEntry } from '../../platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import type { EventSummary } from '../../platform/audit/event-summary.ts';
 
-export function eventLine(entry: JournalEntry): string {
-  const envelope = parseEnvelope(entry);
-  const body = parseBody(entry);
-  const name = body?.eventName ?? envelope.name;
-  const { arn, accountId, principalId } = body?.userIdentity ?? {};
-  // For a caller from another account, the resource owner's event has an account and an id, but no name.
-  const who = String(arn ?? (accountId === undefined ? '(erased)' : `${accountId}:${principalId}`));
-  const resources = body?.resources ?? envelope.resources;
+export function eventLine(event: EventSummary): string {
+  const mark = operatorMark(event);
   const parts = [
-    envelope.time,
-    envelope.account,
-    envelope.region,
-    name.padEnd(20),
-    (envelope.errorCode ?? 'ok').padEnd(4),
-    resources.map((arn) => shortArn(arn, envelope.region)).join(',') || '-',
-    `${who} ${body?.sourceIPAddress ?? ''}`.trim(),
-    envelope.id,
+    new Date(event.Time).toISOString(),
+    event.Account,
+    event.Region,
+    event.Name.padEnd(20),
+    (event.ErrorCode ?? 'ok').padEnd(4),
+    event.Resources.map((arn) => shortArn(arn, event.Region)).join(',') || '-',
+    `${event.Principal} ${event.SourceIPAddress}${mark === undefined ? '' : ` (${mark})`}`,
+    event.EventId,
   ];
   return parts.map(printable).join('  ');
+}
+
+/** Describes how a caller's credentials go back to the operator. */
+export function operatorMark({
+  AccessKeyId,
+  OperatorCredential: origin,
+}: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential'>): string | undefined {
+  if (origin === undefined) return undefined;
+  return origin === AccessKeyId ? `operator-created ${origin}` : `via ${origin}`;
 }
 
 /** Omits the account and Region, which the line already shows. A different Region, as of a related key, is kept. */

@@ -5,13 +5,15 @@ import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { leafHash, parseEnvelope } from '../../platform/audit/entry.ts';
 import { lastEntries } from '../../platform/audit/journal/read-files.ts';
+import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { isTenant } from '../custody/connection.ts';
 import { Failure } from '../failure.ts';
 import { print } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { addJournalAdvice } from './tail.ts';
+import { TenantLog } from './tenant-log.ts';
 
-export interface ShowOptions {
-  readonly data: string;
+export interface ShowOptions extends ProfileOptions {
   readonly json?: boolean;
 }
 
@@ -20,15 +22,25 @@ export function registerShow(audit: Command): void {
     .command('show')
     .argument('<id>', 'event id, or request id')
     .description('show an event as a CloudTrail record, and its place in the journal');
-  addServerOptions(command).action((id: string, options: ShowOptions) => auditShow(id, options, print));
+  addServerOptions(addProfileOptions(command)).action((id: string, options: ShowOptions) =>
+    auditShow(id, options, print),
+  );
 }
 
 /** Prints each event with this id. Rejects with a Failure when there is none. */
 export async function auditShow(
   id: string,
-  { data, json }: ShowOptions,
+  options: ShowOptions,
   show: (text: string) => void,
 ): Promise<void> {
+  const { data, json } = options;
+  if (isTenant(options)) {
+    const events = await (await TenantLog.open({ ...options, id })).last(100, 1);
+    if (events.length === 0) throw new Failure(`Your account's log has no event and no request ${id}.`);
+    for (const record of events.map(({ Record }) => JSON.parse(Record)))
+      show(json ? printableJson({ record }) : printableJson(record, 2));
+    return;
+  }
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
     return envelope.id === id || envelope.requestId === id;

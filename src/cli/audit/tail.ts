@@ -3,17 +3,22 @@ import { fdatasyncSync, fstatSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { printableJson } from '../../core/printable.ts';
+import type { LogEvent } from '../../core/shapes/lockholm.ts';
 import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
+import { parseEvent } from '../../platform/audit/entry.ts';
+import { summarize } from '../../platform/audit/event-summary.ts';
 import { lastEntries, readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { addServerOptions } from '../program.ts';
 import { readFromCursor } from './cursor.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { eventLine } from './line.ts';
+import { TenantLog } from './tenant-log.ts';
 
-export interface TailOptions extends FilterOptions {
-  readonly data: string;
+export interface TailOptions extends FilterOptions, ProfileOptions {
   readonly json?: boolean;
   readonly follow?: boolean;
   readonly limit?: string;
@@ -41,13 +46,17 @@ export function registerTail(audit: Command): void {
     .option('--account <id>', 'only events of this account: twelve digits')
     .option('--key <id>', 'events on this key: its id or ARN, or an alias, now or at that time')
     .option('--event <name>', 'events of this name, such as Decrypt')
+    .option(
+      '--operator-credential <id>',
+      'calls with this operator-created access key, or with credentials derived from it',
+    )
     .addOption(
       new Option(
         '--cursor <file>',
         'show all events after the position in this file, and update it',
       ).conflicts(['limit', 'since', 'until', 'day', 'key']),
     );
-  addServerOptions(command).action(async (options: TailOptions) => {
+  addServerOptions(addProfileOptions(command)).action(async (options: TailOptions) => {
     const interrupt = new AbortController();
     process.once('SIGINT', () => interrupt.abort());
     if (options.cursor !== undefined) process.once('SIGTERM', () => interrupt.abort());
@@ -58,12 +67,14 @@ export function registerTail(audit: Command): void {
 /** Prints the matching events to `out`, one per line. With `json`, they are CloudTrail records. */
 export async function auditTail(options: TailOptions, out: Output, interrupt: AbortSignal): Promise<void> {
   const limit = parseLimit(options);
+  if (isTenant(options)) return tailAsTenant(options, limit, out, interrupt);
   const folder = join(options.data, 'journal');
-  const show = options.json ? (entry: JournalEntry) => printableJson(toCloudTrail(entry)) : eventLine;
+  const show = (entry: JournalEntry) =>
+    options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
   let printed = 0;
   const print = async (entry: JournalEntry): Promise<void> => {
     printed += 1;
-    if (!out.write(`${show(entry)}\n`)) await once(out as NodeJS.WritableStream, 'drain');
+    await writeLine(out, show(entry));
   };
   await addJournalAdvice(async () => {
     const filter = await makeFilter(options.data, options, Date.now());
@@ -87,6 +98,26 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
     }
     if (printed === 0 && !options.follow) await filter.requireKnown();
   });
+}
+
+async function tailAsTenant(
+  options: TailOptions,
+  limit: number | undefined,
+  out: Output,
+  interrupt: AbortSignal,
+): Promise<void> {
+  if (options.cursor !== undefined)
+    throw new Failure('--cursor needs the data folder. With a profile, use --since or --follow.', EXIT_USAGE);
+  const log = await TenantLog.open(options);
+  const print = (event: LogEvent) =>
+    writeLine(out, options.json ? printableJson(JSON.parse(event.Record)) : eventLine(event));
+  for await (const event of limit === undefined ? log.remaining(interrupt) : await log.last(limit))
+    await print(event);
+  if (options.follow) for await (const event of log.follow(interrupt)) await print(event);
+}
+
+async function writeLine(out: Output, line: string): Promise<void> {
+  if (!out.write(`${line}\n`)) await once(out as NodeJS.WritableStream, 'drain');
 }
 
 /** Resolves when all output is written, and is durable if it goes to a file. */

@@ -1,20 +1,25 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import type { EventCount } from '../../core/shapes/lockholm.ts';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
 import type { ListedAccessKeys } from '../../operator/operations/list-access-keys.ts';
-import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
-import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { isOwnerCopy } from '../../platform/audit/contract.ts';
+import { parseEvent } from '../../platform/audit/entry.ts';
+import { summarize } from '../../platform/audit/event-summary.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
+import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { isTenant } from '../custody/connection.ts';
 import { askServer } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
+import { operatorMark } from './line.ts';
 import { addJournalAdvice } from './tail.ts';
+import { TenantLog } from './tenant-log.ts';
 
-export interface WhoOptions extends FilterOptions {
-  readonly data: string;
+export interface WhoOptions extends FilterOptions, ProfileOptions {
   readonly json?: boolean;
   readonly who?: string;
 }
@@ -25,6 +30,7 @@ interface User {
   /** Absent for a service that acted without a user. */
   readonly AccessKeyId?: string;
   readonly AccessKeyName?: string;
+  readonly OperatorCredential?: string;
   readonly SourceIPAddress: string;
   Calls: number;
   /** Numbers of calls by operation; failed calls are counted by error. */
@@ -43,15 +49,17 @@ export function registerWho(audit: Command): void {
     .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
     .option('--until <time>', 'the end of the period, in the same form as --since')
     .option('--account <id>', 'only calls of this account: twelve digits');
-  addServerOptions(command).action(async (key: string, { json, ...options }: WhoOptions) => {
-    const users = await usersOf({ ...options, key });
-    if (json) printJson({ Users: users });
-    else if (users.length === 0) print(`There was no call on ${key} in that time.`);
-    else printTable(HEAD, users.map(cells));
-  });
+  addServerOptions(addProfileOptions(command)).action(
+    async (key: string, { json, ...options }: WhoOptions) => {
+      const users = await usersOf({ ...options, key });
+      if (json) printJson({ Users: users });
+      else if (users.length === 0) print(`There was no call on ${key} in that time.`);
+      else printTable(HEAD, users.map(cells));
+    },
+  );
 }
 
-const HEAD = ['CALLS', 'LAST', 'PRINCIPAL', 'ACCESS KEY', 'NAME', 'FROM', 'OPERATIONS'];
+const HEAD = ['CALLS', 'LAST', 'PRINCIPAL', 'ACCESS KEY', 'NAME', 'FROM', 'OPERATIONS', 'ORIGIN'];
 const cells = (user: User): readonly string[] => [
   String(user.Calls),
   user.Last,
@@ -62,19 +70,18 @@ const cells = (user: User): readonly string[] => [
   Object.entries(user.Operations)
     .map(([name, count]) => `${name} ${count}`)
     .join(', '),
+  operatorMark(user) ?? '-',
 ];
 
 /** Returns the callers of a subject, most frequent first. Rejects with a Failure for an unknown one. */
 export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
   const users = new Map<string, User>();
+  const isRemote = isTenant(options);
   await addJournalAdvice(async () => {
-    const filter = await makeFilter(options.data, options, Date.now());
-    const since = filter.since === undefined ? {} : { since: filter.since };
-    for await (const entry of readJournalFiles(join(options.data, 'journal'), since))
-      if (filter.matches(entry)) count(entry, users);
-    if (users.size === 0) await filter.requireKnown();
+    const counts = isRemote ? (await TenantLog.open(options)).countByCaller() : callsInFolder(options);
+    for await (const each of counts) count(each, users);
   });
-  const names = await keyNames(options.data);
+  const names = isRemote ? new Map<string, string>() : await keyNames(options.data);
   return (await entriesOfPerson(options.data, options.who, [...users.values()]))
     .toSorted((a, b) => b.Calls - a.Calls)
     .map((user) => {
@@ -83,31 +90,51 @@ export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
     });
 }
 
-function count(entry: JournalEntry, users: Map<string, User>): void {
-  const envelope = parseEnvelope(entry);
-  if (isOwnerCopy(envelope)) return;
-  const { time, name, errorCode } = envelope;
-  const body = parseBody(entry);
-  const { arn, invokedBy, accessKeyId, accountId } = body?.userIdentity ?? {};
-  const principal = accountId === 'ANONYMOUS_PRINCIPAL' ? 'anybody' : String(arn ?? invokedBy ?? '(erased)');
-  const from = body?.sourceIPAddress ?? '(erased)';
-  const id = JSON.stringify([principal, accessKeyId, from]);
-  const user = users.get(id) ?? {
-    Principal: principal,
-    ...(typeof accessKeyId === 'string' && { AccessKeyId: accessKeyId }),
-    SourceIPAddress: from,
+async function* callsInFolder(options: WhoOptions): AsyncGenerator<EventCount> {
+  const filter = await makeFilter(options.data, options, Date.now());
+  const since = filter.since === undefined ? {} : { since: filter.since };
+  let isEmpty = true;
+  for await (const entry of readJournalFiles(join(options.data, 'journal'), since)) {
+    if (!filter.matches(entry)) continue;
+    const parsed = parseEvent(entry);
+    if (isOwnerCopy(parsed.envelope)) continue;
+    const event = summarize(parsed);
+    isEmpty = false;
+    yield { ...event, Count: 1, First: event.Time, Last: event.Time };
+  }
+  if (isEmpty) await filter.requireKnown();
+}
+
+function count(calls: EventCount, users: Map<string, User>): void {
+  const {
+    Principal = '',
+    SourceIPAddress = '',
+    AccessKeyId,
+    OperatorCredential,
+    Name,
+    ErrorCode,
+    Count,
+  } = calls;
+  const [First, Last] = [new Date(calls.First).toISOString(), new Date(calls.Last).toISOString()];
+  const caller = {
+    Principal,
+    ...(AccessKeyId !== undefined && { AccessKeyId }),
+    ...(OperatorCredential !== undefined && { OperatorCredential }),
+    SourceIPAddress,
+  };
+  const user = users.getOrInsert(JSON.stringify(caller), {
+    ...caller,
     Calls: 0,
     Operations: {},
-    First: time,
-    Last: time,
-  };
-  users.set(id, user);
-  const operation = `${body?.eventName ?? name}${errorCode === undefined ? '' : ` (${errorCode})`}`;
-  user.Calls += 1;
-  user.Operations[operation] = (user.Operations[operation] ?? 0) + 1;
+    First,
+    Last,
+  });
+  const operation = ErrorCode === undefined ? Name : `${Name} (${ErrorCode})`;
+  user.Calls += Count;
+  user.Operations[operation] = (user.Operations[operation] ?? 0) + Count;
   // Concurrent calls are not in the journal in the order of their times.
-  if (time < user.First) user.First = time;
-  if (time > user.Last) user.Last = time;
+  if (First < user.First) user.First = First;
+  if (Last > user.Last) user.Last = Last;
 }
 
 /** Returns the names of access keys that have one. Without a server there are none. */

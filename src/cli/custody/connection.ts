@@ -30,7 +30,7 @@ export async function callCustody<N extends CustodyOperation>(
 }
 
 /** Operators set AWS's variables too, so those count only where there is no data folder. */
-function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
+export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
   if (profile !== undefined || endpointUrl !== undefined) return true;
   return (
     Boolean(process.env.AWS_PROFILE || process.env.AWS_ENDPOINT_URL) &&

@@ -33,6 +33,50 @@ export interface AskCustodyResponse {
   readonly Notes: readonly string[];
 }
 
+export type EventCategory = 'Management' | 'Data';
+
+export interface EventFilter {
+  readonly Id?: string | undefined;
+  readonly Name?: string | undefined;
+  readonly Source?: string | undefined;
+  readonly Region?: string | undefined;
+  readonly Category?: EventCategory | undefined;
+  readonly Resource?: string | undefined;
+  readonly Principal?: string | undefined;
+  readonly AccessKeyId?: string | undefined;
+  readonly OperatorCredential?: string | undefined;
+  readonly ReadOnly?: boolean | undefined;
+  readonly Failed?: boolean | undefined;
+  readonly UsesKey?: boolean | undefined;
+}
+
+export interface CountEventsRequest {
+  readonly Filter?: EventFilter | undefined;
+  readonly StartTime?: number | undefined;
+  readonly EndTime?: number | undefined;
+  readonly NextToken?: string | undefined;
+  readonly Period?: number | undefined;
+  readonly ByCaller?: boolean | undefined;
+}
+
+export interface EventCount {
+  readonly Name: string;
+  readonly ErrorCode?: string | undefined;
+  readonly PeriodStart?: number | undefined;
+  readonly Principal?: string | undefined;
+  readonly SourceIPAddress?: string | undefined;
+  readonly AccessKeyId?: string | undefined;
+  readonly OperatorCredential?: string | undefined;
+  readonly Count: number;
+  readonly First: number;
+  readonly Last: number;
+}
+
+export interface CountEventsResponse {
+  readonly Counts: readonly EventCount[];
+  readonly NextToken?: string | undefined;
+}
+
 export type Question = 'M' | 'U' | 'P';
 
 export interface ExplainCustodyRequest {
@@ -66,6 +110,40 @@ export interface ExplainCustodyResponse {
   readonly InFull: readonly string[];
   readonly Paths: readonly Path[];
   readonly FromNextStart?: readonly Path[] | undefined;
+}
+
+export interface ListEventsRequest {
+  readonly Filter?: EventFilter | undefined;
+  readonly StartTime?: number | undefined;
+  readonly EndTime?: number | undefined;
+  readonly NextToken?: string | undefined;
+  readonly OldestFirst?: boolean | undefined;
+  readonly MaxResults?: number | undefined;
+}
+
+export interface LogEvent {
+  readonly EventId: string;
+  readonly RequestId: string;
+  readonly Time: number;
+  readonly Account: string;
+  readonly Region: string;
+  readonly Source: string;
+  readonly Name: string;
+  readonly Category: EventCategory;
+  readonly ReadOnly: boolean;
+  readonly ErrorCode?: string | undefined;
+  readonly Resources: readonly string[];
+  readonly Principal: string;
+  readonly SourceIPAddress: string;
+  readonly AccessKeyId?: string | undefined;
+  readonly OperatorCredential?: string | undefined;
+  readonly Record: string;
+}
+
+export interface ListEventsResponse {
+  readonly Events: readonly LogEvent[];
+  readonly NextToken?: string | undefined;
+  readonly FollowToken: string;
 }
 
 export interface ReportCustodyRequest {
@@ -124,6 +202,72 @@ const askCustodyResponse: StructureShape = {
   ],
 };
 
+export const eventCategoryValues = ['Management', 'Data'] as const;
+const eventCategory: Shape = { type: 'string', enum: eventCategoryValues };
+
+const eventFilter: StructureShape = {
+  type: 'structure',
+  members: {
+    Id: name,
+    Name: name,
+    Source: name,
+    Region: name,
+    Category: eventCategory,
+    Resource: name,
+    Principal: name,
+    AccessKeyId: name,
+    OperatorCredential: name,
+    ReadOnly: flag,
+    Failed: flag,
+    UsesKey: flag,
+  },
+  required: [],
+};
+
+const time: Shape = { type: 'timestamp' };
+
+const periodSeconds: Shape = { type: 'integer', min: 1 };
+
+const countEventsRequest: StructureShape = {
+  type: 'structure',
+  members: {
+    Filter: eventFilter,
+    StartTime: time,
+    EndTime: time,
+    NextToken: name,
+    Period: periodSeconds,
+    ByCaller: flag,
+  },
+  required: [],
+};
+
+const count: Shape = { type: 'integer' };
+
+const eventCount: StructureShape = {
+  type: 'structure',
+  members: {
+    Name: text,
+    ErrorCode: text,
+    PeriodStart: time,
+    Principal: text,
+    SourceIPAddress: text,
+    AccessKeyId: text,
+    OperatorCredential: text,
+    Count: count,
+    First: time,
+    Last: time,
+  },
+  required: ['Name', 'Count', 'First', 'Last'],
+};
+
+const eventCounts: Shape = { type: 'list', member: eventCount };
+
+const countEventsResponse: StructureShape = {
+  type: 'structure',
+  members: { Counts: eventCounts, NextToken: text },
+  required: ['Counts'],
+};
+
 export const questionValues = ['M', 'U', 'P'] as const;
 const question: Shape = { type: 'string', enum: questionValues };
 
@@ -132,8 +276,6 @@ const explainCustodyRequest: StructureShape = {
   members: { Subject: name, Actor: name, Question: question, Stopped: flag },
   required: ['Subject', 'Actor'],
 };
-
-const count: Shape = { type: 'integer' };
 
 const reason: StructureShape = {
   type: 'structure',
@@ -173,6 +315,66 @@ const explainCustodyResponse: StructureShape = {
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
 
+const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
+
+const listEventsRequest: StructureShape = {
+  type: 'structure',
+  members: {
+    Filter: eventFilter,
+    StartTime: time,
+    EndTime: time,
+    NextToken: name,
+    OldestFirst: flag,
+    MaxResults: eventLimit,
+  },
+  required: [],
+};
+
+const logEvent: StructureShape = {
+  type: 'structure',
+  members: {
+    EventId: text,
+    RequestId: text,
+    Time: time,
+    Account: text,
+    Region: text,
+    Source: text,
+    Name: text,
+    Category: eventCategory,
+    ReadOnly: flag,
+    ErrorCode: text,
+    Resources: texts,
+    Principal: text,
+    SourceIPAddress: text,
+    AccessKeyId: text,
+    OperatorCredential: text,
+    Record: text,
+  },
+  required: [
+    'EventId',
+    'RequestId',
+    'Time',
+    'Account',
+    'Region',
+    'Source',
+    'Name',
+    'Category',
+    'ReadOnly',
+    'Resources',
+    'Principal',
+    'SourceIPAddress',
+    'Record',
+  ],
+};
+
+const logEvents: Shape = { type: 'list', member: logEvent };
+
+const listEventsResponse: StructureShape = {
+  type: 'structure',
+  members: { Events: logEvents, NextToken: text, FollowToken: text },
+  required: ['Events', 'FollowToken'],
+};
+
 const reportCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, After: name, Stopped: flag },
@@ -187,11 +389,17 @@ const reportCustodyResponse: StructureShape = {
 
 export const operations = {
   AskCustody: op<AskCustodyRequest, AskCustodyResponse>('AskCustody', askCustodyRequest, askCustodyResponse),
+  CountEvents: op<CountEventsRequest, CountEventsResponse>(
+    'CountEvents',
+    countEventsRequest,
+    countEventsResponse,
+  ),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
     'ExplainCustody',
     explainCustodyRequest,
     explainCustodyResponse,
   ),
+  ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
   ReportCustody: op<ReportCustodyRequest, ReportCustodyResponse>(
     'ReportCustody',
     reportCustodyRequest,

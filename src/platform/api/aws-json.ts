@@ -29,7 +29,10 @@ export class AwsJson implements Protocol {
     this.authenticator = authenticator;
     for (const [prefix, service] of services) {
       for (const bound of bindOperations(service)) {
-        this.#routes.set(`${prefix}.${bound.operation.name}`, jsonRoute(bound, CONTENT_TYPE, maxValues));
+        const route = jsonRoute(bound, CONTENT_TYPE, maxValues);
+        // botocore sends CloudTrail's prefix with its namespace, and the SDKs that Smithy generates send it without.
+        for (const form of [prefix, prefix.split('.').at(-1)])
+          this.#routes.set(`${form}.${bound.operation.name}`, route);
       }
     }
   }

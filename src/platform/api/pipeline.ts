@@ -93,6 +93,8 @@ interface Arrival {
 interface Source<Answer> {
   read(): Fields | Promise<Fields>;
   encode(output: unknown): Answer;
+  /** Absent for an internal call. */
+  readonly protocol?: Protocol;
 }
 
 /** Thrown to restart a call that had to wait for its row locks. It keeps the locks for the next attempt. */
@@ -176,7 +178,7 @@ export class Pipeline {
     let reply: Reply;
     let failure: ServiceError | undefined;
     try {
-      reply = await this.#perform(call, { read: request.read, encode: route.encode });
+      reply = await this.#perform(call, { read: request.read, encode: route.encode, protocol });
     } catch (error) {
       failure = error as ServiceError;
       reply = protocol.errorReply(failure);
@@ -212,7 +214,7 @@ export class Pipeline {
       event = call.committed ?? this.#parts.encodeEvent(eventFacts(call));
     } catch (error) {
       await discard(answer);
-      throw await this.#fail(call, error);
+      throw await this.#fail(call, error, source.protocol);
     }
     try {
       await this.#append(call, event);
@@ -297,7 +299,7 @@ export class Pipeline {
   };
 
   /** Journals a failed call unless it is throttled, and returns the error for the client. */
-  async #fail(call: PipelineCall, thrown: unknown): Promise<ServiceError> {
+  async #fail(call: PipelineCall, thrown: unknown, protocol?: Protocol): Promise<ServiceError> {
     const error = toServiceError(thrown, call.bound.faults);
     const { requestId, service, operation } = call;
     if (error.fault === 'server') {
@@ -305,14 +307,18 @@ export class Pipeline {
     } else if (isConflict(error.cause)) {
       this.#parts.log.warn('a call failed on write conflicts', { requestId, service, operation });
     }
+    const code = protocol?.errorReply(error).errorCode ?? error.code;
     const wasThrottled = call.admission === 'throttled';
     if (wasThrottled || !this.#admit(call, 'refused')) {
-      this.throttled.add(call, error.code);
+      this.throttled.add(call, code);
       return wasThrottled ? error : tooManyEvents('refused');
     }
     try {
       // A committed change took effect, so the journal must record its success.
-      await this.#append(call, call.committed ?? this.#parts.encodeEvent(eventFacts(call, error)));
+      await this.#append(
+        call,
+        call.committed ?? this.#parts.encodeEvent({ ...eventFacts(call, error), errorCode: code }),
+      );
     } catch (unwritten) {
       return toServiceError(unwritten, call.bound.faults);
     }

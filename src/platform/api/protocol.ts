@@ -17,6 +17,8 @@ export interface AnsweredRequest {
 
 export interface Reply {
   readonly status: number;
+  /** The code that the client sees, if the protocol renames errors. The journal records it. */
+  readonly errorCode?: string;
   /** Absent with an empty body. */
   readonly contentType?: string;
   /** The text, or a function that builds it from the request. */

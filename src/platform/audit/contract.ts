@@ -80,6 +80,32 @@ export interface Journal {
   close(): Promise<void>;
 }
 
+export interface AccountRange {
+  readonly account: string;
+  /** Indexes; `to` is exclusive. */
+  readonly from: number;
+  readonly to: number;
+  /** Inclusive, in milliseconds since the epoch. Either may be infinite. */
+  readonly since: number;
+  readonly until: number;
+  readonly newestFirst: boolean;
+}
+
+/** A read has covered its range up to and including `index`. A step without an entry only reports that progress. */
+export interface AccountStep {
+  readonly index: number;
+  readonly entry?: JournalEntry;
+}
+
+/** The journal, indexed by the `account` of its envelopes. */
+export interface AccountLog extends Pick<Journal, 'size'> {
+  /**
+   * Yields the retained entries of a range, ordered by index. It MUST include every acknowledged entry, and the work
+   * between two steps MUST be bounded, so that a caller can stop and continue later. Rejects with JournalError.
+   */
+  readAccount(range: AccountRange): AsyncIterable<AccountStep>;
+}
+
 export type JournalErrorCode = 'full' | 'corrupt' | 'closed' | 'unavailable';
 /** A failure to read or write the journal. After `full`, appends succeed again once disk space is freed. */
 export class JournalError extends CodedError<JournalErrorCode> {

@@ -51,7 +51,8 @@ export interface Body {
   readonly uses?: readonly EnvelopeUse[];
 }
 
-const view = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+const view = (bytes: Uint8Array): Buffer =>
+  Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 /** Parses an envelope without validating its members. Throws SyntaxError if it is not JSON. */
 export const parseEnvelope = (event: { readonly envelope: Uint8Array }): Envelope =>
@@ -67,6 +68,17 @@ export function parseBody(event: { readonly body: Uint8Array }): Body | undefine
   return JSON.parse(view(event.body).toString('utf8', SALT_SIZE)) as Body;
 }
 
+export interface ParsedEvent {
+  readonly envelope: Envelope;
+  /** Undefined if it was erased. */
+  readonly body: Body | undefined;
+}
+
+export const parseEvent = (event: Pick<EncodedEvent, 'envelope' | 'body'>): ParsedEvent => ({
+  envelope: parseEnvelope(event),
+  body: parseBody(event),
+});
+
 /** The RFC 6962 leaf hash of an envelope. */
 export const leafHash = (envelope: Uint8Array): Buffer =>
   hash('sha256', Buffer.concat([Buffer.of(0), envelope]), 'buffer');
@@ -78,12 +90,20 @@ export function eventId(envelope: Buffer): string {
   return envelope.toString('latin1', at, envelope.indexOf('"', at));
 }
 
+const QUOTE = 0x22;
+const ACCOUNT_AT = '{"account":"'.length;
+/** Returns the account whose log an event is in, which is the first member of every envelope. */
+export function entryAccount(event: { readonly envelope: Uint8Array }): string {
+  const envelope = view(event.envelope);
+  return envelope.toString('latin1', ACCOUNT_AT, envelope.indexOf(QUOTE, ACCOUNT_AT));
+}
+
 const TIME_FIELD = Buffer.from('"time":"');
 /** Returns the time of an event in milliseconds since the epoch, without parsing the whole envelope. */
 export function entryTime(event: { readonly envelope: Uint8Array }): number {
   const envelope = view(event.envelope);
   const at = envelope.indexOf(TIME_FIELD) + TIME_FIELD.length;
-  return Date.parse(envelope.toString('latin1', at, envelope.indexOf('"', at)));
+  return Date.parse(envelope.toString('latin1', at, envelope.indexOf(QUOTE, at)));
 }
 
 /** The facts of an entry that subscribers of the journal use. */

@@ -21,6 +21,7 @@ const ownIdentityText = (caller: Caller): string =>
     accountId: account,
     arn,
     invokedBy,
+    operatorCredential: caller.operatorCredential,
     principalId,
     sessionContext: sessionContext(caller),
     type,
@@ -33,6 +34,7 @@ export const foreignIdentityText = (caller: Caller): string =>
     : cached(foreign, caller, ({ account, invokedBy, principalId }) => ({
         accountId: account,
         invokedBy,
+        operatorCredential: caller.operatorCredential,
         principalId,
         type: 'AWSAccount',
       }));

@@ -22,6 +22,8 @@ export interface AccessKey {
   /** The unique id of the user; absent for the account's root. */
   readonly user?: string;
   readonly status: 'Active' | 'Inactive';
+  /** See `Caller.operatorCredential`. Keys from before it was recorded have none. */
+  readonly operatorCredential?: string;
   /** An optional label for the key. */
   readonly name?: string;
   /** Milliseconds since the epoch. */
@@ -76,14 +78,18 @@ export interface NewAccessKey {
   readonly value: AccessKey;
 }
 
-/** Generates an access key for an account's root. The key exists only once the caller commits its `change`. */
+/**
+ * Generates an access key for an account's root. The key exists only once the caller commits its `change`. Without a
+ * `creator`, it is marked as created by the operator.
+ */
 export const newRootAccessKey = (
   engine: Engine,
   clock: Clock,
   account: AccountId,
   name?: string,
+  creator?: Caller,
 ): Promise<NewAccessKey> =>
-  newAccessKey(engine, clock, {
+  newAccessKey(engine, clock, creator, {
     account,
     principal: rootArn(account),
     type: 'Root',
@@ -96,10 +102,12 @@ export const newUserAccessKey = (
   clock: Clock,
   user: User,
   accessKeyId?: string,
+  creator?: Caller,
 ): Promise<NewAccessKey> =>
   newAccessKey(
     engine,
     clock,
+    creator,
     { account: user.account, principal: entityArn('user', user), type: 'IAMUser', user: user.id },
     accessKeyId,
   );
@@ -107,13 +115,16 @@ export const newUserAccessKey = (
 async function newAccessKey(
   engine: Engine,
   clock: Clock,
+  creator: Caller | undefined,
   owner: Omit<AccessKey, 'status' | 'created' | 'token'>,
   accessKeyId = newAccessKeyId(),
 ): Promise<NewAccessKey> {
   const binding = encodeBinding(accessKeyBinding(accessKeyId, owner));
   const { token, secret } = await engine.call('createAccessKey', { binding });
+  const operatorCredential = creator === undefined ? accessKeyId : creator.operatorCredential;
   const value: AccessKey = {
     ...owner,
+    ...(operatorCredential && { operatorCredential }),
     status: 'Active',
     created: clock.now(),
     token: Buffer.from(token).toString('base64'),
@@ -145,4 +156,8 @@ export const callerOf = (accessKeyId: string, key: AccessKey, user?: User): Call
     arn: user === undefined ? key.principal : entityArn('user', user),
     principalId: user?.id ?? key.account,
     accessKeyId,
+    // A root key whose creator was not recorded counts as the operator's.
+    ...((key.operatorCredential !== undefined || key.type === 'Root') && {
+      operatorCredential: key.operatorCredential ?? accessKeyId,
+    }),
   });

@@ -122,10 +122,16 @@ export async function newSession(
 
 /** Returns the caller for a session. `source` is the current row of its role or user, or undefined for a root user. */
 export function sessionCaller(claims: SessionClaims, source: Role | User | undefined): Caller {
-  const { type, account, name = '', accessKeyId } = claims;
+  const { type, account, name = '', accessKeyId, operatorCredential } = claims;
   const sts = (resource: string): string => `arn:aws:sts::${account}:${resource}`;
   const id = source?.id ?? account;
-  const common = { type, account, accessKeyId, session: claims };
+  const common = {
+    type,
+    account,
+    accessKeyId,
+    session: claims,
+    ...(operatorCredential && { operatorCredential }),
+  };
   if (type === 'AssumedRole')
     return {
       ...common,

@@ -7,7 +7,7 @@ import type { Log } from '../../core/log.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
-import type { Journal } from '../audit/contract.ts';
+import type { AccountLog, Journal } from '../audit/contract.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
@@ -32,7 +32,7 @@ export interface SharedPlatform {
   readonly backup: BackupView;
   /** Reads the journal and the views that are derived from it. */
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
-    readonly journal: Pick<Journal, 'read' | 'size' | 'subscribe'>;
+    readonly journal: Pick<Journal, 'read' | 'subscribe'> & AccountLog;
   };
   /** A reload of the settings replaces `current`. */
   readonly live: { readonly current: ServiceSettings };

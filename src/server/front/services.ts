@@ -114,7 +114,7 @@ export async function startServices(
   using _ = { [Symbol.dispose]: () => removals.resolve(async () => false) };
   for (const service of services) await host.use(service);
   const { s3 } = await host.use(s3Service);
-  const questions = await host.use(lockholmService);
+  const { questions } = await host.use(lockholmService);
   const backup = await bindBackup(opening, storage, unsealed, {
     host,
     clusters: cloudHsm.images,

@@ -1,16 +1,17 @@
-/** Lockholm's own API, by which a tenant asks custody questions: docs/decisions/custody-for-tenants.md. */
+/** Lockholm's own API, by which a tenant reads its log and asks custody questions: docs/decisions/custody-for-tenants.md. */
 
 import { ServiceError } from '../../core/errors.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
 import { defineService } from '../../platform/service/definition.ts';
-import { operationsOf } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
+import { cloudTrailService } from '../cloudtrail/index.ts';
+import { countEvents, listEvents } from './events.ts';
+import { operation } from './operation.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
 
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
-
-const operation = operationsOf<typeof model, Questions>();
 
 /** An answer describes the whole account's users and roles, so it is authorised against `*`. */
 const question = <N extends CustodyOperation>(
@@ -22,14 +23,18 @@ const question = <N extends CustodyOperation>(
     accepts: 'all',
     readOnly: true,
     audit,
-    run: (input, { account }, _, questions) => questions.answer(account, name, input),
+    run: (input, { account }, _, { questions }) => questions.answer(account, name, input),
   });
 
 export const lockholmService = defineService({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,
-  start: () => new Questions(),
+  start: async ({ rows, use }: Platform) => ({
+    rows,
+    questions: new Questions(),
+    search: await use(cloudTrailService),
+  }),
   protocols: ['json'],
   signatures: 'standard',
   errors: {
@@ -39,11 +44,19 @@ export const lockholmService = defineService({
   tables: [],
   resources: [],
   operations: [
+    countEvents,
+    listEvents,
     question('AskCustody', ['Who', 'Subject', 'Stopped']),
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
   ],
-  effects: { AskCustody: 'none', ExplainCustody: 'none', ReportCustody: 'none' },
+  effects: {
+    CountEvents: 'none',
+    ListEvents: 'none',
+    AskCustody: 'none',
+    ExplainCustody: 'none',
+    ReportCustody: 'none',
+  },
   content: 'none',
   init: 'none',
   jobs: () => ({}),

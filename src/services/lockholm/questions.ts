@@ -2,9 +2,9 @@ import { ServiceError } from '../../core/errors.ts';
 import { FairQueue } from '../../core/fair-queue.ts';
 import type { AccountId } from '../../core/ids.ts';
 import type * as model from '../../core/shapes/lockholm.ts';
-import type { InputOf, NameIn, OutputOf } from '../../core/shapes/operation-model.ts';
+import type { InputOf, OutputOf } from '../../core/shapes/operation-model.ts';
 
-export type CustodyOperation = NameIn<typeof model>;
+export type CustodyOperation = 'AskCustody' | 'ExplainCustody' | 'ReportCustody';
 export type CustodyInput<N extends CustodyOperation> = InputOf<typeof model, N>;
 export type CustodyOutput<N extends CustodyOperation> = OutputOf<typeof model, N>;
 export type CustodyApi = {

@@ -1,5 +1,5 @@
 /** Code shared by the operations that create sessions: limits, session policies, tags and the response. */
-import type { SessionClaims } from '../../core/call.ts';
+import type { Call, SessionClaims } from '../../core/call.ts';
 import type { ServiceError } from '../../core/errors.ts';
 import { type AccountId, assertDefined } from '../../core/ids.ts';
 import type { Credentials, PolicyDescriptorType, Tag } from '../../core/shapes/sts.ts';
@@ -66,19 +66,28 @@ interface CreatedSession {
 }
 
 /**
- * Issues credentials that are valid from `time` (ms since the epoch), with the token padded to `minimumSize`
+ * Issues credentials that are valid from the time of the call, with the token padded to `minimumSize`
  * characters. Throws PackedPolicyTooLarge if the claims do not fit into a token.
  */
 export async function createSession(
   { engine, sessionKeys }: Sts,
   claims: Omit<SessionClaims, 'accessKeyId' | 'key' | 'issued' | 'expires'>,
-  time: number,
+  { time, caller: { operatorCredential } }: Pick<Call, 'time' | 'caller'>,
   durationSeconds: number,
   minimumSize = 0,
 ): Promise<CreatedSession> {
   const issued = Math.floor(time / 1000);
   const key = assertDefined(sessionKeys()[0], 'session key').id;
-  const complete = padSession({ ...claims, key, issued, expires: issued + durationSeconds }, minimumSize);
+  const complete = padSession(
+    {
+      ...claims,
+      ...(operatorCredential && { operatorCredential }),
+      key,
+      issued,
+      expires: issued + durationSeconds,
+    },
+    minimumSize,
+  );
   const size = encodeSession({ accessKeyId: 'ASIA0000000000000000', ...complete }).length;
   if (size > MAX_TOKEN) throw tooLarge(size, MAX_TOKEN);
   const { claims: made, token, secret } = await newSession(engine, complete);

@@ -39,6 +39,7 @@ export function errorReply(error: ServiceError, namespaceOf: (head: HttpHead) =>
   const facts = { Type: isClients ? 'Sender' : 'Receiver', Code: code, Message: message };
   return {
     status,
+    errorCode: code,
     contentType: XML_TYPE,
     body: ({ head, requestId }) =>
       writeXml('ErrorResponse', { Error: facts, RequestId: requestId }, namespaceOf(head)),

@@ -51,6 +51,7 @@ export function errorReply(
   const texts = Object.entries({ Message: error.wireMessage ?? code, ...facts.elements });
   return {
     status,
+    errorCode: code,
     contentType: XML_TYPE,
     requestIdHeader,
     headers: facts.headers ?? [],

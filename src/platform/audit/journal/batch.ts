@@ -68,7 +68,7 @@ export class Batch {
       log: this.#log.filled,
       bodies: this.#bodies.filled,
       leaves: this.#leaves.filled,
-      count: this.#events.length,
+      events: this.#events,
     };
   }
 

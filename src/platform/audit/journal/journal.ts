@@ -5,8 +5,18 @@
 import { mkdir } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { type Clock, DAY_MS, systemClock } from '../../../core/clock.ts';
-import { type EncodedEvent, type Journal, type JournalEntry, JournalError } from '../contract.ts';
+import {
+  type AccountLog,
+  type AccountRange,
+  type AccountStep,
+  type EncodedEvent,
+  type Journal,
+  type JournalEntry,
+  JournalError,
+} from '../contract.ts';
 import { entryTime, eventId } from '../entry.ts';
+import { writeAccountIndex } from './account-index.ts';
+import { AccountReader } from './account-reader.ts';
 import { Batch } from './batch.ts';
 import { CommitDelay } from './commit-delay.ts';
 import { type Recovered, recover } from './recovery.ts';
@@ -87,10 +97,11 @@ function failure(cause: unknown): JournalError {
 }
 
 /** The only writer of a journal folder, created by `openJournal`. It also rotates and expires segments. */
-export class FileJournal implements Journal {
+export class FileJournal implements Journal, AccountLog {
   readonly #folder: string;
   readonly #options: JournalOptions;
   readonly #closed: SegmentInfo[];
+  readonly #accountReader: AccountReader;
   #writer: SegmentWriter;
   /** The batch that collects appends while the other batch is being written. */
   #filling = new Batch();
@@ -112,6 +123,7 @@ export class FileJournal implements Journal {
     this.#folder = folder;
     this.#options = options;
     this.#closed = [...recovered.closed];
+    this.#accountReader = new AccountReader(folder, options.report ?? process.emitWarning);
     this.#writer = writer;
     this.#lastTimeFound = recovered.last?.lastTime || (recovered.closed.at(-1)?.lastTime ?? 0);
     this.torn = recovered.last?.torn ?? { log: 0, bodies: 0 };
@@ -195,6 +207,19 @@ export class FileJournal implements Journal {
     }
   }
 
+  async *readAccount(range: AccountRange): AsyncGenerator<AccountStep> {
+    const [current, { byAccount }] = [this.#writer.info(this.lastTime), this.#writer];
+    const segments = [...this.#closed, current];
+    for (const segment of range.newestFirst ? segments.reverse() : segments) {
+      try {
+        yield* this.#accountReader.read(segment, range, segment === current ? byAccount : undefined);
+      } catch (error) {
+        // Retention may have removed the segment in the meantime.
+        if (segment.first >= this.first) throw error;
+      }
+    }
+  }
+
   async close(): Promise<void> {
     this.#closing = true;
     clearInterval(this.#expiry);
@@ -261,6 +286,7 @@ export class FileJournal implements Journal {
     const old = this.#writer;
     const info = old.info(this.lastTime);
     await old.finish();
+    await writeAccountIndex(this.#folder, info, old.byAccount);
     await writeSegmentIndex(this.#folder, info);
     this.#writer = await SegmentWriter.create(this.#folder, nextHeader(info, info.chain, this.#options.node));
     this.#closed.push(info);

@@ -1,6 +1,7 @@
 /** Checks and repairs the files of a journal when it is opened: docs/formats/journal.md, "Recovery". */
 import { open, readdir, stat } from 'node:fs/promises';
 import { JournalError } from '../contract.ts';
+import { writeAccountIndex } from './account-index.ts';
 import { type RetentionStart, readRetentionStart, removeSegment } from './retention.ts';
 import { damaged, HEADER_SIZE, type SegmentHeader, segmentPath, segmentsAmong } from './segment-file.ts';
 import { readSegmentIndex, type SegmentInfo, writeSegmentIndex } from './segment-index.ts';
@@ -87,6 +88,7 @@ async function closedSegment(folder: string, first: number, expected: RetentionS
     lastTime: scanned.lastTime,
     marks: scanned.marks,
   };
+  await writeAccountIndex(folder, info, scanned.byAccount);
   await writeSegmentIndex(folder, info);
   return { info, header };
 }

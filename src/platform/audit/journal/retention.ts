@@ -54,7 +54,7 @@ export async function removeSegments(folder: string, old: readonly SegmentInfo[]
 
 /** Durably deletes a segment's files, ignoring missing ones. It does not update `kept.json`. */
 export async function removeSegment(folder: string, first: number): Promise<void> {
-  for (const kind of ['log', 'bodies', 'idx'] as const) {
+  for (const kind of ['accounts', 'log', 'bodies', 'idx'] as const) {
     await rm(segmentPath(folder, first, kind), { force: true });
   }
   await syncFolder(folder);

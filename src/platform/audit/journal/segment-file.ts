@@ -41,7 +41,7 @@ export const chainStart = (header: SegmentHeader): Hash =>
   createHash('sha256').update(encodeSegmentHeader('log', header));
 
 /** Returns the path of a segment file, which is named after the index of its first record. */
-export const segmentPath = (folder: string, first: number, kind: FileKind | 'idx'): string =>
+export const segmentPath = (folder: string, first: number, kind: FileKind | 'idx' | 'accounts'): string =>
   join(folder, `${String(first).padStart(12, '0')}.${kind}`);
 
 /** Returns the first index of each segment that has a file in `names`, in order. */

@@ -3,7 +3,8 @@
  * file.
  */
 import type { Hash } from 'node:crypto';
-import { entryTime } from '../entry.ts';
+import { entryAccount, entryTime } from '../entry.ts';
+import { AccountIndexBuilder } from './account-index.ts';
 import { chainStart, type SegmentHeader } from './segment-file.ts';
 import { isMarkDue } from './segment-index.ts';
 import { LEAF_SIZE, type Mark, SegmentReader, type Sizes } from './segment-reader.ts';
@@ -20,6 +21,7 @@ export interface ScannedSegment {
   readonly chain: Hash;
   readonly lastTime: number;
   readonly marks: readonly Mark[];
+  readonly byAccount: AccountIndexBuilder;
 }
 
 /** Throws JournalError `corrupt` for any damage except a torn write in the current segment (`last`). */
@@ -42,7 +44,7 @@ async function readAll(reader: SegmentReader) {
   const marks: Mark[] = [];
   const leaves = Buffer.alloc(LEAF_SIZE * 1024);
   let [pending, lastTime] = [0, 0];
-  let lastEnvelope: Buffer = Buffer.alloc(0);
+  const byAccount = new AccountIndexBuilder();
   do {
     for (let record = reader.take(); record !== undefined; record = reader.take()) {
       const { index, log, bodies } = record;
@@ -52,10 +54,10 @@ async function readAll(reader: SegmentReader) {
         chain.update(leaves);
         pending = 0;
       }
-      lastEnvelope = record.envelope;
+      lastTime = entryTime(record);
+      byAccount.add(record, entryAccount(record), lastTime);
     }
-    if (lastEnvelope.length > 0) lastTime = entryTime({ envelope: lastEnvelope });
   } while (await reader.more());
   chain.update(leaves.subarray(0, pending));
-  return { chain, marks, lastTime };
+  return { chain, marks, lastTime, byAccount };
 }

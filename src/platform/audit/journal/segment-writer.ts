@@ -1,6 +1,8 @@
 /** Appends to both files of the current segment in parallel. */
 import type { Hash } from 'node:crypto';
 import { syncFolder } from '../../database/durable-file.ts';
+import type { EncodedEvent } from '../contract.ts';
+import { type AccountIndex, AccountIndexBuilder } from './account-index.ts';
 import { setWriteNumber } from './frames.ts';
 import { PreallocatedFile } from './preallocated-file.ts';
 import {
@@ -20,7 +22,7 @@ export interface Chunk {
   readonly log: Buffer;
   readonly bodies: Buffer;
   readonly leaves: Buffer;
-  readonly count: number;
+  readonly events: readonly EncodedEvent[];
 }
 
 interface State {
@@ -29,6 +31,7 @@ interface State {
   bodies: number;
   readonly chain: Hash;
   readonly marks: Mark[];
+  readonly byAccount: AccountIndexBuilder;
 }
 
 /** Tracks the durable end of a segment. Appends MUST NOT overlap, and `rollBack` MUST follow a failed one. */
@@ -47,7 +50,13 @@ export class SegmentWriter {
   /** Creates a segment. Files of an earlier attempt that failed have no record, and are replaced. */
   static async create(folder: string, header: SegmentHeader): Promise<SegmentWriter> {
     const sizes = { log: HEADER_SIZE, bodies: HEADER_SIZE };
-    const state = { count: 0, ...sizes, chain: chainStart(header), marks: [] };
+    const state = {
+      count: 0,
+      ...sizes,
+      chain: chainStart(header),
+      marks: [],
+      byAccount: new AccountIndexBuilder(),
+    };
     const writer = new SegmentWriter(folder, header, state);
     const files = await writer.#open(true);
     try {
@@ -61,8 +70,8 @@ export class SegmentWriter {
   }
 
   static async resume(folder: string, scanned: ScannedSegment): Promise<SegmentWriter> {
-    const { header, count, end, chain, marks } = scanned;
-    const writer = new SegmentWriter(folder, header, { count, ...end, chain, marks: [...marks] });
+    const { header, count, end, chain, marks, byAccount } = scanned;
+    const writer = new SegmentWriter(folder, header, { count, ...end, chain, marks: [...marks], byAccount });
     await writer.#open();
     return writer;
   }
@@ -80,6 +89,9 @@ export class SegmentWriter {
   get marks(): readonly Mark[] {
     return this.#state.marks;
   }
+  get byAccount(): AccountIndex {
+    return this.#state.byAccount;
+  }
 
   /** Resolves when the chunk is durable in both files. */
   async append(chunk: Chunk): Promise<void> {
@@ -89,9 +101,10 @@ export class SegmentWriter {
     const isOld = this.header.version === 1;
     if (!isOld) for (const kind of KINDS) setWriteNumber(chunk[kind], state.count);
     await allDone(KINDS.map((kind) => files[kind].write(chunk[kind], state[kind])));
-    const index = this.first + state.count;
-    if (isMarkDue(state.marks, index)) state.marks.push({ index, log: state.log, bodies: state.bodies });
-    state.count += chunk.count;
+    const start = { index: this.first + state.count, log: state.log, bodies: state.bodies };
+    if (isMarkDue(state.marks, start.index)) state.marks.push(start);
+    state.byAccount.addWrite(chunk.events, start);
+    state.count += chunk.events.length;
     state.log += chunk.log.length;
     state.bodies += chunk.bodies.length;
     state.chain.update(chunk.leaves);

@@ -23,7 +23,13 @@ export class InitCalls {
 
   constructor(parts: InitCallsParts, account: AccountId, region: Region) {
     this.#parts = parts;
-    this.#caller = { type: 'Root', account, arn: rootArn(account), principalId: account };
+    this.#caller = {
+      type: 'Root',
+      account,
+      arn: rootArn(account),
+      principalId: account,
+      operatorCredential: 'init',
+    };
     this.region = region;
   }
 

@@ -77,8 +77,8 @@ export const createAccessKey = onUserOrCaller<CreateAccessKeyRequest, CreateAcce
       throw alreadyExists(`Access key ${chosenId} already exists.`);
     const made =
       user === undefined
-        ? await newRootAccessKey(engine, clock, call.account)
-        : await newUserAccessKey(engine, clock, user.value, chosenId);
+        ? await newRootAccessKey(engine, clock, call.account, undefined, call.caller)
+        : await newUserAccessKey(engine, clock, user.value, chosenId, call.caller);
     const { accessKeyId, secret, value, change } = made;
     call.record.responseElements = {
       accessKey: { accessKeyId, status: 'Active', ...(user && { userId: user.id }) },

@@ -59,7 +59,7 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
       ...limits,
     } as const;
     return {
-      ...(await createSession(sts, claims, time, duration, input.MinimumSessionTokenSize)),
+      ...(await createSession(sts, claims, { time, caller }, duration, input.MinimumSessionTokenSize)),
       AssumedRoleUser: {
         AssumedRoleId: `${id}:${session}`,
         Arn: `arn:aws:sts::${account}:assumed-role/${name}/${session}`,

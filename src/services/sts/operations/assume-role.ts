@@ -66,7 +66,7 @@ export const assumeRole = operation('AssumeRole', {
         ...(transitive.length > 0 && { transitive }),
         ...(sourceIdentity !== undefined && { sourceIdentity }),
       },
-      call.time,
+      call,
       duration,
       input.MinimumSessionTokenSize,
     );

@@ -42,7 +42,7 @@ export const getFederationToken = operation('GetFederationToken', {
         policies: [],
         ...limits,
       },
-      time,
+      { time, caller },
       isRoot ? Math.min(duration, MAX_OF_ROOT) : duration,
       input.MinimumSessionTokenSize,
     );

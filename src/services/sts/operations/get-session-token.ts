@@ -22,7 +22,7 @@ export const getSessionToken = operation('GetSessionToken', {
     const { PackedPolicySize: _, ...made } = await createSession(
       sts,
       { type, account, source: isRoot ? '' : principalId },
-      time,
+      { time, caller },
       isRoot ? Math.min(duration, MAX_OF_ROOT) : duration,
       MinimumSessionTokenSize,
     );

@@ -1,0 +1,112 @@
+/** Searches an account's log, one bounded page at a time: docs/decisions/tenant-log.md. */
+import { ServiceError } from '../../core/errors.ts';
+import { FairQueue } from '../../core/fair-queue.ts';
+import type { AccountId } from '../../core/ids.ts';
+import { makePageToken, parsePageToken } from '../../core/paging.ts';
+import type { AccountLog, AccountRange } from '../../platform/audit/contract.ts';
+import { type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
+import { tenantView } from './tenant-view.ts';
+
+export interface SearchRequest {
+  /** Both are inclusive, in milliseconds since the epoch. */
+  readonly StartTime?: number | undefined;
+  readonly EndTime?: number | undefined;
+  readonly OldestFirst?: boolean | undefined;
+  readonly NextToken?: string | undefined;
+}
+
+export interface SearchResult {
+  /** Absent if the search reached the end of the log. */
+  readonly NextToken?: string;
+  /** Starts a search, oldest first, of the events that were written after this page began. */
+  readonly FollowToken: string;
+}
+
+/** Receives an event and its size in bytes. `full` ends the page before this event. */
+export type Visitor = (event: ParsedEvent, bytes: number) => 'full' | undefined;
+
+const PER_ACCOUNT = 8;
+const AT_ONCE = 2;
+/** A page ends after this time even if it is empty, so that other accounts get their turn. */
+const PAGE_MS = 250;
+const PAGE_BYTES = 2 * 1024 * 1024;
+
+export class LogSearch {
+  readonly #log: AccountLog;
+  readonly #queue = new FairQueue(AT_ONCE);
+  readonly #open = new Map<AccountId, number>();
+
+  constructor(log: AccountLog) {
+    this.#log = log;
+  }
+
+  /** Returns up to `limit` results of `select`, which returns undefined to skip an event. Rejects like `visit`. */
+  async list<T>(
+    account: AccountId,
+    request: SearchRequest,
+    limit: number,
+    select: (event: ParsedEvent) => T | undefined,
+  ): Promise<SearchResult & { readonly Events: readonly T[] }> {
+    const Events: T[] = [];
+    let size = 0;
+    const tokens = await this.visit(account, request, (event, bytes) => {
+      if (Events.length >= limit || size >= PAGE_BYTES) return 'full';
+      const selected = select(event);
+      if (selected === undefined) return undefined;
+      Events.push(selected);
+      size += bytes;
+      return undefined;
+    });
+    return { Events, ...tokens };
+  }
+
+  /** Visits one page. Rejects with InvalidTimeRangeException, InvalidNextTokenException or ThrottlingException. */
+  async visit(account: AccountId, request: SearchRequest, visitor: Visitor): Promise<SearchResult> {
+    const { size } = this.#log;
+    const range = rangeOf(account, request, size);
+    const next = await this.#inTurn(account, async () => {
+      const end = performance.now() + PAGE_MS;
+      for await (const { index, entry } of this.#log.readAccount(range)) {
+        const [before, after] = range.newestFirst ? [index + 1, index] : [index, index + 1];
+        const event = entry && tenantView(parseEvent(entry));
+        if (event && visitor(event, entry.body.length) === 'full') return before;
+        if (performance.now() >= end) return after;
+      }
+      return undefined;
+    });
+    return {
+      FollowToken: makePageToken(listing(account, false), size),
+      ...(next !== undefined && { NextToken: makePageToken(listing(account, range.newestFirst), next) }),
+    };
+  }
+
+  async #inTurn<T>(account: AccountId, work: () => Promise<T>): Promise<T> {
+    const open = this.#open.get(account) ?? 0;
+    if (open >= PER_ACCOUNT) throw new ServiceError('ThrottlingException', 'Rate exceeded');
+    this.#open.set(account, open + 1);
+    try {
+      return await this.#queue.run(account, work);
+    } finally {
+      this.#open.set(account, (this.#open.get(account) ?? 1) - 1);
+    }
+  }
+}
+
+const listing = (account: AccountId, newestFirst: boolean): string =>
+  `${newestFirst ? 'earlier' : 'later'} events of ${account}`;
+
+function rangeOf(account: AccountId, request: SearchRequest, size: number): AccountRange {
+  const { StartTime: since = Number.NEGATIVE_INFINITY, EndTime: until = Number.POSITIVE_INFINITY } = request;
+  if (since > until)
+    throw new ServiceError('InvalidTimeRangeException', 'The start time must not be after the end time.');
+  const newestFirst = request.OldestFirst !== true;
+  const whole = { account, since, until, newestFirst, from: 0, to: size };
+  if (request.NextToken === undefined) return whole;
+  const [position] = parsePageToken(listing(account, newestFirst), request.NextToken) ?? [];
+  if (typeof position !== 'number' || !Number.isInteger(position) || position < 0 || position > size)
+    throw new ServiceError(
+      'InvalidNextTokenException',
+      'The token does not belong to this search. Start again without it.',
+    );
+  return newestFirst ? { ...whole, to: position } : { ...whole, from: position };
+}

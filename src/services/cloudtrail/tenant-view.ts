@@ -1,0 +1,37 @@
+/** The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's view. */
+import { accountInArn } from '../../core/ids.ts';
+import { type JsonObject, withoutUndefined } from '../../core/json.ts';
+import type { ParsedEvent } from '../../platform/audit/entry.ts';
+
+/** Returns an event as its account may see it, or undefined if it is hidden. */
+export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
+  const { type, name, errorCode, shared } = event.envelope;
+  // A gap in a key's counter would reveal an order whose notice is delayed.
+  if (name === 'CounterSessionClosed') return undefined;
+  if (name === 'CallsThrottled') return withoutThrottledResources(event);
+  // One action of the operator can concern several accounts, and each has a copy of the whole event.
+  if (type === 'LockholmEvent') return withoutForeignResources(event, undefined);
+  // A refused call would reveal that another account's key or role exists, and which key an alias names. Only an
+  // authorised call is shared with the owner.
+  if (errorCode !== undefined && shared === undefined)
+    return withoutForeignResources(event, event.body?.requestParameters);
+  return event;
+}
+
+function withoutForeignResources(event: ParsedEvent, requestParameters: JsonObject | undefined): ParsedEvent {
+  const all = event.body?.resources ?? event.envelope.resources;
+  const resources = all.filter((arn) => ['', 'aws', event.envelope.account].includes(accountInArn(arn)));
+  if (resources.length === all.length) return event;
+  const envelope = { ...event.envelope, resources };
+  if (event.body === undefined) return { envelope, body: undefined };
+  const { requestParameters: _, responseElements: __, ...rest } = event.body;
+  return { envelope, body: { ...rest, resources, ...(requestParameters && { requestParameters }) } };
+}
+
+/** The summary does not say which of its calls were authorised. */
+function withoutThrottledResources({ envelope, body }: ParsedEvent): ParsedEvent {
+  const data = body?.additionalEventData;
+  if (body === undefined || !Array.isArray(data?.groups)) return { envelope, body };
+  const groups = data.groups.map((group: JsonObject) => withoutUndefined({ ...group, resource: undefined }));
+  return { envelope, body: { ...body, additionalEventData: { ...data, groups } } };
+}

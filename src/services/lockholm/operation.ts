@@ -1,0 +1,13 @@
+import type * as model from '../../core/shapes/lockholm.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { operationsOf } from '../../platform/service/operation.ts';
+import type { LogSearch } from '../cloudtrail/index.ts';
+import type { Questions } from './questions.ts';
+
+interface Parts {
+  readonly rows: Rows;
+  readonly questions: Questions;
+  readonly search: LogSearch;
+}
+
+export const operation = operationsOf<typeof model, Parts>();
