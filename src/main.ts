@@ -74,6 +74,10 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
   ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
   ['access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
+  ['custodians', async (program) => (await import('./cli/custodians.ts')).registerCustodians(program)],
+  ['approve', async (program) => (await import('./cli/approve.ts')).registerApprove(program)],
+  ['run', async (program) => (await import('./cli/run.ts')).registerRun(program)],
+  ['review', async (program) => (await import('./cli/review.ts')).registerReview(program)],
   ['audit', async (program) => (await import('./cli/audit.ts')).registerAudit(program)],
   [
     'backup',

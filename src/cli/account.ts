@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';
 import { registerCreateAccessKey } from './account/create-access-key.ts';
 import { registerList } from './account/list.ts';
@@ -10,4 +11,5 @@ export function registerAccount(program: Command): void {
   registerList(account);
   registerResume(account);
   registerCreateAccessKey(account);
+  registerAnnounceRecipient(account);
 }

@@ -43,6 +43,8 @@ export interface DomainState {
   readonly sessionKeys: readonly SessionKey[];
   /** Whether the data folder was created with `--dev`. Every later state inherits this flag. */
   readonly isDev: boolean;
+  /** The lowest serial number that the rules of custodians may have. It is absent without custodians. */
+  readonly rulesSerial?: number;
 }
 
 const MAGIC = Buffer.from('LHDS');
@@ -60,6 +62,7 @@ const tags = {
   fingerprintKey: 5,
   dev: 6,
   sessionKey: 7,
+  rulesSerial: 8,
 } as const;
 const sealLabel = kdfLabel('lockholm/domain-state/1', 0);
 const NO_CONTEXT = Buffer.alloc(0);
@@ -143,6 +146,11 @@ function encodeRecords(state: DomainState): Buffer {
   record(tags.fingerprintKey, state.fingerprintKey.export());
   if (state.isDev) record(tags.dev, Buffer.alloc(0));
   for (const key of state.sessionKeys) record(tags.sessionKey, encodeSessionKey(key));
+  if (state.rulesSerial !== undefined) {
+    const serial = Buffer.alloc(4);
+    serial.writeUInt32BE(state.rulesSerial);
+    record(tags.rulesSerial, serial);
+  }
   const out = Buffer.concat(parts);
   for (const part of parts) part.fill(0);
   return out;
@@ -211,7 +219,9 @@ function assemble(
   const materialIdKey = secret(tags.materialIdKey);
   const fingerprintKey = secret(tags.fingerprintKey);
   const isDev = single.get(tags.dev)?.length === 0;
-  if (single.size !== (isDev ? 5 : 4)) return undefined;
+  const serial = single.get(tags.rulesSerial);
+  const rules = serial?.length === 4 && { rulesSerial: serial.readUInt32BE(0) };
+  if (single.size !== 4 + (isDev ? 1 : 0) + (rules ? 1 : 0)) return undefined;
   if (!current || !rowKey || !materialIdKey || !fingerprintKey) return undefined;
-  return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, sessionKeys, isDev };
+  return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, sessionKeys, isDev, ...rules };
 }

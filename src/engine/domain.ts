@@ -116,6 +116,14 @@ export class Domain {
     return seal(this.#needRoot(), { ...state, epoch, sessionKeys: [newSessionKey(epoch)] });
   }
 
+  /** Proposes a state with a higher serial number of the custodians' rules. */
+  proposeRulesSerial(rulesSerial: number): Proposal {
+    const { state } = this;
+    if (rulesSerial <= (state.rulesSerial ?? 0))
+      throw new EngineError('refused', 'the serial number must rise');
+    return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1, rulesSerial });
+  }
+
   #needRoot(): KeyObject {
     if (this.#root === undefined) throw new EngineError('sealed', 'the engine has no root key');
     return this.#root;

@@ -6,14 +6,13 @@ import type { Engine } from '../engine/protocol/messages.ts';
 import type { Journal } from '../platform/audit/contract.ts';
 import type { ClockGuard } from '../platform/database/clock-guard.ts';
 import type { JobRunner } from '../platform/database/job-runner.ts';
-import type { Rows } from '../platform/database/rows-contract.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
 import type { BackupStatus } from './backup/status.ts';
+import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/problems.ts';
 
-export interface OperatorParts {
-  readonly rows: Rows;
+export interface OperatorParts extends GateParts {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly journal: Pick<Journal, 'size' | 'lastTime'>;
@@ -24,7 +23,7 @@ export interface OperatorParts {
   readonly engines: () => readonly EngineState[];
   readonly hsms: () => Promise<HsmStatus>;
   readonly jobs: Pick<JobRunner, 'status'>;
-  readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock'>;
+  readonly clockGuard: Pick<ClockGuard, 'acknowledgeClock' | 'trustedTime'>;
 }
 
 export interface ServerFacts {

@@ -6,12 +6,16 @@
 import type { Operation, Service } from '../core/call.ts';
 import { OPERATOR_SERVICE } from '../platform/auth/authorizer.ts';
 import type { OperatorOperation } from '../platform/service/operator/operation.ts';
+import { enforceApproval } from './custodians/gate.ts';
 import { acknowledgeClock } from './operations/acknowledge-clock.ts';
+import { announceRootRecipient } from './operations/announce-root-recipient.ts';
 import { createAccessKey } from './operations/create-access-key.ts';
 import { createAccount } from './operations/create-account.ts';
+import { describeCustodians } from './operations/describe-custodians.ts';
 import { getStatus } from './operations/get-status.ts';
 import { listAccessKeys } from './operations/list-access-keys.ts';
 import { listAccounts } from './operations/list-accounts.ts';
+import { reviewAction } from './operations/review-action.ts';
 import { updateAccessKey } from './operations/update-access-key.ts';
 import type { OperatorParts } from './parts.ts';
 
@@ -27,11 +31,14 @@ export function operatorService(parts: OperatorParts, more: readonly OperatorOpe
     listAccessKeys(parts),
     updateAccessKey(parts),
 
+    announceRootRecipient(parts),
+    describeCustodians(parts),
+    reviewAction(parts),
     acknowledgeClock(parts),
     ...more,
   ];
   const operations = new Map<string, Operation>();
-  for (const operation of all) {
+  for (const operation of all.flatMap((one) => enforceApproval(one, parts))) {
     if (operations.has(operation.name))
       throw new Error(`two operator operations are named ${operation.name}`);
     operations.set(operation.name, operation);

@@ -11,6 +11,7 @@ import type { Table } from '../platform/database/table.ts';
 import { settingTable, untypedTable } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
 import { disclosedTable, noticeTable } from '../platform/service/custodians/notices.ts';
+import { recipientTable } from '../platform/service/custodians/recipients.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { services } from '../services/index.ts';
 import { backupTable } from './backup/record.ts';
@@ -31,6 +32,7 @@ export const serverTables: readonly Table<object>[] = [
   backupTable,
   rulesTable,
   actionTable,
+  recipientTable,
 ];
 
 export const allTables: readonly Table<object>[] = [

@@ -17,6 +17,7 @@ import { enforcementFrom } from '../platform/auth/enforcement.ts';
 import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
 import { joinChanges, settingTable } from '../platform/database/table.ts';
+import { getRules } from '../platform/service/custodians/rules.ts';
 import { keepClientConfig, writeClientConfig } from './client-config.ts';
 
 export interface FirstStartParts {
@@ -47,7 +48,8 @@ const ROW_ID = 'first-access-key';
 export async function prepareClients(parts: FirstStartParts): Promise<void> {
   const { rows, data } = parts;
   const first = await rows.get(firstKeyTable, ROW_ID);
-  if (first?.value.written) return keepClientConfig(parts);
+  // With custodians, a removed or rolled-back row must not yield a new root access key.
+  if (first?.value.written || (await getRules(rows)) !== undefined) return keepClientConfig(parts);
   if (first === undefined) await createFirstAccount(parts);
   else if (!(await holdsKey(data, first.value.accessKeyId))) await replaceFirstKey(parts, first);
   await writeClientConfig(parts);

@@ -267,7 +267,13 @@ export function callIam(
 
 /** A call over the operator's socket, of an operation that needs no more than rows. */
 export const callOperator = (node: TestNode, name: string, request: object): Promise<unknown> =>
-  perform(node, operatorService({ rows: node.rows } as unknown as OperatorParts), name, STAFF, request);
+  perform(
+    node,
+    operatorService({ rows: node.rows, sealedRules: () => 0 } as unknown as OperatorParts),
+    name,
+    STAFF,
+    request,
+  );
 
 /** As the pipeline does it: rows and event in one commit. */
 async function perform(node: TestNode, service: Service, name: string, caller: Caller, request: object) {

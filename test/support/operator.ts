@@ -102,6 +102,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     hsms: async () => ({ HsmClusters: [], KeyStores: [] }),
     jobs: runner,
     clockGuard: guard,
+    sealedRules: () => 0,
   };
   const pipeline = new Pipeline({
     clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),

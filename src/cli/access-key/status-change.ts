@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import type { UpdatedAccessKey } from '../../operator/operations/update-access-key.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
+interface Options extends RequestOptions {
   readonly data: string;
   readonly json?: boolean;
 }
@@ -19,7 +20,9 @@ export function registerStatusChange(accessKey: Command, { name, status, descrip
     .command(name)
     .description(description)
     .argument('<access-key>', 'its id: AKIA...');
-  addServerOptions(command).action(async (AccessKeyId: string, { data, json }: Options) => {
+  if (status === 'Active') withRequestOptions(command);
+  addServerOptions(command).action(async (AccessKeyId: string, { data, json, ...options }: Options) => {
+    if (await writeRequest(data, 'UpdateAccessKey', { AccessKeyId, Status: status }, options)) return;
     const updated = await callOperator<UpdatedAccessKey>(data, 'UpdateAccessKey', {
       AccessKeyId,
       Status: status,

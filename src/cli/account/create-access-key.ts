@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
 import { addKeyOptions, type CreatedKey } from './key-options.ts';
 
-interface Options extends KeyOptions {
+interface Options extends KeyOptions, RequestOptions {
   readonly name?: string;
 }
 
@@ -15,14 +16,13 @@ export function registerCreateAccessKey(account: Command): void {
     .description('create another root access key, to replace one or because one was lost')
     .argument('<account>', 'twelve digits')
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
-  addServerOptions(addKeyOptions(command)).action(
+  addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId: string, { name, ...options }: Options) => {
+      const input = { AccountId: accountId, Name: name };
+      if (await writeRequest(options.data, 'CreateAccessKey', input, options)) return;
       const defaults = await clientDefaults(options.data);
       await checkKeyOptions(options, accountId);
-      const made = await callOperator<CreatedKey>(options.data, 'CreateAccessKey', {
-        AccountId: accountId,
-        Name: name,
-      });
+      const made = await callOperator<CreatedKey>(options.data, 'CreateAccessKey', input);
       await deliverKey(options, { accountId, key: made.AccessKey, ...defaults }, made);
     },
   );

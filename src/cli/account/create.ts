@@ -1,13 +1,16 @@
 import type { Command } from 'commander';
+import { newAccountId } from '../../platform/auth/accounts.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
 import { addKeyOptions, type CreatedKey } from './key-options.ts';
 
-interface Options extends KeyOptions {
+interface Options extends KeyOptions, RequestOptions {
   readonly name?: string;
   readonly id?: string;
+  readonly recipient?: string;
 }
 interface Made extends CreatedKey {
   readonly AccountId: string;
@@ -22,12 +25,28 @@ export function registerCreate(account: Command): void {
       'create an account with access keys of an administrator and of its root; accounts are isolated from each other',
     )
     .option('--name <name>', 'its display name (default: its id)')
-    .option('--id <account>', 'twelve digits (default: random)');
-  addServerOptions(addKeyOptions(command)).action(async ({ name, id, ...options }: Options) => {
-    const defaults = await clientDefaults(options.data);
-    await checkKeyOptions(options, id, true);
-    const made = await callOperator<Made>(options.data, 'CreateAccount', { Name: name, AccountId: id });
-    const { AccountId: accountId, AccessKey: root, Administrator } = made;
-    await deliverKey(options, { accountId, key: Administrator.AccessKey, root, ...defaults }, made);
-  });
+    .option('--id <account>', 'twelve digits (default: random)')
+    .option(
+      '--recipient <age1...>',
+      "with --request: the owner's age recipient, to which the keys are encrypted",
+    );
+  addServerOptions(withRequestOptions(addKeyOptions(command))).action(
+    async ({ name, id, recipient, ...options }: Options) => {
+      const input = { Name: name, AccountId: id, Recipient: recipient };
+      if (
+        await writeRequest(
+          options.data,
+          'CreateAccount',
+          { ...input, AccountId: id ?? newAccountId() },
+          options,
+        )
+      )
+        return;
+      const defaults = await clientDefaults(options.data);
+      await checkKeyOptions(options, id, true);
+      const made = await callOperator<Made>(options.data, 'CreateAccount', input);
+      const { AccountId: accountId, AccessKey: root, Administrator } = made;
+      await deliverKey(options, { accountId, key: Administrator.AccessKey, root, ...defaults }, made);
+    },
+  );
 }

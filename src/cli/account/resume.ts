@@ -5,13 +5,14 @@ import { describeLaterCalls } from '../../operator/backup/restore/later-calls.ts
 import { laterCallsPath } from '../../operator/data-files.ts';
 import type { ResumeFacts } from '../../operator/operations/resume-account.ts';
 import { ignoreMissing } from '../../platform/database/missing-files.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
+interface Options extends RequestOptions {
   readonly data: string;
   readonly json?: boolean;
   readonly yes?: boolean;
@@ -23,19 +24,22 @@ export function registerResume(account: Command): void {
     .argument('<account>', 'its id')
     .description('end the suspension of an account after a restore')
     .option('--yes', 'do not ask');
-  addServerOptions(command).action(async (AccountId: string, { data, json, yes }: Options) => {
-    const facts = await callOperator<ResumeFacts>(data, 'ResumeAccount', { AccountId, DryRun: true });
-    const show = json ? printNotice : print;
-    show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
-    for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
-    if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
-    for (const line of facts.Overdue) show(`  ${line}`);
-    if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
-      throw new Failure('The account stays suspended.');
-    await callOperator(data, 'ResumeAccount', { AccountId });
-    if (json) printJson(facts);
-    else print(`Account ${AccountId} is resumed.`);
-  });
+  addServerOptions(withRequestOptions(command)).action(
+    async (AccountId: string, { data, json, yes, ...options }: Options) => {
+      const facts = await callOperator<ResumeFacts>(data, 'ResumeAccount', { AccountId, DryRun: true });
+      const show = json || options.request ? printNotice : print;
+      show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
+      for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
+      if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
+      for (const line of facts.Overdue) show(`  ${line}`);
+      if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
+      if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
+        throw new Failure('The account stays suspended.');
+      await callOperator(data, 'ResumeAccount', { AccountId });
+      if (json) printJson(facts);
+      else print(`Account ${AccountId} is resumed.`);
+    },
+  );
 }
 
 async function* laterCalls(

@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
 import type { BackupDescription } from '../../operator/operations/describe-backup.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
+interface Options extends RequestOptions {
   readonly data: string;
   readonly json?: boolean;
   readonly yes?: boolean;
@@ -19,20 +20,23 @@ export function registerDelete(backup: Command): void {
     .description('remove the files of a backup; the server keeps a record of it')
     .option('--yes', 'remove its files')
     .option('--gone', 'remove nothing: declare that no copy of it is left anywhere');
-  addServerOptions(command).action(async (id: string, { data, json, yes, gone }: Options) => {
-    if (yes !== true && gone !== true)
-      throw new Failure(
-        'Data that exists only in this backup will be lost. To remove its files: --yes. If it is gone already: --gone',
-        EXIT_USAGE,
-      );
-    const input = { BackupId: id, ...(gone === true && { Gone: true }) };
-    const deleted = await callOperator<BackupDescription>(data, 'DeleteBackup', input);
-    if (json) printJson(deleted);
-    else
-      print(
-        gone === true
-          ? `Backup ${id} is recorded as gone.`
-          : `Backup ${id} was removed from ${deleted.Path}.`,
-      );
-  });
+  addServerOptions(withRequestOptions(command)).action(
+    async (id: string, { data, json, yes, gone, ...options }: Options) => {
+      const input = { BackupId: id, ...(gone === true && { Gone: true }) };
+      if (await writeRequest(data, 'DeleteBackup', input, options)) return;
+      if (yes !== true && gone !== true)
+        throw new Failure(
+          'Data that exists only in this backup will be lost. To remove its files: --yes. If it is gone already: --gone',
+          EXIT_USAGE,
+        );
+      const deleted = await callOperator<BackupDescription>(data, 'DeleteBackup', input);
+      if (json) printJson(deleted);
+      else
+        print(
+          gone === true
+            ? `Backup ${id} is recorded as gone.`
+            : `Backup ${id} was removed from ${deleted.Path}.`,
+        );
+    },
+  );
 }

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -11,8 +12,9 @@ export function registerPrune(backup: Command): void {
       'take a snapshot and erase all earlier points, with the keys and objects that only they hold',
     )
     .requiredOption('--now', 'do not wait for --backup-days to pass');
-  addServerOptions(command).action(
-    async ({ data, json }: { readonly data: string; readonly json?: boolean }) => {
+  addServerOptions(withRequestOptions(command)).action(
+    async ({ data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
+      if (await writeRequest(data, 'PruneBackup', {}, options)) return;
       const line = progressLine();
       const began = Date.now();
       const timer = setInterval(

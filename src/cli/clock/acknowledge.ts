@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
 import type { Status } from '../../operator/operations/get-status.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-interface Options {
+interface Options extends RequestOptions {
   readonly data: string;
   readonly json?: boolean;
   readonly yes?: boolean;
@@ -17,13 +18,14 @@ export function registerAcknowledge(clock: Command): void {
     .command('acknowledge')
     .description('confirm that the server’s clock is right, so that destructive jobs resume')
     .option('--yes', 'you compared the clock with another one, and it is right');
-  addServerOptions(command).action(async ({ data, json, yes }: Options) => {
+  addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }: Options) => {
     const { Jobs } = await callOperator<Status>(data, 'GetStatus', {});
     if (Jobs.Clock === 'trusted') {
       if (json) printJson({ Clock: 'trusted' });
       else print('The clock is not in doubt: there is nothing to acknowledge.');
       return;
     }
+    if (await writeRequest(data, 'AcknowledgeClock', {}, options)) return;
     if (!yes) {
       throw new Failure(
         `In doubt: ${Jobs.Message ?? 'the clock'}.\nWaiting: ${Jobs.Held.join(', ') || 'nothing yet'}. ` +

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -8,9 +9,12 @@ export function registerReset(policy: Command): void {
     .command('reset')
     .description('restore the default policy of a key whose policy no principal can change')
     .argument('<key>', 'its ARN, id or alias');
-  addServerOptions(command).action(async (Key: string, { data, json }: { data: string; json?: boolean }) => {
-    const reset = await callOperator<{ readonly KeyArn: string }>(data, 'ResetKeyPolicy', { Key });
-    if (json) printJson(reset);
-    else print(`${reset.KeyArn} has the default policy. Its account sees that in its journal.`);
-  });
+  addServerOptions(withRequestOptions(command)).action(
+    async (Key: string, { data, json, ...options }: RequestOptions & { data: string; json?: boolean }) => {
+      if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;
+      const reset = await callOperator<{ readonly KeyArn: string }>(data, 'ResetKeyPolicy', { Key });
+      if (json) printJson(reset);
+      else print(`${reset.KeyArn} has the default policy. Its account sees that in its journal.`);
+    },
+  );
 }

@@ -73,11 +73,12 @@ export function slowLane(
     rotateDomainKey: ({ minimumEpoch }) => domain.proposeRotation(minimumEpoch),
     retireDomainKeys: () => domain.proposeRetirement(),
     revokeSessions: () => domain.proposeSessionRevocation(),
+    sealRules: ({ serial }) => domain.proposeRulesSerial(serial),
     describeDomain() {
-      const { epoch, keys, current, isDev } = domain.state;
+      const { epoch, keys, current, isDev, rulesSerial = 0 } = domain.state;
       const domainKeys = [...keys.values()].map(({ id, created }) => ({ id, created }));
       const sessionKeys = domain.state.sessionKeys.map(({ id, created }) => ({ id, created }));
-      return { epoch, domainKeys, currentDomainKey: current.id, sessionKeys, dev: isDev };
+      return { epoch, domainKeys, currentDomainKey: current.id, sessionKeys, dev: isDev, rulesSerial };
     },
     async createMaterial(request) {
       needState();

@@ -224,6 +224,8 @@ export const messages = {
   retireDomainKeys: define(33, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
   /** Proposes a state whose only session key is a new one, which ends all STS sessions. */
   revokeSessions: define(35, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
+  /** Proposes a state with a higher serial number of the custodians' rules. */
+  sealRules: define(36, 'slow', struct({ serial: u32 }), struct({ blob: bytes, epoch: u64 })),
   /** Returns the metadata of the domain state. Times are milliseconds since the epoch. */
   describeDomain: define(
     34,
@@ -236,6 +238,7 @@ export const messages = {
       /** The current one comes first. */
       sessionKeys: list(struct({ id: u64, created: u64 })),
       dev: flag,
+      rulesSerial: u32,
     }),
   ),
   /** Generates key material. `binding` has an empty material id; the reply's id completes it. */

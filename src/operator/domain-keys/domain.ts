@@ -51,6 +51,8 @@ export interface DomainFacts extends StoredState {
   readonly sessionKeys: SessionKeys;
   /** The data folder was created with `--dev`. */
   readonly isDev: boolean;
+  /** The sealed serial number of the custodians' rules, or 0. */
+  readonly rulesSerial: number;
 }
 export type StateReason =
   | 'created'
@@ -58,6 +60,7 @@ export type StateReason =
   | 'retired'
   | 'restored'
   | 'sessions-revoked'
+  | 'rules-changed'
   | 'found'
   | 'confirmed';
 
@@ -160,6 +163,15 @@ export class Domain {
     });
   }
 
+  /** Seals the serial number of the custodians' rules, so that a removal or rollback of their row is detected. */
+  sealRules(serial: number): Promise<DomainFacts> {
+    return this.#changes.run(async () => {
+      if (serial <= this.inForce.rulesSerial) return this.inForce;
+      const { blob, epoch } = await this.#parts.engine.call('sealRules', { serial });
+      return this.#change('rules-changed', { blob: Buffer.from(blob), epoch });
+    });
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.#checkpointTimer);
     await this.#changes.idle();
@@ -241,9 +253,19 @@ export class Domain {
   async #open(stored: StoredState): Promise<DomainFacts> {
     const { engine } = this.#parts;
     await this.#loadIntoEngine(stored);
-    const { epoch, domainKeys, currentDomainKey, sessionKeys, dev } = await engine.call('describeDomain', {});
+    const { epoch, domainKeys, currentDomainKey, sessionKeys, dev, rulesSerial } = await engine.call(
+      'describeDomain',
+      {},
+    );
     if (epoch !== stored.epoch) throw alteredState(stored.epoch, epoch);
-    return { ...stored, currentKey: currentDomainKey, keys: domainKeys, sessionKeys, isDev: dev };
+    return {
+      ...stored,
+      currentKey: currentDomainKey,
+      keys: domainKeys,
+      sessionKeys,
+      isDev: dev,
+      rulesSerial,
+    };
   }
 
   async #loadIntoEngine({ blob }: SealedState): Promise<void> {

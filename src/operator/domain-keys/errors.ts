@@ -17,8 +17,7 @@ export class DomainError extends CodedError<DomainErrorCode> {
 
 const RESTORE =
   'Put the newest database back, or restore a backup into a new folder with `lockholm backup restore BACKUP --data ' +
-  'NEW-FOLDER --journal OLD-FOLDER/journal`, which repeats the deletions and disables that the journal records. ' +
-  'Nothing was changed';
+  'NEW-FOLDER`. Nothing was changed';
 
 /** The error for a store that was rolled back. Both arguments are epochs. */
 export const staleState = (stored: number, recorded: number): DomainError =>
@@ -51,6 +50,13 @@ export const alteredState = (claimed: number, sealed: number): DomainError =>
     'altered',
     `the row of the domain state was changed in the database: it claims epoch ${claimed}, and what is sealed in it is ` +
       `of epoch ${sealed}. Find out who can write to the database. ${RESTORE}`,
+  );
+
+export const rulesRolledBack = (): DomainError =>
+  new DomainError(
+    'stale',
+    'the rules of the custodians were removed from the database, or replaced by earlier ones. Find out who can write ' +
+      `to the database. ${RESTORE}`,
   );
 
 export const JOURNAL_LOST =

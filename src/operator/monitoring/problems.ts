@@ -203,6 +203,20 @@ export const problemRows = {
     summary: 'A background job, such as a rotation or a deletion, is failing.',
     advice: 'Look for `job-failed` in the log, and fix the cause. The server retries automatically.',
   },
+  SettingsNotApproved: {
+    level: 'warning',
+    minutes: 15,
+    summary: 'Some settings are not applied, because the custodians have not approved them.',
+    advice:
+      'Find out who changed them. Undo the change, or request it with `lockholm custodians settings`. ' +
+      'Remove `init`: a server with custodians never applies it.',
+  },
+  ReviewsOverdue: {
+    level: 'warning',
+    minutes: 0,
+    summary: 'Approved actions have awaited review for more than 30 days.',
+    advice: 'List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.',
+  },
   ClockInDoubt: {
     level: 'warning',
     minutes: 5,

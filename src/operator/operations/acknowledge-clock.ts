@@ -10,7 +10,16 @@ export const acknowledgeClock = ({ clock, clockGuard, jobs }: OperatorParts): Op
     input: structure({}),
     output: structure({ Clock: text }),
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'clock',
+      // The date is part of what is approved, so the request expires with it.
+      describe: () => ({
+        effects: [
+          `Confirm that today is ${isoTime(clock.now()).slice(0, 10)} (UTC). Keys and objects whose deletion is due by then are destroyed.`,
+        ],
+        accounts: 'all',
+      }),
+    },
     audit: [],
     async run(_, call) {
       const { clock: state, held } = jobs.status();

@@ -1,30 +1,73 @@
+import { validationError } from '../../core/errors.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { newRootAccessKey } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
-import { accountId, displayName, structure } from '../../platform/service/operator/shapes.ts';
+import { accountId, displayName, isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import { effectsChanged } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
-import { accessKeySecret, secretOf } from './access-key-secret.ts';
+import { accessKeySecret, encryptProfiles, secretOf } from './access-key-secret.ts';
 
 /** Creates another root access key, to replace a lost one or to rotate one without downtime. */
-export const createAccessKey = ({ rows, engine, clock }: OperatorParts): OperatorOperation =>
+export const createAccessKey = (parts: OperatorParts): OperatorOperation =>
   operatorOperation({
     name: 'CreateAccessKey',
     input: structure({ AccountId: accountId, Name: displayName }, ['Name']),
-    output: structure({ AccessKey: accessKeySecret }),
+    /** With custodians, an age file replaces `AccessKey`. */
+    output: structure({ AccessKey: accessKeySecret, AccountId: accountId, EncryptedCredentials: text }, [
+      'AccessKey',
+      'AccountId',
+      'EncryptedCredentials',
+    ]),
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'credentials',
+      async describe({ AccountId, Name }) {
+        const account = (await parts.rows.get(accountTable, AccountId))?.value;
+        if (account === undefined) throw noSuchAccount(AccountId);
+        const { recipient } = await findRecipient(parts, AccountId);
+        const named = Name === undefined ? '' : ` named ${JSON.stringify(Name)}`;
+        const effects = [
+          `Create a root access key${named} for account ${AccountId} (${JSON.stringify(account.name)}).`,
+          encryptionTo(recipient),
+        ];
+        return { effects, accounts: [account.id] };
+      },
+    },
     audit: ['AccountId', 'Name'],
     async run({ AccountId, Name }, call) {
+      const { rows, engine, clock } = parts;
       const id = assertDefined(parseAccountId(AccountId), 'account id');
       const account = await rows.get(accountTable, id);
       if (account === undefined) throw noSuchAccount(id);
       const made = await newRootAccessKey(engine, clock, id, Name);
       call.record.resources.push(rootArn(id));
       call.record.responseElements = { accountId: id, accessKeyId: made.accessKeyId };
-      await call.commit(joinChanges(accountTable.expect(account), made.change));
-      return { AccessKey: secretOf(made) };
+      const change = joinChanges(accountTable.expect(account), made.change);
+      if (call.approved === undefined) {
+        await call.commit(change);
+        return { AccessKey: secretOf(made) };
+      }
+      const { stored, recipient } = await findRecipient(parts, id);
+      if (!call.approved.statement.effects.includes(encryptionTo(recipient))) throw effectsChanged();
+      const EncryptedCredentials = await encryptProfiles(recipient, { [`lockholm-${id}-root`]: made });
+      await call.commit(joinChanges(change, recipientTable.expect(stored)));
+      return { AccountId, EncryptedCredentials };
     },
   });
+
+const encryptionTo = (recipient: string): string =>
+  `Encrypt it to the account's age recipient, ${recipient}.`;
+
+async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account: string) {
+  const stored = await rows.get(recipientTable, account);
+  const { recipient, announced } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
+  if (stored !== undefined && recipient !== undefined) return { stored, recipient };
+  const advice = announced
+    ? `The announced one applies from ${isoTime(announced.effective)}.`
+    : 'Its owner sets one with lockholm account recipient, or a quorum with lockholm account announce-recipient.';
+  throw validationError(`Account ${account} has no age recipient to encrypt the key to. ${advice}`);
+}

@@ -1,16 +1,22 @@
-import { ServiceError } from '../../core/errors.ts';
+import { ServiceError, validationError } from '../../core/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../core/ids.ts';
 import { getAccount, newAccount, newAccountId } from '../../platform/auth/accounts.ts';
 import { ADMINISTRATOR, newAdministrator } from '../../platform/auth/administrator.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import {
+  ageRecipient,
+  recipientTable,
+  requireRecipient,
+} from '../../platform/service/custodians/recipients.ts';
 import {
   OPERATOR_ACCOUNT,
   type OperatorOperation,
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
 import { accountId, displayName, structure, text } from '../../platform/service/operator/shapes.ts';
+import { noCustodians } from '../custodians/gate.ts';
 import type { OperatorParts } from '../parts.ts';
-import { accessKeySecret, secretOf } from './access-key-secret.ts';
+import { accessKeySecret, encryptProfiles, secretOf } from './access-key-secret.ts';
 
 /**
  * Creates an account with an administrator, and access keys for it and the root. Only this response has the secrets.
@@ -23,19 +29,41 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts): OperatorO
         Name: displayName,
         /** Default: a random id. */
         AccountId: accountId,
+        Recipient: ageRecipient,
       },
-      ['Name', 'AccountId'],
+      ['Name', 'AccountId', 'Recipient'],
     ),
-    output: structure({
-      AccountId: accountId,
-      Name: displayName,
-      /** The access key of the account's root. */
-      AccessKey: accessKeySecret,
-      Administrator: structure({ UserName: text, AccessKey: accessKeySecret }),
-    }),
+    output: structure(
+      {
+        AccountId: accountId,
+        Name: displayName,
+        /** The access key of the account's root. */
+        AccessKey: accessKeySecret,
+        Administrator: structure({ UserName: text, AccessKey: accessKeySecret }),
+        /** With custodians, this age file replaces both keys. */
+        EncryptedCredentials: text,
+      },
+      ['AccessKey', 'Administrator', 'EncryptedCredentials'],
+    ),
     readOnly: false,
-    approval: 'none',
-    audit: ['Name', 'AccountId'],
+    approval: {
+      action: 'accounts',
+      async describe({ Name, AccountId, Recipient }) {
+        const id = requestedId(AccountId);
+        if (id === undefined || Recipient === undefined)
+          throw validationError(
+            "With custodians, a new account needs an id and its owner's age recipient (--recipient).",
+          );
+        if ((await getAccount(rows, id)) !== undefined) throw alreadyExists(id);
+        await requireRecipient(Recipient);
+        const effects = [
+          `Create account ${id}, named ${JSON.stringify(Name ?? id)}.`,
+          `Encrypt its access keys to ${Recipient}. The holder of that age key owns the account.`,
+        ];
+        return { effects, accounts: [id] };
+      },
+    },
+    audit: ['Name', 'AccountId', 'Recipient'],
     async run(input, call) {
       const id = requestedId(input.AccountId) ?? randomId();
       if ((await getAccount(rows, id)) !== undefined) throw alreadyExists(id);
@@ -48,7 +76,18 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts): OperatorO
         accessKeyId,
         administratorAccessKeyId: administrator.accessKey.accessKeyId,
       };
-      await call.commit(joinChanges(made.change, administrator.change));
+      const change = joinChanges(made.change, administrator.change);
+      const { Recipient: recipient } = input;
+      if (recipient !== undefined) {
+        if (call.approved === undefined) throw noCustodians();
+        const EncryptedCredentials = await encryptProfiles(recipient, {
+          [`lockholm-${id}`]: administrator.accessKey,
+          [`lockholm-${id}-root`]: made.accessKey,
+        });
+        await call.commit(joinChanges(change, recipientTable.insert(id, { recipient })));
+        return { AccountId: id, Name: made.account.name, EncryptedCredentials };
+      }
+      await call.commit(change);
       return {
         AccountId: id,
         Name: made.account.name,

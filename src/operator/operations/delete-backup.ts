@@ -1,6 +1,6 @@
 import { validationError } from '../../core/errors.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
-import { flag, structure } from '../../platform/service/operator/shapes.ts';
+import { flag, isoTime, structure } from '../../platform/service/operator/shapes.ts';
 import { BackupError } from '../backup/errors.ts';
 import { type BackupRecord, backupTable } from '../backup/record.ts';
 import { removeBackup } from '../backup/remove.ts';
@@ -21,7 +21,16 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
     ),
     output: backupShape,
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'erase-backups',
+      async describe({ BackupId, Gone }) {
+        const backup = `backup ${BackupId} of ${isoTime((await requireBackup(rows, BackupId)).value.created)}`;
+        const effect = Gone
+          ? `Declare that no copy of ${backup} is left. Custody reports will rely on that.`
+          : `Remove the files of ${backup}. Data that exists only there is lost.`;
+        return { effects: [effect], accounts: 'all' };
+      },
+    },
     audit: ['BackupId', 'Gone'],
     async run({ BackupId, Gone = false }, call) {
       const stored = await requireBackup(rows, BackupId);

@@ -20,14 +20,28 @@ export const promoteServer = (parts: BackupParts): OperatorOperation =>
     }),
     output: structure({ RestoredTo: text, SuspendedAccounts: listOf(text) }),
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'restore',
+      // A repeated call only completes the promotion that was approved.
+      isExempt: () => !parts.suspension.isDrill(),
+      describe({ UpToDate }) {
+        const restore = parts.suspension.restore?.value;
+        if (restore === undefined) throw notRestored();
+        const effects = [
+          `Make the copy that was restored to ${isoTime(restore.time)} the real server.`,
+          UpToDate
+            ? 'Declare that the old server stopped at that time, and resume all accounts.'
+            : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
+        ];
+        return { effects, accounts: 'all' };
+      },
+    },
     audit: ['UpToDate'],
     async run({ UpToDate }, call) {
       const { suspension, rows, continuous } = parts;
       await suspension.load();
       const { restore } = suspension;
-      if (restore === undefined)
-        throw validationError('This server was not restored, so there is nothing to promote.');
+      if (restore === undefined) throw notRestored();
       const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
       if (restore.value.promoted === 'no') {
         await checkRepository(restore.value, UpToDate, parts);
@@ -67,6 +81,8 @@ export const promoteServer = (parts: BackupParts): OperatorOperation =>
       };
     },
   });
+
+const notRestored = () => validationError('This server was not restored, so there is nothing to promote.');
 
 async function checkRepository(
   { newestPoint }: RestoreRecord,

@@ -10,11 +10,20 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts): OperatorOp
     input: structure({}),
     output: structure({ OldestPoint: text }),
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'erase-backups',
+      describe: () => ({
+        effects: [
+          'Take a snapshot, and erase all earlier backup points. Deleted keys and objects can then not be restored.',
+        ],
+        accounts: 'all',
+      }),
+    },
     audit: [],
     async run(_, call) {
       if (continuous === undefined || suspension.isDrill())
         throw validationError('This server writes to no repository.');
+      if (call.approved !== undefined) await call.commit({});
       await continuous.maintain(true).catch((error: unknown) => {
         throw validationError(`The repository was not pruned: ${messageOf(error)}`);
       });

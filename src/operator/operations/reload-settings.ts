@@ -12,8 +12,11 @@ export type ReloadedSettings = ValueOf<typeof output>;
 /** `SettingsFile` is empty if the server has none. */
 const output = structure({ Changed: listOf(text), NeedRestart: listOf(text), SettingsFile: text });
 
-/** Reads the settings again, as a SIGHUP does. */
-export const reloadSettings = (reload: () => Promise<ReloadOutcome>): OperatorOperation =>
+/** Reads the settings again, as a SIGHUP does. `heldBack` names those that custodians have yet to approve. */
+export const reloadSettings = (
+  reload: () => Promise<ReloadOutcome>,
+  heldBack: () => readonly string[],
+): OperatorOperation =>
   operatorOperation({
     name: 'ReloadSettings',
     input: structure({}),
@@ -26,6 +29,12 @@ export const reloadSettings = (reload: () => Promise<ReloadOutcome>): OperatorOp
       if ('problem' in outcome) throw new ServiceError('InvalidSettingsException', outcome.problem);
       const { changed, needRestart } = outcome;
       call.record.additionalEventData = { changed, needRestart };
+      const held = heldBack().filter((key) => key !== 'init');
+      if (held.length > 0)
+        throw new ServiceError(
+          'ApprovalRequiredException',
+          `The settings were reloaded, except those that need the custodians' approval: ${held.join(', ')}. To ask for it: lockholm custodians settings`,
+        );
       return { Changed: changed, NeedRestart: needRestart, SettingsFile: outcome.file ?? '' };
     },
   });

@@ -34,16 +34,23 @@ export const resumeAccount = ({ rows, suspension }: BackupParts): OperatorOperat
     input: structure({ AccountId: accountId, DryRun: flag }, ['DryRun']),
     output,
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'restore',
+      isExempt: ({ DryRun }) => DryRun === true,
+      async describe({ AccountId, DryRun }) {
+        if (DryRun) throw validationError('A dry run needs no approval.');
+        const { account, restore } = await findSuspended(suspension, AccountId);
+        const time = account.value.suspendedBy === restore.id ? isoTime(restore.time) : 'an earlier restore';
+        const effects = [
+          `Resume account ${AccountId} (${JSON.stringify(account.value.name)}) as it was at ${time}.`,
+          'Access that was revoked since then works again, and overdue deletions run at once.',
+        ];
+        return { effects, accounts: [account.value.id] };
+      },
+    },
     audit: ['AccountId', 'DryRun'],
     async run({ AccountId, DryRun }, call) {
-      await suspension.load();
-      const account = suspension.accounts.find(({ id }) => id === AccountId);
-      const restore = suspension.restore?.value;
-      if (account === undefined || restore === undefined)
-        throw validationError(`Account ${AccountId} is not suspended.`);
-      if (suspension.isDrill())
-        throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
+      const { account, restore } = await findSuspended(suspension, AccountId);
       const Overdue = await Array.fromAsync(overdue(rows, AccountId, call.time));
       if (!DryRun) {
         call.record.resources.push(rootArn(account.value.id));
@@ -57,6 +64,17 @@ export const resumeAccount = ({ rows, suspension }: BackupParts): OperatorOperat
       };
     },
   });
+
+async function findSuspended(suspension: BackupParts['suspension'], AccountId: string) {
+  await suspension.load();
+  const account = suspension.accounts.find(({ id }) => id === AccountId);
+  const restore = suspension.restore?.value;
+  if (account === undefined || restore === undefined)
+    throw validationError(`Account ${AccountId} is not suspended.`);
+  if (suspension.isDrill())
+    throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
+  return { account, restore };
+}
 
 async function* overdue(rows: Rows, account: string, now: number): AsyncGenerator<string> {
   for await (const {

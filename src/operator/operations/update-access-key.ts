@@ -1,3 +1,4 @@
+import { validationError } from '../../core/errors.ts';
 import { type AccessKey, accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { noSuchAccessKey } from '../../platform/service/operator/not-found.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
@@ -18,7 +19,23 @@ export const updateAccessKey = ({ rows }: OperatorParts): OperatorOperation =>
     input: structure(members, ['Status', 'Name']),
     output,
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'credentials',
+      isExempt: ({ Status }) => Status !== 'Active',
+      async describe({ AccessKeyId, Status, Name }) {
+        if (Status !== 'Active' || Name !== undefined)
+          throw validationError('Only the activation of an access key is requested.');
+        const stored = await rows.get(accessKeyTable, AccessKeyId);
+        if (stored === undefined) throw noSuchAccessKey(AccessKeyId);
+        const { principal, account } = stored.value;
+        return {
+          effects: [
+            `Activate access key ${AccessKeyId}. Anyone who ever had its secret can then act as ${principal}.`,
+          ],
+          accounts: [account],
+        };
+      },
+    },
     audit: ['AccessKeyId', 'Status', 'Name'],
     async run({ AccessKeyId, Status, Name }, call) {
       const stored = await rows.get(accessKeyTable, AccessKeyId);

@@ -45,7 +45,7 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
 function ownersOf({ bound, record, account }: PipelineCall, error?: ServiceError): readonly string[] {
   if (bound.service.name !== OPERATOR_SERVICE) return record.owners;
   if (error !== undefined || bound.operation.readOnly) return [];
-  const accounts = new Set(record.resources.map(accountInArn));
+  const accounts = new Set([...record.owners, ...record.resources.map(accountInArn)]);
   return [...accounts].filter((owner) => owner !== '' && owner !== account);
 }
 

@@ -39,6 +39,8 @@ export interface SharedPlatform {
   /** Closes what it was given, in reverse order, when the server stops or fails to start. */
   readonly closing: AsyncDisposableStack;
   sessionKeys(): SessionKeys;
+  /** The roots of attestation documents in PEM. Undefined means AWS's, and null that none is trusted. */
+  readonly attestationRoots?: string | null | undefined;
   /** Makes deleted rows unrecoverable from the database. */
   erase(): Promise<void>;
   /** Starts the jobs that are due now, instead of at the next poll. */
@@ -104,8 +106,6 @@ export interface ServiceSettings {
   readonly keyQuota: number;
   /** Whether AWS's per-second request quotas are enforced. */
   readonly requestQuotas: 'off' | 'aws';
-  /** Absolute path of certificates in PEM; null: AWS's. */
-  readonly attestationRoots: string | null;
   /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
   readonly webIdentityIssuers: readonly string[];
   /** The first two octets of the addresses that HSMs listen on. */

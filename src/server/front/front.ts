@@ -44,6 +44,8 @@ export class Front {
     };
     const storage = await openStoreAndJournal(opening);
     const unsealed = await unseal(opening, pairs, storage);
+    // The values that custodians approved are known only now.
+    opening.settings = live.current;
     const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost);
     const { endpoint, listeners } = await startListening(opening, storage, unsealed, services);
     return new Front(endpoint, listeners, closing.move());

@@ -3,6 +3,8 @@
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import { backupStatus } from '../../operator/backup/status.ts';
+import { loadRules } from '../../operator/custodians/gate.ts';
+import { approveSettings } from '../../operator/operations/approve-settings.ts';
 import { createBackup } from '../../operator/operations/create-backup.ts';
 import { deleteBackup } from '../../operator/operations/delete-backup.ts';
 import { describeBackup } from '../../operator/operations/describe-backup.ts';
@@ -11,6 +13,7 @@ import { eraseStorage } from '../../operator/operations/erase-storage.ts';
 import { listBackups } from '../../operator/operations/list-backups.ts';
 import { promoteServer } from '../../operator/operations/promote-server.ts';
 import { pruneBackup } from '../../operator/operations/prune-backup.ts';
+import { putRules } from '../../operator/operations/put-rules.ts';
 import { reloadSettings } from '../../operator/operations/reload-settings.ts';
 import { resumeAccount } from '../../operator/operations/resume-account.ts';
 import { revokeSessions } from '../../operator/operations/revoke-sessions.ts';
@@ -120,6 +123,8 @@ export async function startListening(
   const caller = operatorCaller(process.getuid?.() ?? 0, OPERATOR_ACCOUNT);
   const initialise = async (): Promise<void> => {
     if (settings.init === null) return;
+    // An init file acts as the root of any account, so it could open a tenant's data to another.
+    if ((await loadRules(unsealed.custodians)) !== undefined) return;
     if (services.backups.suspension.accounts.length > 0)
       return log.warn('the init file is not applied while accounts are suspended');
     const { applyInitFile } = await import('./init.ts');
@@ -152,7 +157,10 @@ export async function startListening(
     heartbeatMs: HEARTBEAT_MS,
   });
 
-  const record = () => recordDeclarations({ ...storage.events, rows, region }, live.current.facts);
+  const record = async (): Promise<void> => {
+    await recordDeclarations({ ...storage.events, rows, region }, live.current.facts);
+    await unsealed.custodians.recordHeldBack();
+  };
   live.onChange = record;
   await record();
   closing.defer(await placeOperatorSocket(data, (path) => local.listen({ path })));
@@ -178,7 +186,7 @@ async function listenForAdmin(monitoring: Monitoring): Promise<string | undefine
 function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings) {
   const { storage, unsealed, services } = bound;
   const { audit, events } = storage;
-  const { rows, engine, domain, watch } = unsealed;
+  const { rows, engine, domain, watch, custodians } = unsealed;
   const { backups, cloudHsm, host, guard, runner } = services;
   const { clusterBackups } = cloudHsm;
   const { clock } = events;
@@ -192,6 +200,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     jobs: runner,
     backup: () => backupStatus(backups),
     clockGuard: guard,
+    sealedRules: custodians.sealedRules,
     hsms: () => hsmStatus({ cloudHsm, keyStores: services.kms.keyStores, clusterBackups }),
   };
   return operatorService({ ...parts, engines: () => watch.states() }, [
@@ -207,7 +216,9 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     resumeAccount(backups),
 
     eraseStorage(rows, services.erase, () => events.clock.now()),
-    reloadSettings(() => live.reload()),
+    reloadSettings(() => live.reload(), custodians.heldBack),
+    putRules(custodians),
+    approveSettings(custodians),
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
     ...bindCustody(bound, server),
   ]);

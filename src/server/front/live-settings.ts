@@ -11,17 +11,31 @@ export class LiveSettings {
   /** Called with each new value. A reload is complete when it resolves. */
   onChange: (settings: Settings) => Promise<void> = () => Promise.resolve();
   #current: Settings;
+  #given: Settings;
+  #overrides: Partial<Settings> = {};
   readonly #request: () => void;
   #waiting: PromiseWithResolvers<Reloaded>[] = [];
 
   /** `request` requests a reload from the supervisor, whose result is passed to `take`. */
   constructor(settings: Settings, request: () => void) {
     this.#current = settings;
+    this.#given = settings;
     this.#request = request;
   }
 
   get current(): Settings {
     return this.#current;
+  }
+
+  /** The settings as the operator gave them, without overrides. */
+  get given(): Settings {
+    return this.#given;
+  }
+
+  /** Fixes the values of some settings, also against later reloads. */
+  override(values: Partial<Settings>): void {
+    this.#overrides = values;
+    this.#current = freezeSettings({ ...this.#given, ...values });
   }
 
   reload(): Promise<Reloaded> {
@@ -38,7 +52,8 @@ export class LiveSettings {
       if ('problem' in reloaded) log.error('the settings were not reloaded', reloaded);
       else {
         const { settings, ...names } = reloaded;
-        this.#current = freezeSettings(settings as unknown as Settings);
+        this.#given = settings as unknown as Settings;
+        this.override(this.#overrides);
         await this.onChange(this.#current);
         log.info('the settings were reloaded', names);
       }

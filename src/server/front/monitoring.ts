@@ -5,6 +5,7 @@ import { journalPath, objectsPath } from '../../operator/data-files.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
 import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
+import { isReviewOverdue, listActions } from '../../platform/service/custodians/actions.ts';
 import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';
 import type { Tls } from '../tls/tls.ts';
 import type { Services } from './services.ts';
@@ -24,6 +25,7 @@ export interface Monitored extends StartContext {
 export interface StoredState extends HsmInventory {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
   readonly backedUp: number;
+  readonly overdueReviews: number;
 }
 
 const LOW_BYTES = 50 * 1024 ** 3;
@@ -97,6 +99,8 @@ function detectorsOf(
     AccountsSuspended: () => listed(backups.suspension.accounts.map(({ id }) => id)),
     ErasureFailed: services.erasureProblem,
     JobFailing: () => listed(runner.status().failing ?? []),
+    SettingsNotApproved: () => listed(unsealed.custodians.heldBack()),
+    ReviewsOverdue: (stored) => (stored?.overdueReviews ? `${stored.overdueReviews} overdue` : undefined),
     ClockInDoubt: () => {
       const jobs = runner.status();
       return jobs.clock === 'trusted' ? undefined : (jobs.message ?? jobs.clock);
@@ -104,12 +108,14 @@ function detectorsOf(
   };
 }
 
-async function readState({ unsealed, services }: Monitored): Promise<StoredState> {
+async function readState({ clock, unsealed, services }: Monitored): Promise<StoredState> {
   const newest = (await listBackups(unsealed.rows)).findLast(
     ({ value }) => value.status === 'Complete' && value.kind === undefined,
   );
   return {
     ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
+    overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
+      .length,
     backedUp: Math.max(
       newest?.value.created ?? 0,
       services.backups.continuous?.session?.writer.head?.summary.time ?? 0,

@@ -52,7 +52,9 @@ export async function startServices(
   hsmHost.isHeld = true;
   const suspension = new Suspension(rows);
   const { isSuspended, isDrill } = suspension;
-  storage.retention.isPaused = suspension.isAnySuspended;
+  // The journal was opened with the given retention, before the approved one was known.
+  storage.retention.isPaused = () =>
+    suspension.isAnySuspended() || live.given.journalRetentionDays !== live.current.journalRetentionDays;
   const enforcement = await openEnforcement(rows);
   const authorizer = suspension.guard(new PolicyAuthorizer({ rows, bindsRoot: () => enforcement.isOn }));
   // Removals wait for the backup to start, because the last run may have left content to copy.
@@ -96,6 +98,7 @@ export async function startServices(
       withheldMaterial: commits.withheldMaterial,
       mayRemove: async () => (await removals.promise)(),
     },
+    attestationRoots: unsealed.custodians.attestationRoots,
     sessionKeys: () => domain.inForce.sessionKeys,
     wakeJobs: () => wake(),
     onReady: (work) => void deferred.push(work),

@@ -8,16 +8,18 @@ import { DeclarationEntries } from '../../platform/audit/declaration-entries.ts'
 import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { openRows } from '../../platform/database/rows.ts';
+import { openCustodians } from './custodians.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 
 /** Connects the engines, loads the domain state into them, and recovers the journal after an unclean shutdown. */
 export async function unseal(
-  { settings, log, closing }: StartContext,
+  opening: StartContext,
   pairs: EnginePairs,
   { store, node, audit, events }: StoreAndJournal,
 ) {
+  const { settings, log, closing } = opening;
   let domain: Domain | undefined;
   const { engine: client, watch } = connectEngines(pairs, {
     sessions: audit.sessions,
@@ -47,8 +49,9 @@ export async function unseal(
     (open) => open.close(),
   );
   await domain.start(rows, restore !== undefined);
+  const custodians = await openCustodians(opening, rows, domain, events);
   const pendingCalls = client.pendingCalls.bind(client);
-  return { engine, authenticator, pendingCalls, watch, domain, rows, restore, declarations };
+  return { engine, authenticator, pendingCalls, watch, domain, rows, restore, declarations, custodians };
 }
 
 /** An empty journal is reported by the domain. */

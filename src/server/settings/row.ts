@@ -16,9 +16,14 @@ export interface SettingRow {
   readonly parse: Parser<Settings[keyof Settings]>;
   /** Whether a running server applies a new value (reload.ts). */
   readonly reloads: boolean;
+  /** Whether a change could give access or erase evidence, so that custodians must approve it. */
+  readonly needsApproval?: true;
 }
 
-type RowFacts<N extends keyof Settings> = Pick<SettingRow, 'takes' | 'default' | 'description'> & {
+type RowFacts<N extends keyof Settings> = Pick<
+  SettingRow,
+  'takes' | 'default' | 'description' | 'needsApproval'
+> & {
   readonly defaultText?: string;
   readonly reloads?: true;
   readonly parse: Parser<Settings[N]>;

@@ -166,6 +166,7 @@ export const settingRows: readonly SettingRow[] = [
     description: 'age at which segments of the journal are removed; 0 keeps them',
     default: '0',
     parse: integer(0, 36_500),
+    needsApproval: true,
   }),
   row('domainKeyRotationDays', {
     takes: '<days>',
@@ -194,6 +195,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '7',
     parse: integer(0, 3_650),
     reloads: true,
+    needsApproval: true,
   }),
   row('backupOutage', {
     takes: '<refuse|continue>',
@@ -239,6 +241,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: networks,
+    needsApproval: true,
   }),
   row('keyQuota', {
     takes: '<number>',
@@ -260,6 +263,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '',
     defaultText: "AWS's root for Nitro Enclaves and NitroTPM",
     parse: optionalPath,
+    needsApproval: true,
   }),
   row('webIdentityIssuers', {
     takes: '<urls>',
@@ -268,6 +272,7 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: issuers,
     reloads: true,
+    needsApproval: true,
   }),
   row('hsmNetwork', {
     takes: '<network>',

@@ -18,6 +18,8 @@ export interface Settings extends ServiceSettings {
   /** Absolute path of the backup repository. */
   readonly backup: string | null;
   readonly backupDays: number;
+  /** Absolute path of certificates in PEM; null: AWS's. */
+  readonly attestationRoots: string | null;
   /** Whether new key material is created while it cannot be backed up. */
   readonly backupOutage: 'refuse' | 'continue';
   readonly tlsKey: string | null;

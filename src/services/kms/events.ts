@@ -10,7 +10,6 @@ export type KmsEvent = ServiceEvent<
   | 'DeleteKeyStarted'
   | 'DeleteKey'
   | 'DeleteExpiredKeyMaterial'
-  | 'ResetKeyPolicy'
   | 'CustomKeyStoreConnecting'
   | 'CustomKeyStoreConnected'
   | 'CustomKeyStoreConnectionFailed'

@@ -1,6 +1,5 @@
 /** Connects KMS with engine, database, journal and timers. */
 
-import { readFile } from 'node:fs/promises';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import {
@@ -37,7 +36,7 @@ export interface KmsParts
   readonly engine: Engine;
   readonly keyStores: BoundKeyStores;
   /** The root certificates (PEM) that attestation documents must chain to. Default: AWS's. */
-  readonly attestationRoots?: string | undefined;
+  readonly attestationRoots?: string | null | undefined;
   /** The limit of customer managed keys of an account in a Region. */
   readonly keyQuota: () => number;
   /** Whether AWS's request quotas are enforced. Default: no. */
@@ -79,7 +78,7 @@ export function bindKms(parts: KmsParts): Kms {
     importKeys: new ImportKeys(rows, imports),
     timers,
     requestQuotas: new RequestQuotas(parts.limitsRequests ?? (() => false)),
-    recipients: new Recipients(parts.attestationRoots ?? AWS_ROOT),
+    recipients: new Recipients(parts.attestationRoots === undefined ? AWS_ROOT : parts.attestationRoots),
     random: async (length, recipient) =>
       (await engine.call('random', { length, ...(recipient && { recipient }) })).value,
     envelope,
@@ -100,7 +99,7 @@ export const kmsJobs = (kms: Kms) =>
 /** Starts KMS. Custom key stores find no cluster until CloudHSM has called `useClusters`. */
 export async function startKms(platform: Platform) {
   const { rows, engine, events, clock, erase, log, live } = platform;
-  const { dev, regions, attestationRoots: roots } = live.current;
+  const { dev, regions } = live.current;
   const warn = log.warn.bind(log);
   let directory: HsmClusters | undefined;
   // In a drill, the addresses of the clusters belong to the HSMs of the real server.
@@ -118,7 +117,7 @@ export async function startKms(platform: Platform) {
     lastUsage: platform.audit.lastUsage,
     takesChosenIds: dev,
     keyQuota: () => live.current.keyQuota,
-    attestationRoots: roots === null ? undefined : await readFile(roots, 'utf8'),
+    attestationRoots: platform.attestationRoots,
     limitsRequests: () => live.current.requestQuotas === 'aws',
     serves: (region) => regions.length === 0 || regions.includes(region),
     wake: platform.wakeJobs,

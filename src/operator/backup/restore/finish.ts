@@ -8,9 +8,11 @@ import { syncFolder } from '../../../platform/database/durable-file.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import { recipientAt, recipientTable } from '../../../platform/service/custodians/recipients.ts';
 import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
 import { restoreMarkPath } from '../../data-files.ts';
+import { beginNewLog } from '../../identity.ts';
 import type { EventParts } from '../../server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../server-event.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
@@ -53,6 +55,8 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
       accounts.map((row) => accountTable.update(row, { suspendedBy: id, ...row.value })),
       await backupRecords(mark, started, parts),
       clusters.change,
+      await beginNewLog(rows),
+      await Array.fromAsync(withdrawAnnouncements(rows, time)),
     );
     const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
     const own = encodeServerEvent(parts, 'RestoreCompleted', {
@@ -67,6 +71,14 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
   }
   await rm(restoreMarkPath(data));
   await syncFolder(data);
+}
+
+/** An account may have objected to a new recipient after the restored time. */
+async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<RowsChange> {
+  for await (const row of scanAll(rows, recipientTable, '')) {
+    const { announced, ...kept } = recipientAt(row.value, time);
+    if (announced !== undefined) yield recipientTable.update(row, kept);
+  }
 }
 
 /** A backup cannot contain the record of its own completion, nor of later backups. */

@@ -1,5 +1,6 @@
 /** The records of approved actions: docs/formats/approvals.md. A record also marks its request as spent. */
 
+import { DAY_MS } from '../../../core/clock.ts';
 import type { AccountId } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { Rows } from '../../database/rows-contract.ts';
@@ -72,8 +73,8 @@ export async function listActions(rows: Rows, account?: AccountId): Promise<read
 }
 
 /** The first rules need no review, because everyone signs them. */
-export const needsReview = ({ review, statement }: ApprovedAction): boolean =>
+export const needsReview = ({ review, statement }: Pick<ApprovedAction, 'review' | 'statement'>): boolean =>
   review === undefined && statement.rules !== '';
 
 export const isReviewOverdue = (action: ApprovedAction, now: number): boolean =>
-  needsReview(action) && now - action.time > REVIEW_DAYS * 86_400_000;
+  needsReview(action) && now - action.time > REVIEW_DAYS * DAY_MS;

@@ -1,5 +1,6 @@
 /** The rules of a server's custodians: docs/formats/approvals.md. */
 
+import type { JsonObject } from '../../../core/json.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { defineTable } from '../../database/table.ts';
 
@@ -11,7 +12,7 @@ export const coveredActions = {
   restore: 'promote a restored server, and resume its accounts',
   'erase-backups': 'prune or delete backups',
   clock: 'confirm the clock, so that held deletions run',
-  settings: 'change the settings that decide access, and apply an init file',
+  settings: 'change the settings that decide access or retention',
   disclose: 'disclose content under a legal order',
   rules: 'change these rules',
 } as const;
@@ -43,7 +44,9 @@ export interface RulesRecord {
   readonly rules: Rules;
   /** The hexadecimal SHA-256 of `rules` as canonical JSON. */
   readonly hash: string;
-  /** It is 1 for the first rules, and rises with each change. */
+  /** The approved values of settings, by their names in the settings file. */
+  readonly settings?: JsonObject;
+  /** It is 1 for the first rules, and rises with each change of this record. */
   readonly serial: number;
   /** The times of `custodians init` and of the last change, in milliseconds since the epoch. */
   readonly established: number;

@@ -19,7 +19,7 @@ export interface OperatorCall extends Call<RowsChange> {
 }
 
 export interface Description {
-  /** Full sentences that say what will happen. They MUST NOT depend on the time. */
+  /** Full sentences that say what will happen. A request is void once they change. */
   readonly effects: readonly string[];
   /** The accounts whose logs get the action, its signatures and its review. */
   readonly accounts: readonly AccountId[] | 'all';
@@ -27,7 +27,7 @@ export interface Description {
 
 /**
  * Makes an operation need approval on a server with custodians. Its input MUST have no blobs and no secrets. Its `run`
- * MUST call `commit` before any other effect, with the rows of the action or of its job.
+ * MUST call `commit`, with the rows of the action or of its job, before any effect that could happen twice.
  */
 export interface Coverage<Input> {
   readonly action: CoveredAction;
@@ -42,7 +42,7 @@ export interface Coverage<Input> {
   newRules?(input: Input): Promise<Rules>;
 }
 
-export interface OperatorOperation extends Operation {
+export interface OperatorOperation extends Operation<unknown, unknown, unknown, RowsChange> {
   readonly approval: Coverage<JsonObject> | 'none';
 }
 

@@ -30,10 +30,10 @@ export class Recipients {
   /** Caches the result per request, because both a policy and the operation may need it. */
   readonly #known = new WeakMap<RecipientInfo, Promise<Recipient>>();
 
-  /** `roots`: certificates in PEM. Throws if there are none. */
-  constructor(roots: string) {
-    const found = roots.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-    if (found.length === 0) throw new Error('there is no certificate');
+  /** `roots`: certificates in PEM, or null to trust none. Throws if the text has no certificate. */
+  constructor(roots: string | null) {
+    const found = roots?.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
+    if (roots !== null && found.length === 0) throw new Error('there is no certificate');
     this.#roots = found.map((pem) => new X509Certificate(pem));
   }
 

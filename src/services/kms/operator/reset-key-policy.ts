@@ -2,7 +2,7 @@ import { ServiceError } from '../../../core/errors.ts';
 import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure, text } from '../../../platform/service/operator/shapes.ts';
 import { putKey } from '../change.ts';
-import { arnOf } from '../key.ts';
+import { arnOf, type KeyRecord } from '../key.ts';
 import { findKeyManager } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
 import { defaultKeyPolicy } from '../rules/key-policy.ts';
@@ -18,33 +18,40 @@ export const resetKeyPolicy = (kms: Kms): OperatorOperation =>
     input: structure({ Key: text }),
     output: structure({ KeyArn: text }),
     readOnly: false,
-    approval: 'none',
+    approval: {
+      action: 'policy-reset',
+      async describe({ Key }) {
+        const { value: key } = await findNamedKey(Key, kms);
+        await requireUnmanageable(key, kms);
+        const effects = [
+          `Replace the policy of ${arnOf(key)} with the default one.`,
+          `The root of account ${key.account}, and everyone whom its IAM policies allow, can then use and delete the key.`,
+        ];
+        return { effects, accounts: [key.account] };
+      },
+    },
     audit: ['Key'],
     async run({ Key }, call) {
       const stored = await findNamedKey(Key, kms);
       const { value: key } = stored;
       const KeyArn = arnOf(key);
       call.record.resources.push(KeyArn);
-      if (key.manager === 'AWS')
-        throw new ServiceError(
-          'ValidationException',
-          `${KeyArn} is an AWS managed key, whose policy is fixed.`,
-        );
-      const manager = await findKeyManager(key, kms.rows);
-      if (manager !== undefined)
-        throw new ServiceError(
-          'ValidationException',
-          `${manager} can change the policy of ${KeyArn}, so an operator may not reset it.`,
-        );
+      await requireUnmanageable(key, kms);
       const policy = defaultKeyPolicy(key.account);
-      await kms.events.commit(putKey(stored, { policy }), {
-        ...kms.events.begin(),
-        account: key.account,
-        region: key.region,
-        name: 'ResetKeyPolicy',
-        resources: [KeyArn],
-        additionalEventData: { operator: call.caller.arn, policy },
-      });
+      call.record.additionalEventData = { policy };
+      await call.commit(putKey(stored, { policy }));
       return { KeyArn };
     },
   });
+
+async function requireUnmanageable(key: KeyRecord, kms: Kms): Promise<void> {
+  const KeyArn = arnOf(key);
+  if (key.manager === 'AWS')
+    throw new ServiceError('ValidationException', `${KeyArn} is an AWS managed key, whose policy is fixed.`);
+  const manager = await findKeyManager(key, kms.rows);
+  if (manager !== undefined)
+    throw new ServiceError(
+      'ValidationException',
+      `${manager} can change the policy of ${KeyArn}, so an operator may not reset it.`,
+    );
+}

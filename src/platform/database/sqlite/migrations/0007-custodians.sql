@@ -4,3 +4,6 @@ SELECT 1;
 -- order-item
 -- order-notice
 -- order-disclosed
+-- custodian-rules
+-- approved-action
+-- root-recipient

@@ -1,0 +1,75 @@
+/** Lets a covered command write a request for the custodians instead of acting. */
+
+import type { Command } from 'commander';
+import { printable } from '../../core/printable.ts';
+import type { SignedFile } from '../../operator/custodians/documents.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { printNotice, quoteForShell } from '../output.ts';
+import { createFile } from './files.ts';
+
+export interface RequestOptions {
+  readonly request?: string;
+  readonly by?: string;
+  readonly reason?: string;
+}
+
+export const withRequestOptions = (command: Command): Command =>
+  command
+    .option(
+      '--request <file>',
+      'change nothing: write a request for the custodians to this file, or - for stdout',
+    )
+    .option('--by <name>', 'with --request: your name in the rules')
+    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it');
+
+/** Writes the request for a call and returns true. Returns false if the options ask for none. */
+export async function writeRequest(
+  data: string,
+  operation: string,
+  input: object,
+  { request, by, reason }: RequestOptions,
+): Promise<boolean> {
+  if ((request ?? by ?? reason) === undefined) return false;
+  if (!request || !by || !reason)
+    throw new Failure('A request needs all of --request, --by and --reason.', EXIT_USAGE);
+  const { Request, Needs } = await callOperator<Record<'Request' | 'Needs', string>>(
+    data,
+    `Request${operation}`,
+    {
+      Input: input,
+      Requester: by,
+      Reason: reason,
+    },
+  );
+  const file = JSON.parse(Request) as SignedFile;
+  await createFile(request, file);
+  const name = request === '-' ? 'FILE' : quoteForShell(request);
+  showFile(file);
+  printNotice(
+    `Nothing has changed yet. This needs your signature, and the approval of ${Needs}.\n` +
+      `Each signs with: lockholm approve ${name} --key SSH-KEY\nThen:            lockholm run ${name}`,
+  );
+  return true;
+}
+
+/** Shows a request or a finding on standard error. No member can add a line, since the file may be hostile. */
+export function showFile({ statement, finding }: SignedFile): void {
+  const { id, server, requester, reason, effects, notAfter } = statement;
+  const lines = [
+    `Request ${id} to server ${server}`,
+    `${requester} gives this reason: ${JSON.stringify(reason)}`,
+    finding ? 'This was done:' : `If it is run by ${notAfter}, the server does this, once:`,
+    ...effects.map((effect) => `  - ${effect}`),
+    ...(finding ? [`The finding is that it was ${finding.verdict}: ${JSON.stringify(finding.note)}`] : []),
+  ];
+  printNotice(`${lines.map(printable).join('\n')}\n`);
+}
+
+/** Like `writeRequest`, for an operation that never runs without approval. */
+export const requireRequest = async (
+  data: string,
+  operation: string,
+  input: object,
+  options: RequestOptions,
+): Promise<void> => void (await writeRequest(data, operation, input, { request: '', ...options }));

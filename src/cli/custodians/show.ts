@@ -1,0 +1,36 @@
+import type { Command } from 'commander';
+import { rulesInWords, settingsInWords } from '../../operator/custodians/words.ts';
+import type { Custodians } from '../../operator/operations/describe-custodians.ts';
+import { needsReview } from '../../platform/service/custodians/actions.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printFacts, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+
+/** Returns null for a server without custodians. */
+export const fetchCustodians = async (data: string): Promise<Custodians | null> =>
+  JSON.parse(
+    (await callOperator<{ readonly Custodians: string }>(data, 'DescribeCustodians', {})).Custodians,
+  );
+
+export function registerShow(custodians: Command): void {
+  const command = custodians
+    .command('show')
+    .description('show the rules in force; --json prints them as a rules file');
+  addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
+    const found = await fetchCustodians(data);
+    if (json) return printJson(found?.rules ?? null);
+    if (found === null) return print('This server has no custodians: each operator acts alone.');
+    printFacts([
+      ['Server', found.server],
+      ['Log', found.log],
+      ['Since', isoTime(found.established)],
+      ['Rules', ...rulesInWords(found.rules)],
+      ['Settings', ...settingsInWords(found.settings)],
+      [
+        'Actions',
+        `${found.actions.length} approved, ${found.actions.filter(needsReview).length} awaiting review`,
+      ],
+    ]);
+  });
+}

@@ -1,0 +1,46 @@
+import { spawnSync } from 'node:child_process';
+import { findSshSigner, sshFingerprint } from '../../core/ssh-signature.ts';
+import { type SignedFile, signedText } from '../../operator/custodians/documents.ts';
+import { Failure } from '../failure.ts';
+import { ask } from '../hsm/prompt.ts';
+import { printNotice } from '../output.ts';
+import { showFile } from './request.ts';
+
+/** Shows the file, asks unless `yes` is set, and returns it with one more signature. Only `ssh-keygen` reads the key. */
+export async function signFile(file: SignedFile, key: string, yes = false): Promise<SignedFile> {
+  const [namespace, message] = signedText(file);
+  const signers = file.signatures.map((signature) => {
+    const earlier = findSshSigner(signature, namespace, message);
+    if (earlier === undefined)
+      throw new Failure('The file was changed after it was signed. Ask for a new one.');
+    return earlier;
+  });
+  if (file.finding === undefined && Date.parse(file.statement.notAfter) < Date.now())
+    throw new Failure(`This request expired at ${file.statement.notAfter}. Ask for a new one.`);
+  showFile(file);
+  for (const earlier of signers) printNotice(`Signed by ${sshFingerprint(earlier)}`);
+  if (!yes && (await ask('Sign it? Type yes: ', 'To sign it, add --yes.')) !== 'yes')
+    throw new Failure('Nothing was signed.');
+  const signature = runSshKeygen(key, namespace, message);
+  const signer = findSshSigner(signature, namespace, message);
+  if (signer === undefined)
+    throw new Failure(`${key} is not a key from ssh-keygen -t ed25519 or -t ed25519-sk.`);
+  if (signers.includes(signer)) throw new Failure('This key has signed already. Each person counts once.');
+  return { ...file, signatures: [...file.signatures, signature] };
+}
+
+function runSshKeygen(key: string, namespace: string, input: string): string {
+  const { error, status, stdout } = spawnSync(
+    'ssh-keygen',
+    ['-q', '-Y', 'sign', '-n', namespace, '-f', key],
+    {
+      input,
+      encoding: 'utf8',
+      stdio: ['pipe', 'pipe', 'inherit'],
+    },
+  );
+  if ((error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT')
+    throw new Failure('Signing needs ssh-keygen. Install the client of OpenSSH.');
+  if (status !== 0) throw new Failure(`ssh-keygen could not sign with ${key}.`, undefined, error);
+  return stdout;
+}

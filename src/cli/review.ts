@@ -1,0 +1,100 @@
+import { type Command, Option } from 'commander';
+import type { SignedFile } from '../operator/custodians/documents.ts';
+import {
+  type ApprovedAction,
+  isReviewOverdue,
+  needsReview,
+  type Review,
+} from '../platform/service/custodians/actions.ts';
+import { isoTime } from '../platform/service/operator/shapes.ts';
+import { createFile } from './custodians/files.ts';
+import { showFile } from './custodians/request.ts';
+import { fetchCustodians } from './custodians/show.ts';
+import { signFile } from './custodians/sign.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import { callOperator } from './operator-client.ts';
+import { print, printJson, printNotice, printTable } from './output.ts';
+import { addServerOptions } from './program.ts';
+
+interface Options extends Partial<Pick<Review, 'verdict' | 'note'>> {
+  readonly data: string;
+  readonly json?: boolean;
+  readonly all?: boolean;
+  readonly key?: string;
+  readonly finding?: string;
+  readonly yes?: boolean;
+}
+
+export function registerReview(program: Command): void {
+  const command = program
+    .command('review')
+    .description('list the approved actions that await review, show one, or sign a finding on it')
+    .argument('[action]', 'its id')
+    .option('--all', 'list reviewed actions too')
+    .addOption(new Option('--verdict <verdict>', 'your finding').choices(['justified', 'unjustified']))
+    .option('--note <text>', 'what you checked; the affected tenants read it')
+    .option('--key <file>', 'sign the finding with this SSH key, and record it')
+    .addOption(
+      new Option(
+        '--finding <file>',
+        'write it to this file, or - for stdout, to sign it elsewhere',
+      ).conflicts('key'),
+    )
+    .option('--yes', 'do not ask');
+  addServerOptions(command).action(async (id: string | undefined, options: Options) => {
+    const { data, json, all, verdict, note, key, finding } = options;
+    const actions = (await fetchCustodians(data))?.actions ?? [];
+    const isReading = (verdict ?? note ?? key ?? finding) === undefined;
+    if (id === undefined && isReading) return list(all ? actions : actions.filter(needsReview), json);
+    const action = actions.find(({ statement }) => statement.id === id);
+    if (action === undefined)
+      throw new Failure('Name an action by its id. To see all: lockholm review --all');
+    if (!isReading) return review(action, options);
+    if (json) return printJson(action);
+    showFile({
+      statement: action.statement,
+      signatures: [],
+      ...(action.review && { finding: action.review }),
+    });
+    list([action]);
+  });
+}
+
+async function review(
+  { statement }: ApprovedAction,
+  { data, json, verdict, note, key, finding, yes }: Options,
+): Promise<void> {
+  const incomplete = () =>
+    new Failure('A finding needs --verdict, --note, and --key or --finding.', EXIT_USAGE);
+  if (!verdict || !note) throw incomplete();
+  const file = { statement, finding: { verdict, note }, signatures: [] };
+  if (key) return submitFinding(data, await signFile(file, key, yes), json);
+  if (!finding) throw incomplete();
+  await createFile(finding, file);
+  printNotice('Sign the finding with lockholm approve, and record it with lockholm run.');
+}
+
+export async function submitFinding(data: string, file: SignedFile, json = false): Promise<void> {
+  const output = await callOperator<{ readonly Reviewer: string }>(data, 'ReviewAction', {
+    Finding: JSON.stringify(file),
+  });
+  if (json) printJson(output);
+  else print(`${output.Reviewer} has reviewed action ${file.statement.id}.`);
+}
+
+function list(actions: readonly ApprovedAction[], json = false): void {
+  if (json) printJson(actions);
+  else if (actions.length === 0) print('No action awaits review.');
+  else printTable(['ACTION', 'TIME', 'OPERATION', 'REQUESTER', 'APPROVERS', 'REVIEW'], actions.map(cellsOf));
+}
+
+function cellsOf(action: ApprovedAction): readonly string[] {
+  const { id, operation, requester } = action.statement;
+  return [id, isoTime(action.time), operation, requester, action.approvers.join(', '), reviewState(action)];
+}
+
+function reviewState(action: ApprovedAction): string {
+  if (action.review !== undefined) return `${action.review.verdict} (${action.review.name})`;
+  if (!needsReview(action)) return 'not needed';
+  return isReviewOverdue(action, Date.now()) ? 'OVERDUE' : 'open';
+}

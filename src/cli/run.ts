@@ -1,0 +1,52 @@
+import type { Command } from 'commander';
+import { parseSignedFile } from '../operator/custodians/documents.ts';
+import { needsReview } from '../platform/service/custodians/actions.ts';
+import { readText } from './custodians/files.ts';
+import { callOperator } from './operator-client.ts';
+import { print, printFacts, printJson, printNotice } from './output.ts';
+import { parsePath } from './path-argument.ts';
+import { addServerOptions } from './program.ts';
+import { submitFinding } from './review.ts';
+
+type Output = Readonly<Record<string, unknown>>;
+type FollowUp = (output: Output, data: string) => Promise<void> | void;
+
+const showCredentials: FollowUp = ({ AccountId, EncryptedCredentials }) => {
+  print(String(EncryptedCredentials).trimEnd());
+  printNotice(
+    `Give the output to the owner of account ${AccountId}, who opens it with: age --decrypt -i KEY-FILE`,
+  );
+};
+
+const showMembers: FollowUp = (output) =>
+  printFacts(
+    Object.entries(output).map(([name, value]) => [
+      name,
+      typeof value === 'string' ? value : JSON.stringify(value),
+    ]),
+  );
+
+/** Shows the results of the operations for which a list of members is not enough. */
+const followUps: Readonly<Record<string, FollowUp>> = {
+  CreateAccount: showCredentials,
+  CreateAccessKey: showCredentials,
+  ApproveSettings: () =>
+    print('Settings that can be reloaded are in force. Restart the server for the others.'),
+  PutRules: () => print('The rules are in force.'),
+};
+
+export function registerRun(program: Command): void {
+  const command = program
+    .command('run')
+    .description('carry out an approved request, or record a signed finding')
+    .argument('<file>', 'the file, or - for standard input', parsePath);
+  addServerOptions(command).action(async (path: string, { data, json }: { data: string; json?: boolean }) => {
+    const file = parseSignedFile(await readText(path));
+    if (file.finding !== undefined) return submitFinding(data, file, json);
+    const { id, operation, input } = file.statement;
+    const output = await callOperator<Output>(data, operation, { ...input, Approval: JSON.stringify(file) });
+    if (json) printJson(output);
+    else await (followUps[operation] ?? showMembers)(output, data);
+    if (needsReview(file)) printNotice(`The action stays open until it is reviewed: lockholm review ${id}`);
+  });
+}

@@ -1,0 +1,226 @@
+/** Makes covered operations need approval: docs/decisions/approvals.md. */
+
+import { randomUUID } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import type { Operation } from '../../core/call.ts';
+import { DAY_MS } from '../../core/clock.ts';
+import { ServiceError, validationError } from '../../core/errors.ts';
+import type { JsonObject } from '../../core/json.ts';
+import { listAccounts } from '../../platform/auth/accounts.ts';
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import {
+  type ApprovedAction,
+  actionTable,
+  type Statement,
+} from '../../platform/service/custodians/actions.ts';
+import {
+  quorumInWords,
+  RULES_ROW,
+  type RulesRecord,
+  rulesTable,
+} from '../../platform/service/custodians/rules.ts';
+import {
+  type Coverage,
+  type OperatorCall,
+  type OperatorOperation,
+  operatorOperation,
+} from '../../platform/service/operator/operation.ts';
+import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import { rulesRolledBack } from '../domain-keys/errors.ts';
+import { ensureIdentity } from '../identity.ts';
+import { quorumFor, refused } from './quorum.ts';
+
+export interface GateParts {
+  readonly rows: Rows;
+  /** Returns the serial number of the rules that is sealed in the domain state, or 0. */
+  readonly sealedRules: () => number;
+}
+
+interface Covered extends GateParts {
+  readonly operation: Operation<unknown, unknown, unknown, RowsChange>;
+  readonly coverage: Coverage<JsonObject>;
+}
+
+const VALID_MS = 7 * DAY_MS;
+/** The journal would truncate a larger statement and signatures, and tenants could not verify them. */
+const MAX_EVIDENCE_BYTES = 26 * 1024;
+export const signedFile = { type: 'string', max: 64 * 1024 } as const;
+
+/** Returns the row of the rules. Rejects with DomainError if it was removed, or replaced by an earlier version. */
+export async function loadRules({ rows, sealedRules }: GateParts): Promise<Stored<RulesRecord> | undefined> {
+  const sealed = sealedRules();
+  const [stored] = await rows.getTogether([[rulesTable, RULES_ROW]]);
+  if ((stored?.value.serial ?? 0) < sealed) throw rulesRolledBack();
+  return stored;
+}
+
+/** Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request. */
+export function enforceApproval(
+  operation: OperatorOperation,
+  { rows, sealedRules }: GateParts,
+): readonly Operation[] {
+  const covered = operation.approval !== 'none' && {
+    rows,
+    sealedRules,
+    operation,
+    coverage: operation.approval,
+  };
+  const guarded: Operation = {
+    ...operation,
+    input: { ...operation.input, members: { ...operation.input.members, Approval: signedFile } },
+    run(given, call) {
+      const { Approval, ...input } = given as JsonObject;
+      if (typeof Approval !== 'string')
+        return covered ? runAlone(covered, input, call) : operation.run(input, call, null);
+      // Otherwise a forged request could make `lockholm run` call any operation, under a harmless description.
+      if (!covered) throw refused(`${operation.name} is not run from a request.`);
+      return runApproved(covered, input, Approval, call);
+    },
+  };
+  return covered ? [guarded, requestOperation(covered)] : [guarded];
+}
+
+async function runAlone(covered: Covered, input: JsonObject, call: OperatorCall): Promise<unknown> {
+  const { operation, coverage } = covered;
+  if (coverage.isExempt?.(input)) return operation.run(input, call, null);
+  const stored = await loadRules(covered);
+  if (stored !== undefined || coverage.newRules !== undefined)
+    throw new ServiceError(
+      'ApprovalRequiredException',
+      `One operator cannot do this alone: it needs the approval of ${neededFor(covered, stored)}. ` +
+        'To ask for it, repeat the command with --request FILE --by YOUR-NAME --reason TEXT',
+    );
+  const commit = (change: RowsChange) => call.commit(joinChanges(change, expectRules(stored)));
+  return operation.run(input, { ...call, commit }, null);
+}
+
+async function runApproved(
+  covered: Covered,
+  input: JsonObject,
+  file: string,
+  call: OperatorCall,
+): Promise<unknown> {
+  const stored = await loadRules(covered);
+  const approved = await checkRequest(covered, stored, input, file, call);
+  const { statement, signatures, approvers } = approved;
+  const approval = { statement, signatures, approvers };
+  requireSmall(approval);
+  await copyEventTo(approved.accounts, call, covered.rows);
+  let isSpent = false;
+  const commit = async (change: RowsChange): Promise<void> => {
+    call.record.additionalEventData = { ...call.record.additionalEventData, approval };
+    await call.commit(joinChanges(change, actionTable.insert(statement.id, approved), expectRules(stored)));
+    isSpent = true;
+  };
+  const approvedCall = { ...call, approved, commit };
+  const output = await covered.operation.run(input, approvedCall, null);
+  if (!isSpent) await commit({});
+  return output;
+}
+
+/** A request must be unspent, signed by the right people for this call, and still a true description of it. */
+async function checkRequest(
+  covered: Covered,
+  stored: Stored<RulesRecord> | undefined,
+  input: JsonObject,
+  content: string,
+  { record, time }: OperatorCall,
+): Promise<ApprovedAction> {
+  const { rows, coverage } = covered;
+  const { parseSignedFile, verifyRequest } = await import('./verify.ts');
+  const file = parseSignedFile(content);
+  const { statement } = file;
+  record.additionalEventData = { request: statement.id };
+  const spent = await rows.get(actionTable, statement.id);
+  if (spent !== undefined) throw refused(`This request was run already, at ${isoTime(spent.value.time)}.`);
+  const signed = verifyRequest(file, { ...(await expectationOf(covered, stored, input)), now: time });
+  const { effects, accounts } = await coverage.describe(input);
+  if (!isDeepStrictEqual(effects, statement.effects)) throw effectsChanged();
+  return { statement, ...signed, accounts, time };
+}
+
+export const effectsChanged = (): ServiceError =>
+  refused('What would happen now differs from what the approvers read. Make a new request.');
+
+const requestOperation = (covered: Covered): Operation =>
+  operatorOperation({
+    name: `Request${covered.operation.name}`,
+    input: structure({
+      Input: covered.operation.input,
+      Requester: { type: 'string', min: 1, max: 64 },
+      Reason: { type: 'string', min: 1, max: 1000 },
+    }),
+    output: structure({ Request: text, Needs: text }),
+    readOnly: true,
+    approval: 'none',
+    audit: ['Requester', 'Reason'],
+    async run({ Input, Requester: requester, Reason: reason }, call) {
+      const stored = await loadRules(covered);
+      const { subject, rules, newRules } = await expectationOf(covered, stored, Input as JsonObject);
+      const Needs = neededFor(covered, stored);
+      if (!(rules ?? newRules)?.people.some(({ name }) => name === requester))
+        throw refused(`${requester} is not in the rules, and so cannot request anything.`);
+      const { effects } = await covered.coverage.describe(subject.input);
+      const notAfter = isoTime(call.time + VALID_MS);
+      const statement: Statement = {
+        v: 1,
+        id: randomUUID(),
+        effects,
+        requester,
+        reason,
+        notAfter,
+        ...subject,
+      };
+      requireSmall(statement);
+      call.record.additionalEventData = { request: statement.id };
+      return { Request: JSON.stringify({ statement, signatures: [] }), Needs };
+    },
+  });
+
+async function expectationOf(
+  { rows, operation, coverage }: Covered,
+  stored: Stored<RulesRecord> | undefined,
+  input: JsonObject,
+) {
+  const newRules = await coverage.newRules?.(input);
+  if (stored === undefined && newRules === undefined) throw noCustodians();
+  const { rules, hash = '' } = stored?.value ?? {};
+  const identity = await ensureIdentity(rows);
+  return {
+    rules,
+    newRules,
+    subject: { ...identity, action: coverage.action, operation: operation.name, input, rules: hash },
+  };
+}
+
+export const noCustodians = (): ServiceError =>
+  refused(
+    'This server has no custodians, so it takes no approvals. To appoint them: lockholm custodians init',
+  );
+
+function neededFor({ coverage }: Covered, stored: Stored<RulesRecord> | undefined): string {
+  if (stored === undefined) return 'everyone in the rules';
+  const quorum = `${quorumInWords(quorumFor(stored.value.rules, coverage.action))} besides the requester`;
+  return coverage.newRules === undefined ? quorum : `${quorum}, and of everyone with a new key`;
+}
+
+/** A change of the rules during a call makes it run again, under the new rules. */
+const expectRules = (stored: Stored<RulesRecord> | undefined): RowsChange =>
+  stored === undefined ? rulesTable.expectAbsent(RULES_ROW) : rulesTable.expect(stored);
+
+function requireSmall(evidence: object): void {
+  if (Buffer.byteLength(JSON.stringify(evidence)) > MAX_EVIDENCE_BYTES)
+    throw validationError(
+      `A request and its signatures may have at most ${MAX_EVIDENCE_BYTES} bytes. Split it.`,
+    );
+}
+
+/** Gives the accounts a copy of the call's event, if the call succeeds. */
+export async function copyEventTo(
+  accounts: ApprovedAction['accounts'],
+  { record }: OperatorCall,
+  rows: Rows,
+): Promise<void> {
+  record.owners = accounts === 'all' ? (await listAccounts(rows)).map(({ id }) => id) : [...accounts];
+}

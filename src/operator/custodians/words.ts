@@ -1,0 +1,35 @@
+/** Describes rules and settings for the people who approve them. */
+
+import { canonicalJson } from '../../core/canonical-json.ts';
+import type { JsonObject } from '../../core/json.ts';
+import { sshFingerprint } from '../../core/ssh-signature.ts';
+import {
+  type CoveredAction,
+  coveredActions,
+  quorumInWords,
+  type Rules,
+} from '../../platform/service/custodians/rules.ts';
+
+export const rulesInWords = ({ people, actions, maxNoticeDelayDays }: Rules): readonly string[] => [
+  ...people.map(
+    ({ name, roles, sshKey }) => `${name} is ${roles.join(' and ')}, with the key ${sshFingerprint(sshKey)}.`,
+  ),
+  ...Object.entries(coveredActions).map(([action, what]) => {
+    const quorum = actions[action as CoveredAction];
+    return quorum ? `A requester and ${quorumInWords(quorum)} may ${what}.` : `No one may ${what}.`;
+  }),
+  maxNoticeDelayDays === 0
+    ? 'Tenants get notice of a legal order at once.'
+    : `Notice of a legal order may be delayed by up to ${maxNoticeDelayDays} days.`,
+];
+
+export const settingsInWords = (settings: JsonObject = {}): readonly string[] =>
+  Object.keys(settings)
+    .sort()
+    .map((key) => `The setting ${key} is ${canonicalJson(settings[key])}.`);
+
+/** Returns the sentences that a change removes and adds. */
+export const changesInWords = (before: readonly string[], after: readonly string[]): readonly string[] => [
+  ...before.filter((line) => !after.includes(line)).map((line) => `No longer: ${line}`),
+  ...after.filter((line) => !before.includes(line)).map((line) => `From now on: ${line}`),
+];

@@ -1,0 +1,35 @@
+/** The ids of the server and of its log. Approvals name both, so they are void elsewhere and after a restore. */
+
+import { randomUUID } from 'node:crypto';
+import { retryConflicts } from '../platform/database/conflict.ts';
+import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
+import { settingTable } from '../platform/database/table.ts';
+
+export interface Identity {
+  /** It never changes. */
+  readonly server: string;
+  /** It changes at every restore, because a restore may lose entries and rows. */
+  readonly log: string;
+}
+
+const identityTable = settingTable.as<Identity>();
+const ROW_ID = 'identity';
+
+/** Returns the ids, and creates them on first use. */
+export const ensureIdentity = (rows: Rows): Promise<Identity> =>
+  retryConflicts(async () => {
+    const stored = await rows.get(identityTable, ROW_ID);
+    if (stored !== undefined) return stored.value;
+    const identity = { server: randomUUID(), log: randomUUID() };
+    await rows.commit(identityTable.insert(ROW_ID, identity));
+    return identity;
+  });
+
+/** Returns the change that gives the log a new id. */
+export async function beginNewLog(rows: Rows): Promise<RowsChange> {
+  const stored = await rows.get(identityTable, ROW_ID);
+  return identityTable.upsert(ROW_ID, stored, {
+    server: stored?.value.server ?? randomUUID(),
+    log: randomUUID(),
+  });
+}

@@ -1,0 +1,56 @@
+import { DAY_MS } from '../../core/clock.ts';
+import { validationError } from '../../core/errors.ts';
+import { rootArn } from '../../core/ids.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import {
+  ageRecipient,
+  recipientAt,
+  recipientTable,
+  requireRecipient,
+} from '../../platform/service/custodians/recipients.ts';
+import { noSuchAccount } from '../../platform/service/operator/not-found.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { accountId, isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
+import { noCustodians } from '../custodians/gate.ts';
+import type { OperatorParts } from '../parts.ts';
+
+const NOTICE_DAYS = 7;
+
+/** Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can object. */
+export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts): OperatorOperation =>
+  operatorOperation({
+    name: 'AnnounceRootRecipient',
+    input: structure({ AccountId: accountId, Recipient: ageRecipient }),
+    output: structure({ Effective: text }),
+    readOnly: false,
+    approval: {
+      action: 'credentials',
+      async describe({ AccountId, Recipient }) {
+        await requireRecipient(Recipient);
+        const account = (await rows.get(accountTable, AccountId))?.value;
+        if (account === undefined) throw noSuchAccount(AccountId);
+        if (account.suspendedBy !== undefined)
+          throw validationError(
+            `Account ${AccountId} is suspended, so it could not object. Resume it first.`,
+          );
+        const effects = [
+          `Announce to account ${AccountId} (${JSON.stringify(account.name)}) that its age recipient will be ${Recipient}.`,
+          `Unless the account objects within ${NOTICE_DAYS} days, the holder of that age key can then be given its root access keys.`,
+        ];
+        return { effects, accounts: [account.id] };
+      },
+    },
+    audit: ['AccountId', 'Recipient'],
+    async run({ AccountId, Recipient: recipient }, call) {
+      if (call.approved === undefined) throw noCustodians();
+      const stored = await rows.get(recipientTable, AccountId);
+      const current = recipientAt(stored?.value, await clockGuard.trustedTime(call.time));
+      const effective = call.time + NOTICE_DAYS * DAY_MS;
+      call.record.resources.push(...call.record.owners.map(rootArn));
+      call.record.responseElements = { effective: isoTime(effective) };
+      await call.commit(
+        recipientTable.upsert(AccountId, stored, { ...current, announced: { recipient, effective } }),
+      );
+      return { Effective: isoTime(effective) };
+    },
+  });

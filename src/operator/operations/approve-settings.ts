@@ -1,0 +1,42 @@
+import { isDeepStrictEqual } from 'node:util';
+import { validationError } from '../../core/errors.ts';
+import { rulesTable } from '../../platform/service/custodians/rules.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import { structure } from '../../platform/service/operator/shapes.ts';
+import { effectsChanged, loadRules, noCustodians } from '../custodians/gate.ts';
+import type { CustodianParts } from '../custodians/parts.ts';
+import { changesInWords, settingsInWords } from '../custodians/words.ts';
+
+/** Approves the settings that the server has read, but holds back because they differ from the approved ones. */
+export const approveSettings = (parts: CustodianParts): OperatorOperation =>
+  operatorOperation({
+    name: 'ApproveSettings',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      action: 'settings',
+      describe: async () => ({ effects: (await plan(parts)).effects, accounts: 'all' }),
+    },
+    audit: [],
+    async run(_, call) {
+      const { stored, settings, effects } = await plan(parts);
+      // A reload may have changed the settings since the request was checked.
+      if (!isDeepStrictEqual(effects, call.approved?.statement.effects)) throw effectsChanged();
+      await call.commit(
+        rulesTable.update(stored, { ...stored.value, settings, serial: stored.value.serial + 1 }),
+      );
+      await parts.adoptRules();
+      return {};
+    },
+  });
+
+async function plan(parts: CustodianParts) {
+  const stored = await loadRules(parts);
+  if (stored === undefined) throw noCustodians();
+  const settings = parts.givenSettings();
+  const effects = changesInWords(settingsInWords(stored.value.settings), settingsInWords(settings));
+  if (effects.length === 0)
+    throw validationError('No setting awaits approval. Change it first, and reload or restart the server.');
+  return { stored, settings, effects };
+}

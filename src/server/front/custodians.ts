@@ -1,0 +1,82 @@
+/** Keeps settings, init files and an edited database from being ways around the custodians. */
+
+import { hash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import type { JsonObject } from '../../core/json.ts';
+import { TaskQueue } from '../../core/task-queue.ts';
+import { loadRules } from '../../operator/custodians/gate.ts';
+import type { CustodianParts } from '../../operator/custodians/parts.ts';
+import type { Domain } from '../../operator/domain-keys/domain.ts';
+import { type EventParts, encodeServerEvent } from '../../operator/server-event.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { settingRows } from '../settings/settings.ts';
+import type { StartContext } from './store-and-journal.ts';
+
+const guarded = settingRows.filter(({ needsApproval }) => needsApproval);
+/** This setting names a file, so its content is approved. */
+const ROOTS = 'attestation-roots';
+
+/**
+ * Replaces the settings that need approval with their approved values. It does not refuse to start, because only a
+ * running server can take an approval. Rejects with DomainError if the rules were removed or rolled back.
+ */
+export async function openCustodians(
+  { live, log }: StartContext,
+  rows: Rows,
+  domain: Domain,
+  events: EventParts,
+) {
+  const { attestationRoots: path } = live.given;
+  const roots = path === null ? undefined : await readFile(path, 'utf8');
+  const rootsHash = roots === undefined ? null : `sha256:${hash('sha256', roots, 'hex')}`;
+  const adoptions = new TaskQueue();
+  let approved: JsonObject | undefined;
+
+  const parts: CustodianParts = {
+    rows,
+    isDev: domain.inForce.isDev,
+    sealedRules: () => domain.inForce.rulesSerial,
+    givenSettings: () =>
+      Object.fromEntries(
+        guarded.map(({ key, name }) => [key, key === ROOTS ? rootsHash : live.given[name]]),
+      ) as JsonObject,
+    adoptRules: () =>
+      adoptions.run(async () => {
+        const stored = await loadRules(parts);
+        if (stored === undefined) return;
+        const { settings = {}, serial } = stored.value;
+        approved = settings;
+        const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
+        live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));
+        await domain.sealRules(serial);
+      }),
+  };
+
+  /** Returns the names of the given settings that are not applied. */
+  function heldBack(): readonly string[] {
+    if (approved === undefined) return [];
+    const given = parts.givenSettings();
+    const changed = Object.entries(approved).filter(([key, value]) => !isDeepStrictEqual(value, given[key]));
+    return [...changed.map(([key]) => key), ...(live.given.init === null ? [] : ['init'])];
+  }
+
+  async function recordHeldBack(): Promise<void> {
+    const settings = heldBack();
+    if (settings.length === 0) return;
+    log.warn('settings are not applied, because the custodians have not approved them', { settings });
+    await events.journal.append(
+      encodeServerEvent(events, 'SettingsRefused', { settings, reason: 'not approved' }),
+    );
+  }
+
+  await parts.adoptRules();
+  // The approved certificates are not stored. Unless they are the default ones, no root is trusted in their place.
+  const fallback = approved?.[ROOTS] === null ? undefined : null;
+  return {
+    ...parts,
+    heldBack,
+    recordHeldBack,
+    attestationRoots: heldBack().includes(ROOTS) ? fallback : roots,
+  };
+}
