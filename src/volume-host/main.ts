@@ -1,4 +1,35 @@
-/** The volume host: a process that owns the files of volumes and serves them over NBD. */
+/**
+ * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data folder, and
+ * the host and port for NBD clients.
+ */
+import type { Socket } from 'node:net';
+import { messageOf } from '../core/errors.ts';
+import { createLog } from '../engine/protocol/log.ts';
 import { exitWithParent } from '../engine/protocol/parent.ts';
+import { openVolumeHost } from './host.ts';
+import type { FromVolumeProcess, ToVolumeProcess } from './host-process.ts';
 
 exitWithParent();
+const log = createLog('volume-host');
+const [, , data = '', host = '', port] = process.argv;
+const opening = openVolumeHost({ data, listen: { host, port: Number(port) }, log, onFatal: exit }).catch(
+  exit,
+);
+
+process.on('message', async (message: ToVolumeProcess, socket: unknown) => {
+  if (message === 'ping') send('pong');
+  // The socket is undefined if its other end was closed before it was passed on.
+  else if (socket !== undefined) (await opening).serve(socket as Socket);
+});
+await opening;
+send('ready');
+
+function exit(error: unknown): never {
+  log('volume-files-failed', { reason: messageOf(error) });
+  process.exit(1);
+}
+
+function send(message: FromVolumeProcess): void {
+  // Sending fails when the parent has ended; this process then ends too (exitWithParent).
+  process.send?.(message, undefined, undefined, () => undefined);
+}

@@ -83,7 +83,7 @@ export const toVolumeHost = {
   readStored: define(12, struct({ id, index: u32 }), struct({ data: bytes })),
   /** Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the block. */
   writeStored: define(13, struct({ id, index: u32, data: bytes }), empty),
-  /** Copies the next few mapped blocks of a frozen image into a writable one, which may have another key. */
+  /** Copies the next few blocks of a frozen image that the target does not have yet. Their keys may differ. */
   copyBlocks: define(
     14,
     struct({ source: id, sourceKey: key, target: id, targetKey: key, from: u32 }),

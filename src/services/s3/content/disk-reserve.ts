@@ -1,9 +1,8 @@
 /** Keeps uploads from filling the disk, which database and journal need for every call, even to delete an object. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FreeSpace, freeSpace } from '../../../platform/database/disk-space.ts';
+import { spaceForContent } from '../../../platform/database/disk-space.ts';
 
 const MIB = 1024 * 1024;
-const RESERVED_FILES = 256;
 /** The most that an upload holds in memory: the batches of a sealed file, and the slots of a body thread. */
 const BUFFERED_MAX = 4 * MIB;
 /** An estimate of what an upload takes apart from its body: row, event, and the rest of a block. */
@@ -11,13 +10,6 @@ const OVERHEAD = 16 * 1024;
 const MEASURE_EVERY_MS = 250;
 /** The longest that an upload waits for the space of deleted objects, or of a refused upload. */
 const RECLAIM_WAIT_MS = 2_000;
-
-/** Returns the free space beyond the reserve, which is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
-export function spaceForObjects(folder: string): Pick<FreeSpace, 'bytes' | 'files'> {
-  const { bytes, files, total } = freeSpace(folder);
-  const reserve = Math.min(Math.max(total / 50, 64 * MIB), 1024 * MIB, total / 3);
-  return { bytes: Math.max(0, bytes - reserve), files: Math.max(0, files - RESERVED_FILES) };
-}
 
 /** Measures the disk a few times a second and before a refusal. In between, it subtracts the bytes that arrive. */
 export class DiskReserve {
@@ -39,7 +31,7 @@ export class DiskReserve {
 
   /** The warning for the operator, if uploads have less than 1 MiB left. */
   get problem(): string | undefined {
-    const { bytes, files } = spaceForObjects(this.#folder);
+    const { bytes, files } = spaceForContent(this.#folder);
     return bytes < MIB || files === 0 ? 'the disk has no space left for S3 uploads' : undefined;
   }
 
@@ -98,7 +90,7 @@ export class DiskReserve {
   #fits(bytes: number): boolean {
     const now = performance.now();
     if (now >= this.#measureAt || bytes > this.#bytes || this.#files <= 0) {
-      const space = spaceForObjects(this.#folder);
+      const space = spaceForContent(this.#folder);
       this.#bytes = space.bytes - this.#buffered;
       this.#files = space.files;
       this.#measureAt = now + MEASURE_EVERY_MS;

@@ -1,0 +1,106 @@
+/** The volume host: the store, the attachments and the NBD server, behind any number of connections with fronts. */
+import type { Socket } from 'node:net';
+import { errorOrigin, type Log } from '../engine/protocol/log.ts';
+import { HsmError } from '../hsm/protocol/errors.ts';
+import { Link, type Route, type Routes, routesOf } from '../hsm/protocol/link.ts';
+import { lockDataFolder } from '../platform/database/data-lock.ts';
+import { isDiskFull } from '../platform/database/disk-space.ts';
+import { Attachments } from './attachments.ts';
+import { VolumeError } from './errors.ts';
+import { imageHandlers } from './handlers.ts';
+import { BLOCK_SIZE, volumesPath } from './layout.ts';
+import { toVolumeHost } from './messages.ts';
+import { type NbdAddress, NbdServer } from './nbd/server.ts';
+import { realDisk } from './store/disk.ts';
+import { diskIsFull } from './store/slots.ts';
+import { VolumeStore } from './store/store.ts';
+
+export interface VolumeHostOptions {
+  readonly data: string;
+  readonly listen: NbdAddress;
+  readonly log: Log;
+  /** A sync has failed. Only a new host can tell what is on disk. */
+  onFatal(error: unknown): void;
+}
+
+export interface VolumeHost extends AsyncDisposable {
+  /** Answers the requests of a front until the socket closes. The caller MUST have authenticated the front. */
+  serve(socket: Socket): void;
+}
+
+/** The host of a server that was killed can outlive it for a moment. */
+const LOCK_WAIT_MS = 5_000;
+const MAX_PROBLEMS = 100;
+
+/** Locks and opens the volumes of a data folder. The NBD server listens from the first attachment on. */
+export async function openVolumeHost({ data, listen, log, onFatal }: VolumeHostOptions): Promise<VolumeHost> {
+  const folder = volumesPath(data);
+  await realDisk.createFolder(folder);
+  await realDisk.syncFolder(data);
+  await using opened = new AsyncDisposableStack();
+  opened.defer(await lockDataFolder(folder, 'lock', LOCK_WAIT_MS));
+  const store = opened.adopt(await VolumeStore.open(folder, { disk: realDisk, onFatal }), (each) =>
+    each.close(),
+  );
+  const attachments = new Attachments(store);
+  const server = opened.use(new NbdServer(listen, attachments, log));
+  const routes = hostRoutes(folder, store, attachments, server).map(
+    (route) => route && withLinkErrors(route, log),
+  );
+  const closing = opened.move();
+  return {
+    serve: (socket) => void new Link(socket, {}, { routes, pauseWhenBlocked: true }),
+    [Symbol.asyncDispose]: () => closing.disposeAsync(),
+  };
+}
+
+function hostRoutes(folder: string, store: VolumeStore, attachments: Attachments, server: NbdServer): Routes {
+  return routesOf(toVolumeHost, {
+    ...imageHandlers(store),
+    async remove({ id }) {
+      await store.remove(id);
+      for (const each of attachments.all) if (each.id === id) attachments.detach(each.attachment);
+      return {};
+    },
+    async attach(request) {
+      await server.listen();
+      await attachments.attach(request);
+      return server.address;
+    },
+    detach({ attachment }) {
+      attachments.detach(attachment);
+      return {};
+    },
+    status: () => ({
+      ...server.address,
+      ...server.counters,
+      attachments: attachments.all.map(({ id, attachment, connections }) => ({
+        id,
+        attachment,
+        connections: connections.size,
+      })),
+      problems: [
+        ...(realDisk.hasSpace(folder, BLOCK_SIZE)
+          ? []
+          : [`the disk under ${folder} has no space for new blocks`]),
+        ...server.problems,
+        ...store.damage.slice(0, MAX_PROBLEMS),
+      ],
+    }),
+  });
+}
+
+/** A Link transports only HsmErrors. The client converts them back. */
+const withLinkErrors = (route: Route, log: Log): Route => ({
+  ...route,
+  async handle(request) {
+    try {
+      return await route.handle(request);
+    } catch (thrown) {
+      const error = isDiskFull(thrown) ? diskIsFull() : thrown;
+      if (error instanceof VolumeError) throw new HsmError(error.code, error.message);
+      log('request-failed', errorOrigin(error));
+      throw new HsmError('internal', `the volume host failed (${errorOrigin(error).error})`);
+    }
+  },
+});

@@ -1,0 +1,27 @@
+/** A volume host inside this process, for work on the data folder of a server that does not run. */
+import { createLog, errorOrigin } from '../engine/protocol/log.ts';
+import { makePair } from '../platform/processes/socket-pair.ts';
+import { VolumeClient } from './client.ts';
+import { openVolumeHost } from './host.ts';
+
+export interface LocalVolumes extends AsyncDisposable {
+  readonly client: VolumeClient;
+}
+
+/** Rejects with DataFolderError `locked` if another host uses the folder. */
+export async function openLocalVolumes(data: string): Promise<LocalVolumes> {
+  const log = createLog('volume-host');
+  const onFatal = (error: unknown): void => log('sync-failed', errorOrigin(error));
+  const host = await openVolumeHost({ data, listen: { host: '127.0.0.1', port: 0 }, log, onFatal });
+  const [hostEnd, clientEnd] = await makePair();
+  const client = new VolumeClient(() => undefined);
+  host.serve(hostEnd);
+  client.connect(clientEnd);
+  return {
+    client,
+    async [Symbol.asyncDispose]() {
+      client.close();
+      await host[Symbol.asyncDispose]();
+    },
+  };
+}

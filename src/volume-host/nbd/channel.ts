@@ -1,0 +1,105 @@
+/** A socket with reads of exact lengths, batched writes and bounded buffers. */
+import type { Socket } from 'node:net';
+
+/** The peer has closed the connection or broken the protocol. */
+export class Disconnect extends Error {
+  override readonly name = 'Disconnect';
+}
+
+const READ_AHEAD = 128 * 1024;
+const BATCH_SIZE = 32 * 1024;
+const MAX_UNSENT = 256 * 1024;
+
+/** Only one caller may wait at a time. Waiting rejects with Disconnect once the socket is closed. */
+export class Channel {
+  readonly socket: Socket;
+  readonly #chunks: Buffer[] = [];
+  #buffered = 0;
+  #needed = 0;
+  #wake: (() => void) | undefined;
+
+  constructor(socket: Socket) {
+    this.socket = socket;
+    socket.on('data', this.#receive);
+    socket.on('error', () => socket.destroy());
+    socket.on('drain', () => this.wake());
+    socket.on('close', () => this.wake());
+  }
+
+  /** Whether the peer reads too slowly for more to be sent. */
+  get isBlocked(): boolean {
+    return this.socket.writableLength > MAX_UNSENT;
+  }
+
+  async read(length: number): Promise<Buffer> {
+    await this.need(length);
+    return this.take(Buffer.allocUnsafe(length));
+  }
+
+  /** Waits until `take` can provide that many bytes. */
+  need(length: number): Promise<void> {
+    this.#needed = length;
+    if (this.#buffered < length) this.socket.resume();
+    return this.until(() => this.#buffered >= length);
+  }
+
+  /** Fills the buffer, and returns it. */
+  take(into: Buffer): Buffer {
+    for (let at = 0; at < into.length; ) {
+      const chunk = this.#chunks.shift();
+      if (chunk === undefined || this.socket.destroyed) throw new Disconnect();
+      const copied = chunk.copy(into, at);
+      if (copied < chunk.length) this.#chunks.unshift(chunk.subarray(copied));
+      at += copied;
+    }
+    this.#buffered -= into.length;
+    return into;
+  }
+
+  /** Tests the condition after each event of the socket, and each call of `wake`. */
+  async until(condition: () => boolean): Promise<void> {
+    while (!this.socket.destroyed && !condition())
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    if (this.socket.destroyed) throw new Disconnect();
+  }
+
+  wake(): void {
+    this.#wake?.();
+    this.#wake = undefined;
+  }
+
+  /** Small writes of one event loop turn go out together. */
+  send(bytes: Buffer): void {
+    const { socket } = this;
+    if (!socket.writable) return;
+    if (socket.writableCorked === 0 && bytes.length < BATCH_SIZE) {
+      socket.cork();
+      setImmediate(() => socket.uncork());
+    }
+    socket.write(bytes);
+    if (socket.writableLength >= BATCH_SIZE) socket.uncork();
+  }
+
+  /** Gives up the socket for TLS. Bytes that arrived early are an attempt to inject plaintext into the session. */
+  release(): Socket {
+    if (this.#buffered > 0) throw new Disconnect();
+    this.socket.uncork();
+    return this.socket.off('data', this.#receive);
+  }
+
+  readonly #receive = (chunk: Buffer): void => {
+    const last = this.#chunks.at(-1);
+    // A peer that sends single bytes would otherwise cost an object for each.
+    if (last !== undefined && last.length + chunk.length < 1024) {
+      const joined = Buffer.allocUnsafeSlow(last.length + chunk.length);
+      chunk.copy(joined, last.copy(joined));
+      this.#chunks[this.#chunks.length - 1] = joined;
+    } else this.#chunks.push(chunk);
+    this.#buffered += chunk.length;
+    if (this.#buffered < this.#needed) return;
+    if (this.#buffered >= this.#needed + READ_AHEAD) this.socket.pause();
+    this.wake();
+  };
+}

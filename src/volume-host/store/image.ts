@@ -1,0 +1,134 @@
+/** Reads and writes the content of a volume or snapshot. */
+import { VolumeError } from '../errors.ts';
+import { BLOCK_SIZE, SECTOR_SIZE } from '../layout.ts';
+import { type BlockMap, type Entry, type Header, PAGE_SIZE } from './block-map.ts';
+import { asStored, type SectorCipher } from './cipher.ts';
+import type { DiskFile } from './disk.ts';
+import type { Slots } from './slots.ts';
+
+/** The part of a pool that its images use. */
+export interface ImagePool {
+  readonly id: string;
+  readonly slots: Slots;
+  /** Resolves when all earlier changes of the pool's images are durable. */
+  commit(): Promise<void>;
+}
+
+const blockBuffer = Buffer.allocUnsafeSlow(BLOCK_SIZE);
+const sectorsBuffer = Buffer.allocUnsafeSlow(BLOCK_SIZE);
+const ZEROS = Buffer.alloc(BLOCK_SIZE);
+
+/**
+ * Offsets are in bytes, and a range MUST NOT cross a block boundary. Changes are visible at once, and durable after
+ * `pool.commit`. Methods throw VolumeError or an error of the system.
+ */
+export class Image {
+  readonly pool: ImagePool;
+  readonly map: BlockMap;
+  readonly file: DiskFile;
+  /** The slots that the map has lost since the last commit. */
+  readonly released: number[] = [];
+  isClosed = false;
+
+  constructor(pool: ImagePool, map: BlockMap, file: DiskFile) {
+    this.pool = pool;
+    this.map = map;
+    this.file = file;
+  }
+
+  get header(): Header {
+    return this.map.header;
+  }
+
+  /** Returns a promise if `read` would probably wait for the disk. It never rejects. */
+  prefetch(offset: number, length: number): Promise<unknown> | undefined {
+    const entry = this.isClosed ? undefined : this.map.get(indexOf(offset));
+    return entry && this.pool.slots.prefetch(entry.slot, offset % BLOCK_SIZE, length);
+  }
+
+  read(offset: number, into: Buffer, cipher: SectorCipher): void {
+    const entry = this.#entry(offset, into.length);
+    if (entry === undefined) into.fill(0);
+    else if (isAligned(offset, into.length)) {
+      this.pool.slots.read(entry.slot, offset % BLOCK_SIZE, into);
+      cipher.decrypt(into, offset);
+    } else this.#readSectors(offset, into.length, cipher).copy(into, 0, offset % SECTOR_SIZE);
+  }
+
+  /** May encrypt `data` in place. */
+  write(offset: number, data: Buffer, cipher: SectorCipher): void {
+    this.requireWritable();
+    const start = offset - (offset % SECTOR_SIZE);
+    const sectors = isAligned(offset, data.length) ? data : this.#readSectors(offset, data.length, cipher);
+    if (sectors !== data) sectors.set(data, offset - start);
+    cipher.encrypt(sectors, start);
+    this.#store(start, sectors);
+  }
+
+  /** Makes a range read as zeros. With `allocate` it takes disk space, so that later writes need none. */
+  zero(offset: number, length: number, cipher: SectorCipher, space: 'allocate' | 'free'): void {
+    this.requireWritable();
+    if (this.#entry(offset, length) === undefined && space === 'free') return;
+    if (length === BLOCK_SIZE && space === 'free') this.#remap(indexOf(offset), undefined);
+    else this.write(offset, ZEROS.subarray(0, length), isAligned(offset, length) ? asStored : cipher);
+  }
+
+  update(change: Partial<Header>): void {
+    this.requireWritable();
+    this.map.update(change);
+  }
+
+  requireWritable(): void {
+    this.#requireOpen();
+    if (this.header.frozen) throw new VolumeError('state', 'the image is frozen');
+  }
+
+  #requireOpen(): void {
+    if (this.isClosed) throw new VolumeError('not-found', 'the image was removed');
+  }
+
+  /** Every access passes here, so that none reaches a neighbouring slot, which may be another tenant's. */
+  #entry(offset: number, length: number): Entry | undefined {
+    this.#requireOpen();
+    if (offset >= this.header.size || (offset % BLOCK_SIZE) + length > BLOCK_SIZE)
+      throw new VolumeError('refused', 'the block is outside the image');
+    return this.map.get(indexOf(offset));
+  }
+
+  /** Returns the plaintext of all sectors that a range touches, in a shared buffer. */
+  #readSectors(offset: number, length: number, cipher: SectorCipher): Buffer {
+    const skipped = offset % SECTOR_SIZE;
+    const sectors = sectorsBuffer.subarray(0, Math.ceil((skipped + length) / SECTOR_SIZE) * SECTOR_SIZE);
+    this.read(offset - skipped, sectors, cipher);
+    return sectors;
+  }
+
+  #store(offset: number, stored: Buffer): void {
+    const { slots } = this.pool;
+    const { version } = this.header;
+    const entry = this.#entry(offset, stored.length);
+    const within = offset % BLOCK_SIZE;
+    if (entry?.version === version) {
+      slots.write(entry.slot, within, stored);
+      return;
+    }
+    const block = stored.length === BLOCK_SIZE ? stored : blockBuffer;
+    if (block !== stored) {
+      this.read(offset - within, block, asStored);
+      block.set(stored, within);
+    }
+    this.#remap(indexOf(offset), { slot: slots.fill(block), version });
+  }
+
+  #remap(index: number, entry: Entry | undefined): void {
+    const before = this.map.get(index);
+    // The file grows now, so that a full disk fails this write and not the commit.
+    this.map.set(index, entry, (position) => this.file.write(ZEROS.subarray(0, PAGE_SIZE), position));
+    if (entry !== undefined) this.pool.slots.retain([entry.slot]);
+    if (before !== undefined) this.released.push(before.slot);
+  }
+}
+
+const indexOf = (offset: number): number => Math.floor(offset / BLOCK_SIZE);
+const isAligned = (offset: number, length: number): boolean =>
+  offset % SECTOR_SIZE === 0 && length % SECTOR_SIZE === 0;

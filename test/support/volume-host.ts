@@ -1,0 +1,36 @@
+/** Volume hosts without a server, and volumes on them. */
+import { randomBytes, randomUUID } from 'node:crypto';
+import { defaultBackoff } from '../../src/platform/processes/backoff.ts';
+import { VolumeClient } from '../../src/volume-host/client.ts';
+import { VolumeProcess } from '../../src/volume-host/host-process.ts';
+
+/** Starts the process as `serve` does. It is restarted if it is killed. */
+export function startVolumeProcess(data: string, port = 0) {
+  const client = new VolumeClient(() => host.requestPair());
+  const host: VolumeProcess = new VolumeProcess({
+    data,
+    listen: { host: '127.0.0.1', port },
+    onPair: (socket) => client.connect(socket),
+    log: () => undefined,
+    backoff: { ...defaultBackoff, capMs: 50 },
+  });
+  const stop = (): Promise<void> => {
+    client.close();
+    return host.stop();
+  };
+  return { client, host, stop };
+}
+
+/** Returns what an NBD client needs to connect. */
+export async function attachImage(client: VolumeClient, id: string, key: Buffer | undefined) {
+  const [identity, psk] = [randomUUID(), randomBytes(32)];
+  const { port } = await client.call('attach', { id, attachment: identity, key, psk });
+  return { id, key, port, identity, psk };
+}
+
+/** Creates and attaches an encrypted volume in a pool of its own. */
+export async function newVolume(client: VolumeClient, size: number) {
+  const id = `vol-${randomBytes(8).toString('hex')}`;
+  await client.call('create', { id, pool: id, size, encrypted: true });
+  return attachImage(client, id, randomBytes(64));
+}
