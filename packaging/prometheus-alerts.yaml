@@ -251,6 +251,23 @@ groups:
         annotations:
           summary: A background job, such as a rotation or a deletion, is failing.
           description: Look for `job-failed` in the log, and fix the cause. The server retries automatically.
+      - alert: LockholmSettingsNotApproved
+        expr: lockholm_problem{kind="SettingsNotApproved"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Some settings are not applied, because the custodians have not approved them.
+          description: "Find out who changed them. Undo the change, or request it with `lockholm custodians settings`. Remove
+            `init`: a server with custodians never applies it."
+      - alert: LockholmReviewsOverdue
+        expr: lockholm_problem{kind="ReviewsOverdue"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: Approved actions have awaited review for more than 30 days.
+          description: List them with `lockholm review`, and have a reviewer who took no part sign a finding on each.
       - alert: LockholmClockInDoubt
         expr: lockholm_problem{kind="ClockInDoubt"} == 1
         for: 5m

@@ -3,6 +3,7 @@ import { registerAnnounceRecipient } from './account/announce-recipient.ts';
 import { registerCreate } from './account/create.ts';
 import { registerCreateAccessKey } from './account/create-access-key.ts';
 import { registerList } from './account/list.ts';
+import { registerRecipient } from './account/recipient.ts';
 import { registerResume } from './account/resume.ts';
 
 export function registerAccount(program: Command): void {
@@ -11,5 +12,6 @@ export function registerAccount(program: Command): void {
   registerList(account);
   registerResume(account);
   registerCreateAccessKey(account);
+  registerRecipient(account);
   registerAnnounceRecipient(account);
 }

@@ -21,6 +21,7 @@ interface Case {
   readonly fingerprintKey: string;
   readonly sessionKeys?: Case['domainKeys'];
   readonly dev?: true;
+  readonly rulesSerial?: number;
   readonly records: string;
   readonly blob: string;
 }
@@ -40,7 +41,7 @@ const secret = (text: string) => createSecretKey(hex(text));
 const code = (expected: string) => (error: { code?: string }) => error.code === expected;
 
 test('there are vectors of domain states', () => {
-  assert.equal(cases.length, 4);
+  assert.equal(cases.length, 5);
   assert.equal(materialNames.length, 2);
 });
 
@@ -58,6 +59,7 @@ for (const vector of cases) {
       fingerprintKey: secret(vector.fingerprintKey),
       sessionKeys: (vector.sessionKeys ?? []).map((key) => ({ ...key, key: secret(key.key) })),
       isDev: vector.dev === true,
+      ...(vector.rulesSerial !== undefined && { rulesSerial: vector.rulesSerial }),
     };
     const root = secret(vector.rootKey);
     assert.equal(sealDomainState(root, state, hex(vector.nonce)).toString('hex'), vector.blob);
@@ -77,6 +79,7 @@ for (const vector of cases) {
     assert.ok(opened?.fingerprintKey.equals(state.fingerprintKey));
     assert.deepEqual(opened?.sessionKeys, state.sessionKeys);
     assert.equal(opened?.isDev, state.isDev);
+    assert.equal(opened?.rulesSerial, state.rulesSerial);
   });
 }
 

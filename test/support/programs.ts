@@ -17,6 +17,7 @@ interface Source {
 }
 
 const sources = {
+  age: { command: 'apt-get install age' },
   bash: { command: 'apt-get install bash', conda: 'bash' },
   curl: { command: 'apt-get install curl', conda: 'curl' },
   git: { command: 'apt-get install git', conda: 'git' },
@@ -31,6 +32,7 @@ const sources = {
   },
   rsyslogd: { command: 'apt-get install rsyslog', file: '/usr/sbin/rsyslogd' },
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
+  'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'systemd-analyze': { command: 'apt-get install systemd' },
   tar: { command: 'apt-get install tar', conda: 'tar' },
   terraform: { command: 'install micromamba, then npm run test:system', conda: 'terraform=1.15.5' },

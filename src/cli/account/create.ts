@@ -5,7 +5,7 @@ import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 import { clientDefaults } from '../status.ts';
-import { addKeyOptions, type CreatedKey } from './key-options.ts';
+import { addKeyOptions, type CreatedKey, parseRecipient } from './key-options.ts';
 
 interface Options extends KeyOptions, RequestOptions {
   readonly name?: string;
@@ -29,6 +29,7 @@ export function registerCreate(account: Command): void {
     .option(
       '--recipient <age1...>',
       "with --request: the owner's age recipient, to which the keys are encrypted",
+      parseRecipient,
     );
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async ({ name, id, recipient, ...options }: Options) => {

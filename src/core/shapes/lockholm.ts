@@ -112,6 +112,18 @@ export interface ExplainCustodyResponse {
   readonly FromNextStart?: readonly Path[] | undefined;
 }
 
+export type GetRootRecipientRequest = Readonly<Record<string, never>>;
+
+export interface AnnouncedRecipient {
+  readonly Recipient: string;
+  readonly Effective: number;
+}
+
+export interface GetRootRecipientResponse {
+  readonly Recipient?: string | undefined;
+  readonly Announced?: AnnouncedRecipient | undefined;
+}
+
 export interface ListEventsRequest {
   readonly Filter?: EventFilter | undefined;
   readonly StartTime?: number | undefined;
@@ -144,6 +156,10 @@ export interface ListEventsResponse {
   readonly Events: readonly LogEvent[];
   readonly NextToken?: string | undefined;
   readonly FollowToken: string;
+}
+
+export interface PutRootRecipientRequest {
+  readonly Recipient?: string | undefined;
 }
 
 export interface ReportCustodyRequest {
@@ -315,6 +331,22 @@ const explainCustodyResponse: StructureShape = {
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
 
+const getRootRecipientRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+
+const ageRecipient: Shape = { type: 'string', max: 2048 };
+
+const announcedRecipient: StructureShape = {
+  type: 'structure',
+  members: { Recipient: ageRecipient, Effective: time },
+  required: ['Recipient', 'Effective'],
+};
+
+const getRootRecipientResponse: StructureShape = {
+  type: 'structure',
+  members: { Recipient: ageRecipient, Announced: announcedRecipient },
+  required: [],
+};
+
 const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
 
 const listEventsRequest: StructureShape = {
@@ -375,6 +407,12 @@ const listEventsResponse: StructureShape = {
   required: ['Events', 'FollowToken'],
 };
 
+const putRootRecipientRequest: StructureShape = {
+  type: 'structure',
+  members: { Recipient: ageRecipient },
+  required: [],
+};
+
 const reportCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, After: name, Stopped: flag },
@@ -399,7 +437,13 @@ export const operations = {
     explainCustodyRequest,
     explainCustodyResponse,
   ),
+  GetRootRecipient: op<GetRootRecipientRequest, GetRootRecipientResponse>(
+    'GetRootRecipient',
+    getRootRecipientRequest,
+    getRootRecipientResponse,
+  ),
   ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
+  PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),
   ReportCustody: op<ReportCustodyRequest, ReportCustodyResponse>(
     'ReportCustody',
     reportCustodyRequest,

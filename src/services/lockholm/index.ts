@@ -10,6 +10,7 @@ import { cloudTrailService } from '../cloudtrail/index.ts';
 import { countEvents, listEvents } from './events.ts';
 import { operation } from './operation.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
+import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 
@@ -46,6 +47,8 @@ export const lockholmService = defineService({
   operations: [
     countEvents,
     listEvents,
+    getRootRecipient,
+    putRootRecipient,
     question('AskCustody', ['Who', 'Subject', 'Stopped']),
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
@@ -53,6 +56,9 @@ export const lockholmService = defineService({
   effects: {
     CountEvents: 'none',
     ListEvents: 'none',
+    GetRootRecipient: 'none',
+    // The caller can open the next root access key that the custodians create.
+    PutRootRecipient: 'account',
     AskCustody: 'none',
     ExplainCustody: 'none',
     ReportCustody: 'none',

@@ -27,7 +27,6 @@ export const recipientAt = (record: RootRecipient | undefined, time: number): Ro
     ? { recipient: record.announced.recipient }
     : (record ?? {});
 
-/** The pattern keeps a private key that is pasted by mistake out of the journal. */
 export const ageRecipient = { type: 'string', max: 2048, pattern: 'age1[a-z0-9]+' } as const;
 
 /** Rejects with ValidationException unless secrets can be encrypted to the text. */

@@ -1,0 +1,31 @@
+import type { Command } from 'commander';
+import * as model from '../../core/shapes/lockholm.ts';
+import { isoTime } from '../../platform/service/operator/shapes.ts';
+import { ApiClient } from '../api-client.ts';
+import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { print, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { parseRecipient } from './key-options.ts';
+
+export function registerRecipient(account: Command): void {
+  const command = account
+    .command('recipient')
+    .description('as a tenant: show or set the age recipient to which custodians encrypt your new root keys')
+    .argument('[recipient]', 'age1...; setting one also cancels an announced replacement', parseRecipient);
+  addServerOptions(addProfileOptions(command)).action(
+    async (Recipient: string | undefined, options: ProfileOptions & { readonly json?: boolean }) => {
+      const client = await ApiClient.open(options);
+      if (Recipient !== undefined) await client.call(model, 'PutRootRecipient', { Recipient });
+      const found = await client.call(model, 'GetRootRecipient', {});
+      if (options.json) return printJson(found);
+      print(
+        found.Recipient ? `The account's recipient is ${found.Recipient}.` : 'The account has no recipient.',
+      );
+      if (found.Announced === undefined) return;
+      print(
+        `At ${isoTime(found.Announced.Effective)} the operator replaces it with ${found.Announced.Recipient}.\n` +
+          'If you did not ask for that, repeat this command with your own recipient.',
+      );
+    },
+  );
+}

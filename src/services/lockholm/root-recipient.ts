@@ -1,0 +1,40 @@
+/** A tenant's control of the age recipient to which its new root access keys are encrypted. */
+
+import {
+  recipientAt,
+  recipientTable,
+  requireRecipient,
+} from '../../platform/service/custodians/recipients.ts';
+import { noResource } from '../../platform/service/resolvers.ts';
+import { operation } from './operation.ts';
+
+export const getRootRecipient = operation('GetRootRecipient', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: [],
+  async run(_input, { account, time }, _, { rows }) {
+    const { recipient, announced } = recipientAt((await rows.get(recipientTable, account))?.value, time);
+    return {
+      ...(recipient !== undefined && { Recipient: recipient }),
+      ...(announced && { Announced: { Recipient: announced.recipient, Effective: announced.effective } }),
+    };
+  },
+});
+
+/** Sets or removes the recipient at once, and cancels a replacement that a quorum has announced. */
+export const putRootRecipient = operation('PutRootRecipient', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: false,
+  // Only a valid recipient is journalled, because an invalid one may be the private key.
+  audit: [],
+  async run({ Recipient: recipient }, call, _, { rows }) {
+    if (recipient !== undefined) await requireRecipient(recipient);
+    const value = recipient === undefined ? {} : { recipient };
+    call.record.responseElements = value;
+    await call.commit(
+      recipientTable.upsert(call.account, await rows.get(recipientTable, call.account), value),
+    );
+  },
+});

@@ -1,0 +1,63 @@
+/** Runs the commands of docs/operate/custodians.md with stock `ssh-keygen` and `age`. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { after, test } from 'node:test';
+import { canonicalJson } from '../../src/core/canonical-json.ts';
+import type { ApprovedAction } from '../../src/platform/service/custodians/actions.ts';
+import { eventsOf } from '../custodians/tenant.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
+import { programEnvironment } from '../support/environment.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
+
+await requirePrograms('bash', 'age', 'ssh-keygen');
+const server = await startServer();
+after(() => server.stop());
+const cwd = dirname(server.data);
+
+async function shell(script: string) {
+  const env = { ...programEnvironment, PATH: process.env.PATH ?? '' };
+  const run = await runShell(`${lockholmFunction}\n${script}`, { cwd, env });
+  assert.equal(run.code, 0, run.stderr);
+  return run;
+}
+
+test('three people get from nothing to an approved and reviewed action', async () => {
+  const page = shellBlocks('docs/operate/custodians.md').join('').replaceAll(' --key ', ' --yes --key ');
+  const { stdout, stderr } = await shell(page);
+  assert.match(stderr, /cannot do this alone.*- Create account 111122223333, named "shop"/s);
+  assert.match(
+    stdout,
+    /refused\n.*CreateAccount +ana +ben +open.*CreateAccount +ana +ben +justified \(cho\)/s,
+  );
+  assert.doesNotMatch(stdout + stderr, /aws_secret_access_key/);
+});
+
+test("ssh-keygen verifies the signatures in the tenant's log", async () => {
+  const event = (await eventsOf(server.data)).find(({ account }) => account === '111122223333');
+  assert.ok(event?.additionalEventData);
+  const { statement, signatures } = event.additionalEventData.approval as unknown as ApprovedAction;
+  await writeFile(join(cwd, 'statement'), canonicalJson(statement));
+  await writeFile(join(cwd, 'ben.sig'), signatures[1]?.signature ?? '');
+  await shell(
+    'ssh-keygen -Y verify -n lockholm-approval -I ben -f <(echo ben $(cat ben.pub)) -s ben.sig < statement',
+  );
+});
+
+test('a tenant sees an announced recipient and cancels it; requests and findings pass through pipes', async () => {
+  const { stdout } = await shell(`
+    tenant() { AWS_SHARED_CREDENTIALS_FILE=tenant-credentials lockholm account recipient "$@" \\
+      --profile lockholm-111122223333 --region us-east-1 --endpoint-url ${server.endpoint}; }
+    sign() { lockholm approve - --yes --key $1; }
+    lockholm account announce-recipient 111122223333 $(age-keygen | age-keygen -y) --request - --by ana --reason lost |
+      sign ana | sign ben | lockholm run -
+    lockholm review $(lockholm review | awk '/Announce/ { print $1 }') --verdict unjustified --note no --finding - |
+      sign cho | lockholm run -
+    tenant
+    tenant $(age-keygen -y tenant.key)`);
+  assert.match(
+    stdout,
+    /cho has reviewed.*the operator replaces it.*\nThe account's recipient is age1\w+\.\n$/s,
+  );
+});
