@@ -72,6 +72,52 @@ test('a tenant gets no "No" for a copy from a bucket that it cannot see', async 
   assert.deepEqual(verdicts, ['Possibly', 'Not known']);
 });
 
+test('an object can be read where it was copied to, and may have been', async () => {
+  for (const name of ['/vault', '/staging']) await s3('PUT', name);
+  await sharedBucket('outbox', firm.partner);
+  await s3('PUT', '/vault/a', { body: 'secret', headers: under((await firm.key()).arn) });
+  const verdicts = async () => [
+    await firm.verdict('partner', 's3://vault/a'),
+    await firm.verdict('US authority', 'vault'),
+    await tenantVerdict(firm.partner, 'vault'),
+  ];
+  await copy('vault/a', '/staging/a');
+  assert.deepEqual(await verdicts(), ['No', 'No', 'No']);
+  await copy('staging/a', '/outbox/a');
+  assert.deepEqual(await verdicts(), ['Not known', 'Not known', 'Not known']);
+  assert.match((await firm.ask('partner', 'vault')).Because, /copied to s3:\/\/outbox/);
+  assert.equal(await s3('GET', '/outbox/a', firm.eve), 'secret');
+  for (const path of ['/outbox/a', '/outbox']) await s3('DELETE', path);
+  assert.deepEqual(await verdicts(), ['Not known', 'Not known', 'Not known']);
+  assert.equal(await firm.verdict('anybody', 'vault'), 'No');
+});
+
+test('a copy to a shared prefix of the same bucket counts, and a copy onto itself does not', async () => {
+  await sharedBucket('site', firm.partner, 'open/*');
+  await s3('PUT', '/site/a', { body: 'secret', headers: under((await firm.key()).arn) });
+  await s3('PUT', '/site/open/other', { body: 'other' });
+  await s3('PUT', '/site/a', {
+    headers: { 'x-amz-copy-source': 'site/a', ...under((await firm.key()).arn) },
+  });
+  assert.equal(await firm.verdict('partner', 's3://site/a'), 'No');
+  await copy('site/a', '/site/open/a');
+  assert.equal(await firm.verdict('partner', 's3://site/a'), 'Not known');
+  assert.equal(await s3('GET', '/site/open/a', firm.eve), 'secret');
+});
+
+test('a ciphertext can be read under the key that it was re-encrypted to', async () => {
+  const { arn } = await firm.key();
+  const Policy = policyOf(allow('kms:*', '*', { Principal: { AWS: [firm.partner, `${IAM}:root`] } }));
+  const kms = async (name: string, input: object, as = {}) =>
+    JSON.parse(await firm.must(`kms:${name}`, input, as));
+  const DestinationKeyId = (await kms('CreateKey', { Policy }, firm.eve)).KeyMetadata.Arn;
+  const { CiphertextBlob } = await kms('Encrypt', { KeyId: arn, Plaintext: 'eA==' });
+  const moved = await kms('ReEncrypt', { CiphertextBlob, DestinationKeyId });
+  const verdicts = [await firm.verdict('partner', arn), await tenantVerdict(firm.partner, arn)];
+  assert.equal((await kms('Decrypt', { CiphertextBlob: moved.CiphertextBlob }, firm.eve)).Plaintext, 'eA==');
+  assert.deepEqual(verdicts, ['Not known', 'Not known']);
+});
+
 test('an unfinished upload counts for its bucket', async () => {
   await sharedBucket('uploads', firm.partner);
   await s3('PUT', '/uploads/a', { body: 'x', headers: under((await firm.key()).arn) });

@@ -235,6 +235,11 @@ export class Callers {
     ).flat();
   }
 
+  /** Returns facts that make an origin at best "not known". */
+  doubtFacts(origin: string, because: string): readonly Fact[] {
+    return withBasis(recorded('journal'), ...this.#unproven(origin, because));
+  }
+
   #unproven(origin: string, because: string): readonly FactWithoutBasis[] {
     const declared = this.#declaredAs(origin);
     if (declared.length > 0) return declared.map((party) => ({ fact: 'unproven', party, because }));

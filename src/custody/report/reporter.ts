@@ -34,6 +34,7 @@ import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { transferredKeySubjects } from './hsm-subjects.ts';
+import { collectWithCopies } from './made-copies.ts';
 import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
 import { pageOfSubjects } from './pages.ts';
@@ -151,12 +152,15 @@ export class Reporter {
   }
 
   #collecting(collector: Collector) {
-    return async (found: FoundSubject, cuts?: Cuts): Promise<Collected> => {
+    const collect = async (found: FoundSubject, cuts?: Cuts): Promise<Collected> => {
       const collected = await collector.collect(found, cuts);
       await this.#parts.admit?.(found, collected);
       if (this.#parts.isStopped !== true) return collected;
       return { ...collected, facts: factsWhileStopped(collected.facts, collector.machine.host) };
     };
+    const parts = { sources: this.#parts, callers: collector.callers };
+    return (found: FoundSubject, cuts?: Cuts) =>
+      collectWithCopies({ ...parts, collect: (each) => collect(each, cuts) }, found);
   }
 
   async #find(names: readonly string[]) {

@@ -22,8 +22,10 @@ export type Receipt = {
   lastPresigned?: number;
 };
 
-/** The topic of credentials. All other topics are ARNs of keys and buckets. */
+/** The topic of credentials. The topics of plaintext are ARNs of keys and buckets. */
 export const ISSUED = 'issued';
+/** The topic of copies from a key or bucket. Their `holder` is the ARN of the key or bucket that they went to. */
+export const copiesTopic = (arn: string): string => `copies/${arn}`;
 export const ANONYMOUS_HOLDER = 'anybody';
 /** The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were read. */
 export const UNKNOWN_HOLDER = 'unknown';
@@ -47,6 +49,7 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
   ['UploadPartCopy', 'bucket'],
 ]);
 
+const COPIES: ReadonlySet<string> = new Set(['ReEncrypt', 'CopyObject', 'UploadPartCopy']);
 const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
 /** The members that a caller and an event's `userIdentity` have in common. */
@@ -84,6 +87,7 @@ export class ReceiptsView {
   apply(entry: JournalEntry, facts: EntryFacts): void {
     const kind = kinds.get(facts.name);
     if (kind === undefined || facts.errorCode !== undefined) return;
+    if (COPIES.has(facts.name)) this.#recordCopy(facts);
     const body = facts.caller === undefined ? parseBody(entry) : undefined;
     const identity = facts.caller ?? (body?.userIdentity as Identity | undefined);
     if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
@@ -145,6 +149,14 @@ export class ReceiptsView {
     for (const [topic, receipts] of this.#flushing)
       for (const each of receipts.values()) this.#record(topic, each);
     this.#flushing = new Map();
+  }
+
+  #recordCopy({ name, uses, resources, time }: EntryFacts): void {
+    const isKey = name === 'ReEncrypt';
+    const [from, to] = isKey ? [uses[0]?.keyArn, uses.at(-1)?.keyArn] : [resources.at(-1), resources[0]];
+    if (from === undefined || to === undefined || from === to) return;
+    const placeOf = (arn: string) => (isKey ? arn : (arn.split('/', 1)[0] ?? arn));
+    this.#record(copiesTopic(placeOf(from)), { holder: placeOf(to), of: 'copy', first: time, last: time });
   }
 
   #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {
