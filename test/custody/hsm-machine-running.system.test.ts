@@ -1,10 +1,11 @@
 /** Worked cases 4t and 5s out of a running system: the HSMs are on the tenant's machine, the server on the operator's. */
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { DisconnectCustomKeyStoreCommand } from '@aws-sdk/client-kms';
 import { temporaryFolder } from '../operator/node.ts';
-import { HsmUser } from '../support/cloudhsm.ts';
+import { ADMIN, HsmUser } from '../support/cloudhsm.ts';
 import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { commandOnly, startRunning } from './running.ts';
@@ -58,6 +59,16 @@ test("the operator's unaided access to HSMs on the tenant's machine", async () =
       'as the tenant',
     );
     assert.match((await server.custody('ask', 'operator', arn)).stdout, /^No, /);
+
+    const [anchor, password] = [join(folder.path, 'ca.crt'), join(folder.path, 'password')];
+    await writeFile(anchor, user.ca.certificate);
+    await writeFile(password, ADMIN.password, { mode: 0o600 });
+    const replaced = await server.command(
+      ...['hsm', 'unlock-code', 'replace', '--cluster-id', id, '--trust-anchor', anchor],
+      ...['--user', ADMIN.user, '--password-file', password, '--unlock-code-file', join(folder.path, 'code')],
+    );
+    assert.match(replaced.stdout, /the custody report counts it/, replaced.stderr);
+    assert.match((await server.custody('ask', 'operator', arn)).stdout, /^Yes/);
   } finally {
     user.close();
     await server.stop();

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { overviewText } from '../../src/cli/custody/overview-text.ts';
 import { locateThisMachine } from '../../src/cli/key-store/secrets-location.ts';
 import { SECRETS_TAG } from '../../src/core/secrets-tag.ts';
 import { Clusters } from '../../src/custody/collect/clusters.ts';
@@ -81,6 +82,7 @@ test('an answer that relies on secrets being kept off the server says so', async
     assert.match((await reporter().ask(who, FIRST)).notes.join(), assumption);
   assert.match((await reporter().explain(FIRST, THIEF)).answer, assumption);
   assert.match((await reporter().about(FIRST)).subjects[0]?.notes.join() ?? '', assumption);
+  assert.match(overviewText((await reporter().about(FIRST)).subjects, 1000).join(' '), assumption);
   await put(FIRST, { server: 1 });
   assert.doesNotMatch((await reporter().ask('anybody', FIRST)).notes.join(), assumption);
 });

@@ -2,7 +2,7 @@
 import { namesOf } from '../../custody/report/answer-rows.ts';
 import { findingsOf } from '../../custody/report/findings.ts';
 import { summary } from '../../custody/report/headline.ts';
-import { COST_HEAD, costSentence, overviewOf } from '../../custody/report/overview.ts';
+import { assumptionNotes, COST_HEAD, costSentence, overviewOf } from '../../custody/report/overview.ts';
 import type { SubjectReport } from '../../custody/report/report.ts';
 import { shortName } from '../../custody/report/words.ts';
 import { paragraph, section, textTable } from '../text-layout.ts';
@@ -39,5 +39,6 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
       width,
     ),
     ...Array.from({ length: tables }, (_, i) => [...textTable(part(i), width), '']).flat(),
+    ...assumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
   ];
 }

@@ -12,6 +12,7 @@ import { modeDescription } from './mode.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
+import { recordSavedCode } from './unlock-code/record-saved.ts';
 import { HSM_PASSWORD } from './variables.ts';
 
 interface Options extends Selection {
@@ -60,13 +61,14 @@ async function activate(options: Options): Promise<Answer> {
     const { unlockCode, mode } = await run();
     return answer(user, mode, { 'unlock-code': unlockCode });
   }
-  const mode = await writeNewFile(unlockCodeFile, async (write) => {
+  const { mode, clusterId } = await writeNewFile(unlockCodeFile, async (write) => {
     const made = await run();
     await write(`${made.unlockCode}\n`);
     await updateClusterProfile(made.clusterId, { unlockCodeFile: resolve(unlockCodeFile) });
-    return made.mode;
+    return made;
   });
-  return answer(user, mode, { 'unlock-code-file': unlockCodeFile });
+  const { data, text } = answer(user, mode, { 'unlock-code-file': unlockCodeFile });
+  return { data, text: `${text}\n\n${await recordSavedCode(options.data, clusterId)}` };
 }
 
 interface Activation {

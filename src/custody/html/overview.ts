@@ -2,7 +2,13 @@
 import { namesOf } from '../report/answer-rows.ts';
 import { findingsOf } from '../report/findings.ts';
 import { summary } from '../report/headline.ts';
-import { COST_HEAD, costSentence, type OverviewRow, overviewOf } from '../report/overview.ts';
+import {
+  assumptionNotes,
+  COST_HEAD,
+  costSentence,
+  type OverviewRow,
+  overviewOf,
+} from '../report/overview.ts';
 import type { SubjectReport } from '../report/report.ts';
 import { shortName } from '../report/words.ts';
 import { type Html, html } from './escape.ts';
@@ -20,7 +26,7 @@ export function overview(subjects: readonly SubjectReport[], idOf: (subject: Sub
 <p class="answer">${summary(subjects)}</p><p class="soft">${costSentence(subjects)}</p>
 <h2>At a glance</h2><div class="wide"><table class="stacked"><thead><tr><th scope="col">Key, bucket or cluster</th>${[...columns, COST_HEAD].map((name) => html`<th scope="col">${name}</th>`)}</tr></thead><tbody>
 ${rows.map((alike) => row(alike, columns, idOf))}
-</tbody></table></div></section>`;
+</tbody></table></div>${assumptionNotes(subjects).map((note) => html`<p class="soft">${note}</p>`)}</section>`;
 }
 
 function row(

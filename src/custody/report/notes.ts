@@ -13,6 +13,7 @@ import { credentialName, sseS3Name } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
 import { declareSole } from './assumptions.ts';
 import type { FoundSubject } from './found-subject.ts';
+import { ASSUMES } from './words.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
 export const notesOf = (found: FoundSubject, collected: Collected): readonly string[] => [
@@ -62,14 +63,14 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ),
 ];
 
-/** The server cannot see a file that `--unlock-code-file` wrote, so the verdicts rely on the cluster's tag. */
+/** The server cannot see where a user saved these secrets, so the verdicts rely on what is on record. */
 export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] {
   const ids = holdings.flatMap(({ cluster: { id, savedSecrets = [] } }) =>
     savedSecrets.some(({ to }) => to === undefined) ? [] : id,
   );
   return [...new Set(ids)].map(
     (id) =>
-      `This assumes that the unlock code and passwords of ${id} are not saved on the machine of the server or of the HSMs, as by --unlock-code-file. If they ever were, record it with the cluster’s tag ${SECRETS_TAG}: docs/use/custom-key-store.md.`,
+      `${ASSUMES} the unlock code and passwords of ${id} are not saved on the machine of the server or of the HSMs, as by --unlock-code-file. If they ever were, record it with the cluster’s tag ${SECRETS_TAG}: docs/use/custom-key-store.md.`,
   );
 }
 

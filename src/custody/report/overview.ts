@@ -4,7 +4,7 @@ import { partyWords, UNDECLARED_AUTHORITY } from './party-names.ts';
 import { type Ability, readAccessOf } from './read-access.ts';
 import type { Report, SubjectReport } from './report.ts';
 import { shortWords } from './verdict-words.ts';
-import { arrangementWords, mainActors } from './words.ts';
+import { ASSUMES, arrangementWords, mainActors } from './words.ts';
 
 export const COST_HEAD = 'a month on AWS';
 
@@ -47,6 +47,11 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   );
   return { columns: actors.map(partyWords), rows };
 }
+
+/** Returns the assumptions about single subjects that the overview's answers rest on. */
+export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
+  ...new Set(subjects.flatMap(({ notes }) => notes.filter((note) => note.startsWith(ASSUMES)))),
+];
 
 /** An outsider without a row has what any account or anybody has. */
 function answerOf({ rows }: SubjectReport, id: string, isOutsider: boolean): OverviewRow['answers'][number] {

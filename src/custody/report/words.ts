@@ -106,3 +106,6 @@ export const HOW_TO_DECLARE =
 /** Describes each earlier set of declarations, with the period in which it applied. */
 export const before = ({ declaredBefore }: Pick<Report, 'declaredBefore'>): readonly string[] =>
   declaredBefore.map(({ from, to, facts }) => `${from} to ${to}: ${facts.join(', ') || 'nothing'}`);
+
+/** The overview repeats the notes that begin with these words. */
+export const ASSUMES = 'This assumes that';

@@ -11,6 +11,7 @@ import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
 import { listHsmClusters } from './operator/list-hsm-clusters.ts';
+import { recordSavedSecrets } from './operator/record-saved-secrets.ts';
 import { backupResource, clusterResource } from './resources.ts';
 import { cloudHsmJobs, startCloudHsm } from './start.ts';
 
@@ -29,8 +30,8 @@ export const cloudHsmService = defineService({
   tables: [clusterTable, hsmBackupTable, hsmsByAddress, hsmLimitTable],
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
-  // The file of a backup names no others, and a reset keeps it.
   effects,
+  // The file of a backup names no others, and a reset keeps it.
   content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
   jobs: (started) => cloudHsmJobs(started),
@@ -38,6 +39,7 @@ export const cloudHsmService = defineService({
     listHsmClusters(started.directory),
     backUpHsmClusters(started.clusterBackups),
     addExportReceipt(started),
+    recordSavedSecrets(started.clusters),
   ],
 });
 

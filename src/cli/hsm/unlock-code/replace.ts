@@ -10,6 +10,7 @@ import { writeNewFile } from '../files.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { backUpUnderNewCode, type NewBackup } from './back-up.ts';
 import { KEEP_CODE } from './keep.ts';
+import { recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 
@@ -50,7 +51,8 @@ export function registerReplace(unlockCode: Command): void {
       await writeNewFile(file, async (write) => {
         ({ clusterId } = await run((code) => write(`${code}\n`)));
       });
-      if (!options.json) print(newCode(file));
+      const advice = await recordSavedCode(options.data, clusterId);
+      if (!options.json) print(`${newCode(file)}\n${advice}\n`);
       return answer({ 'unlock-code-file': file }, await backUpUnderNewCode(options.data, clusterId));
     }
     // Print the code at once, so that it is not lost if the command is interrupted during the backup.

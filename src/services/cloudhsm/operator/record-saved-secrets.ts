@@ -1,0 +1,35 @@
+import { ServiceError } from '../../../core/errors.ts';
+import { SECRETS_TAG } from '../../../core/secrets-tag.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { structure } from '../../../platform/service/operator/shapes.ts';
+import { putCluster } from '../cluster.ts';
+import type { Clusters } from '../clusters.ts';
+import { recordSecretsTag } from '../saved-secrets.ts';
+
+/**
+ * Records for the custody report that a cluster's unlock code was saved on the server's machine. It leaves the tags
+ * unchanged, because they belong to the tenant and its policies may depend on them.
+ */
+export const recordSavedSecrets = (clusters: Pick<Clusters, 'everywhere'>): OperatorOperation =>
+  operatorOperation({
+    name: 'RecordSavedSecrets',
+    input: structure({ ClusterId: { type: 'string', pattern: 'cluster-[2-7a-zA-Z]{11,16}' } }),
+    output: structure({}),
+    readOnly: false,
+    approval: 'none',
+    audit: ['ClusterId'],
+    async run({ ClusterId }, call) {
+      const stored = (await Array.fromAsync(clusters.everywhere())).find(
+        ({ value }) => value.id === ClusterId,
+      );
+      if (stored === undefined)
+        throw new ServiceError('NotFoundException', `There is no HSM cluster ${ClusterId}.`);
+      const change = recordSecretsTag(
+        [{ Key: SECRETS_TAG, Value: 'server' }],
+        call.time,
+        stored.value.secretsOn,
+      );
+      await call.commit(putCluster(stored, change));
+      return {};
+    },
+  });
