@@ -14,7 +14,7 @@ import type { SigV4Policy } from '../auth/sigv4/verifier.ts';
 import type { JobHandler } from '../database/job-runner.ts';
 import type { Stored } from '../database/rows-contract.ts';
 import type { FileRef, Table } from '../database/table.ts';
-import type { Effects } from './effects.ts';
+import type { Effect, Effects } from './effects.ts';
 import type { InitSection } from './init/section.ts';
 import type { OperationRow } from './operation.ts';
 import type { OperatorOperation } from './operator/operation.ts';
@@ -69,8 +69,12 @@ export interface ServiceContent<Started> {
   free(table: Table<object>, deleted: readonly Stored<object>[], started: Started): void;
 }
 
-/** Defines a service, and infers its types from `operations` and `start`. */
-export const defineService = <Deps, Started extends Deps>(definition: ServiceDefinition<Deps, Started>) =>
-  definition;
+/** Defines a service, and infers its types from `operations` and `start`. An operation without an effect is a type error. */
+export const defineService = <Deps, Started extends Deps, Name extends string>(
+  definition: ServiceDefinition<Deps, Started> & {
+    readonly operations: readonly { readonly name: Name }[];
+    readonly effects: NoInfer<Record<Name, Effect>>;
+  },
+): ServiceDefinition<Deps, Started> => definition;
 
 export const principalOf = ({ name }: Pick<ServiceDefinition, 'name'>): string => `${name}.amazonaws.com`;

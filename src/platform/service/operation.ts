@@ -50,7 +50,7 @@ export const operationsOf =
   <N extends NameIn<M>, Found>(
     name: N,
     { on, run, ...row }: TypedRow<InputOf<M, N>, OutputOf<M, N>, Found, Deps>,
-  ): OperationRow<Deps> => ({
+  ): OperationRow<Deps> & { readonly name: N } => ({
     name,
     ...row,
     bind: (deps, action) => ({

@@ -1,7 +1,7 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /** The keys of a cluster need a login to its HSMs, which this API does not give. */
-export const effects: Effects = {
+export const effects = {
   CreateCluster: 'none',
   CreateHsm: 'none',
   DeleteBackup: 'none',
@@ -16,4 +16,4 @@ export const effects: Effects = {
   RestoreBackup: 'none',
   TagResource: 'none',
   UntagResource: 'none',
-};
+} satisfies Effects;

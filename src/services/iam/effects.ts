@@ -1,7 +1,7 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /** Any write could lead to more permissions. No sequence of edits is simulated. */
-export const effects: Effects = {
+export const effects = {
   CreateAccessKey: 'becomes',
 
   AddClientIDToOpenIDConnectProvider: 'account',
@@ -118,4 +118,4 @@ export const effects: Effects = {
   PassRole: 'none',
   SimulateCustomPolicy: 'none',
   SimulatePrincipalPolicy: 'none',
-};
+} satisfies Effects;

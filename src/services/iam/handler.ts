@@ -3,10 +3,11 @@
 import type { Json } from '../../core/json.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { type EntityKind, entityArn, type StoredEntity } from '../../platform/auth/directory/entity.ts';
+import type { effects } from './effects.ts';
 import type { Iam, IamCall } from './iam.ts';
 
 export interface AdditionalPermission {
-  readonly action: string;
+  readonly action: `iam:${keyof typeof effects}`;
   readonly resource: string;
   /** The ARN of the entity whose tags and permissions boundary supply the condition values. */
   readonly entity: string;

@@ -1,7 +1,7 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /** A disabled key counts as usable, so enabling it adds nothing. ReEncrypt is authorised as its two halves. */
-export const effects: Effects = {
+export const effects = {
   Decapsulate: 'reads',
   Decrypt: 'reads',
   DeriveSharedSecret: 'reads',
@@ -62,4 +62,4 @@ export const effects: Effects = {
   UpdateKeyDescription: 'none',
   Verify: 'none',
   VerifyMac: 'none',
-};
+} satisfies Effects;

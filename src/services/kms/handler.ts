@@ -118,11 +118,11 @@ type Out<N extends Name> = OutputOf<typeof model, N>;
 /** The action is `kms:<name>` unless the row has another. */
 type Given<Row> = Omit<Row, 'kind' | 'action'> & Partial<Pick<KeyRule, 'action'>>;
 
-function define(
+function define<N extends Name>(
   kind: KmsRow['kind'],
-  name: Name,
+  name: N,
   given: object,
-): OperationRow<Kms> & { readonly rule: KmsRow } {
+): OperationRow<Kms> & { readonly name: N; readonly rule: KmsRow } {
   const rule = { kind, action: `kms:${name}`, ...given } as unknown as KmsRow;
   const { readOnly, audit } = rule;
   return { name, readOnly, accepts: 'all', audit, rule, bind: (kms) => kmsBehaviour(rule, kms) };

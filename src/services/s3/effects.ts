@@ -1,7 +1,7 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /** Conditions on tags count as met, so changing tags adds nothing. ACLs never grant access here. */
-export const effects: Effects = {
+export const effects = {
   GetObject: 'reads',
   GetObjectVersion: 'reads',
 
@@ -81,4 +81,7 @@ export const effects: Effects = {
   PutReplicationConfiguration: 'none',
   TagResource: 'none',
   UntagResource: 'none',
-};
+} satisfies Effects;
+
+/** Only an action with an effect can be authorised. */
+export type S3Action = `s3:${keyof typeof effects}`;

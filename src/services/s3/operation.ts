@@ -1,6 +1,7 @@
 import type { JsonObject } from '../../core/json.ts';
 import type { ReplyStream } from '../../platform/api/protocol.ts';
 import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
+import type { effects, S3Action } from './effects.ts';
 import type { ObjectLock } from './model/lock.ts';
 import type { S3, S3Call, S3Target, SupportedHeaders } from './model/s3.ts';
 import type { ObjectName } from './model/stored-object.ts';
@@ -28,11 +29,11 @@ export interface S3Operation<Input = unknown> {
   readonly requires?: string;
   /** Set if the operation is selected by the presence of `x-amz-copy-source`. */
   readonly copies?: true;
-  readonly action: `s3:${string}`;
+  readonly action: S3Action;
   /** Replaces `action` if the request specifies a version. */
-  readonly versionAction?: `s3:${string}`;
+  readonly versionAction?: S3Action;
   /** Returns further actions for which the caller needs permission. */
-  alsoNeeds?(input: Input): readonly `s3:${string}`[];
+  alsoNeeds?(input: Input): readonly S3Action[];
   readonly readOnly: boolean;
   /** Set if the operation creates the bucket, which therefore need not exist. */
   readonly createsBucket?: true;
@@ -74,7 +75,11 @@ export interface S3Operation<Input = unknown> {
 }
 
 /** Defines an operation, and erases its input type so that it fits the table. The default action is `s3:<name>`. */
-export const operation = <Input>(
-  name: string,
-  row: Omit<S3Operation<Input>, 'name' | 'action'> & Partial<Pick<S3Operation, 'action'>>,
-): S3Operation => ({ name, action: `s3:${name}`, ...row }) as S3Operation;
+export function operation<Input>(name: string, row: Omit<S3Operation<Input>, 'name'>): S3Operation;
+export function operation<Input>(
+  name: keyof typeof effects,
+  row: Omit<S3Operation<Input>, 'name' | 'action'>,
+): S3Operation;
+export function operation(name: string, row: object): S3Operation {
+  return { name, action: `s3:${name}`, ...row } as S3Operation;
+}

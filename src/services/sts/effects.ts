@@ -1,7 +1,7 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /** A federated user has a name of the caller’s choice. Conditions on session tags count as met, so tags add nothing. */
-export const effects: Effects = {
+export const effects = {
   AssumeRole: 'becomes',
   AssumeRoleWithWebIdentity: 'becomes',
 
@@ -13,4 +13,4 @@ export const effects: Effects = {
   GetSessionToken: 'none',
   SetSourceIdentity: 'none',
   TagSession: 'none',
-};
+} satisfies Effects;

@@ -48,7 +48,7 @@ function start({ rows, engine, clock, sessionKeys, audit: { refusals }, live }: 
   return { rows, engine, sessionKeys, directory, refusals, rootMayAssumeRoles: dev, unsigned };
 }
 
-function recordingSessions(row: OperationRow<Sts>): OperationRow<Sts> {
+function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
   const record = ({ resolve, run }: Behaviour): Behaviour => ({
     resolve,
     async run(input, call, resolved) {

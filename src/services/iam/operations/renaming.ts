@@ -20,7 +20,7 @@ const changesOf = ({ newName, newPath }: Renaming) => ({
  */
 export const renaming = <Input>(
   kind: 'user' | 'group',
-  action: string,
+  action: 'iam:UpdateGroup' | 'iam:UpdateUser',
   read: (input: Input) => Renaming,
 ): IamRow => ({
   readOnly: false,

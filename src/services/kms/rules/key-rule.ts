@@ -1,7 +1,9 @@
 /** An operation's requirements on its key, checked in the same order as on AWS. */
+
 import type { ServiceError } from '../../../core/errors.ts';
 import { type KeySpecRow, keySpecs } from '../../../core/key-specs.ts';
 import type { KeyUsageType } from '../../../core/shapes/kms.ts';
+import type { effects } from '../effects.ts';
 import { invalidKeyUsage, notForKeySpec, unsupported } from '../errors.ts';
 import { arnOf, type KeyOrigin, type KeyRecord } from '../key.ts';
 import type { KmsCall, StoredKey } from '../kms.ts';
@@ -10,7 +12,7 @@ import { requireState, type StateRuleName } from './key-states.ts';
 import { requireManagedKeyAccess } from './managed-keys.ts';
 
 export interface KeyRule {
-  readonly action: `kms:${string}`;
+  readonly action: `kms:${keyof typeof effects}`;
   /** The usage that a key must have; absent: any. */
   readonly usage?: KeyUsageType;
   /** Origins of keys that support the operation. Absent: all. */

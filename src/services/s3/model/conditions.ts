@@ -1,5 +1,7 @@
 /** Conditional requests (RFC 9110, section 13), in the order of its section 13.2.2. */
+
 import type { HttpHead } from '../../../core/http-head.ts';
+import type { S3Action } from '../effects.ts';
 import { invalidArgument, notImplemented, preconditionFailed } from '../errors.ts';
 
 interface State {
@@ -113,10 +115,7 @@ export const isConditional = ({ ifMatch, modified, size }: DeleteConditions): bo
  * Returns the read permission that a conditional request needs, because its outcome reveals properties of the object
  * (S3 user guide, "Enforce conditional deletes"). `If-Match: *` only tests existence, and needs none.
  */
-export const conditionActions = (
-  conditions: DeleteConditions,
-  version?: string,
-): readonly `s3:${string}`[] => {
+export const conditionActions = (conditions: DeleteConditions, version?: string): readonly S3Action[] => {
   const { ifMatch, ...others } = conditions;
   if (!isConditional(ifMatch?.trim() === '*' ? others : conditions)) return [];
   return [version === undefined ? 's3:GetObject' : 's3:GetObjectVersion'];

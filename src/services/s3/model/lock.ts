@@ -2,10 +2,12 @@
  * Object Lock (S3 user guide, "Locking objects with Object Lock"). Neither a caller nor a lifecycle rule can remove a
  * locked version: `commitVersions` checks `isLocked` before each removal.
  */
+
 import { parseIsoDate } from '../../../core/clock.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { malformedXml } from '../../../platform/api/rest-xml/xml.ts';
+import type { S3Action } from '../effects.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
 import type { BodyChecks } from './checks.ts';
 import type { S3, S3Target, SupportedHeaders } from './s3.ts';
@@ -78,7 +80,7 @@ export function checkFuture({ until }: Retention, time: number): void {
 }
 
 /** Returns the additional permissions that a write with this lock needs. */
-export const lockActions = (lock: ObjectLock | undefined): readonly `s3:${string}`[] => [
+export const lockActions = (lock: ObjectLock | undefined): readonly S3Action[] => [
   ...(lock?.retention ? (['s3:PutObjectRetention'] as const) : []),
   ...(lock?.hold === undefined ? [] : (['s3:PutObjectLegalHold'] as const)),
 ];

@@ -11,6 +11,7 @@ import type { BodyThreads } from '../content/body-threads.ts';
 import type { DiskReserve } from '../content/disk-reserve.ts';
 import type { ObjectFiles } from '../content/files.ts';
 import type { Packs } from '../content/packs.ts';
+import type { S3Action } from '../effects.ts';
 import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
 import type { CustomerKeys } from './customer-key.ts';
@@ -71,9 +72,9 @@ export interface S3Target {
   /** For a batch operation, the objects for which the caller lacks permission. */
   readonly refused?: ReadonlyMap<ObjectName, ServiceError> | undefined;
   /** Whether the caller is allowed another action on the request's target, or on another object in the bucket. */
-  may(action: `s3:${string}`, object?: ObjectFacts): Promise<boolean>;
+  may(action: S3Action, object?: ObjectFacts): Promise<boolean>;
   /** Like `may`, for the source of a copy. */
-  mayFrom?(action: `s3:${string}`): Promise<boolean>;
+  mayFrom?(action: S3Action): Promise<boolean>;
 }
 
 /** What a request asks of one object, apart from its headers. */

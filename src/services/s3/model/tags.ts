@@ -3,6 +3,7 @@
 import { isReservedTagKey, isTagText } from '../../../core/tags.ts';
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
+import type { S3Action } from '../effects.ts';
 import { badRequest, invalidArgument, invalidTag } from '../errors.ts';
 
 export type Tags = Readonly<Record<string, string>>;
@@ -93,7 +94,7 @@ export function checkTags(
 }
 
 /** Returns the additional permission that a write with tags needs. */
-export const tagActions = (tags: Tags | undefined): readonly `s3:${string}`[] =>
+export const tagActions = (tags: Tags | undefined): readonly S3Action[] =>
   tags === undefined ? [] : ['s3:PutObjectTagging'];
 
 /** Returns the body of a GetBucketTagging or GetObjectTagging response. */

@@ -74,7 +74,11 @@ const settings: readonly Setting[] = [
 ];
 
 /** A bucket can have several of these settings: a request names one by its id, or lists all. */
-function listed(kind: string, marker: string, root: string): readonly Setting[] {
+function listed(
+  kind: 'Analytics' | 'IntelligentTiering' | 'Inventory' | 'Metrics',
+  marker: string,
+  root: string,
+): readonly Setting[] {
   const action = `s3:Get${kind}Configuration` as const;
   return [
     {
