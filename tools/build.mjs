@@ -9,9 +9,11 @@ const migrations = join('platform', 'database', 'sqlite', 'migrations');
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.
  */
-export const build = async (folder = inRoot('dist')) => {
+export const build = async (folder = inRoot('dist'), frontModule = '') => {
   const made = `${folder}.${process.pid}`;
-  const { code, output } = await run(pinnedNode, [inRoot('tools', 'bundle.mjs'), made], { capture: true });
+  const { code, output } = await run(pinnedNode, [inRoot('tools', 'bundle.mjs'), made, frontModule], {
+    capture: true,
+  });
   if (code !== 0) throw new Failure(output);
   cpSync(inRoot('src', migrations), join(made, migrations), { recursive: true });
   chmodSync(join(made, 'main.js'), 0o755);

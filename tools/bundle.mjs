@@ -1,16 +1,24 @@
 /**
- * node tools/bundle.mjs <folder>: bundles each program of src/ with its libraries. Common modules go to `shared/`.
- * Unbundled, a server spends most of its startup time loading a thousand modules.
+ * node tools/bundle.mjs <folder> [module]: bundles each program of src/ with its libraries. Common modules go to `shared/`.
+ * Unbundled, a server spends most of its startup time loading a thousand modules. Tests name a module to add to the front.
  */
 import { rolldown } from 'rolldown';
 import { programs } from '../src/core/program-file.ts';
 import { inRoot } from './project.mjs';
 
-const [dir] = process.argv.slice(2);
+const [dir, frontModule] = process.argv.slice(2);
+
+const addToFront = {
+  name: 'add-to-front',
+  transform: {
+    filter: { id: /src\/server\/front\.ts$/ },
+    handler: (code) => `${code}\nimport ${JSON.stringify(frontModule)};`,
+  },
+};
 
 const bundle = async (names, codeSplitting) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
-  const sources = await rolldown({ input, platform: 'node' });
+  const sources = await rolldown({ input, platform: 'node', plugins: frontModule ? [addToFront] : [] });
   await sources.write({
     dir,
     entryFileNames: '[name].js',

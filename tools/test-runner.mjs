@@ -61,7 +61,7 @@ await main(async () => {
   const cache = inRoot('test', '.cache');
   mkdirSync(cache, { recursive: true });
   const env = {
-    TESTED_PROGRAM: await build(),
+    TESTED_PROGRAM: await build(inRoot('dist.test'), inRoot('test', 'support', 'check-bounds.ts')),
     TEST_RESULTS: join(cache, `results-${name}.tsv`),
     TEST_NOTE: note,
   };

@@ -50,7 +50,6 @@ before(async () => {
   const roots = join(folder, 'roots.pem');
   writeFileSync(roots, hypervisor.root);
   server = await startServer({
-    checksBounds: true,
     args: [
       `--web-identity-issuers=${issuer.url}/honest`,
       `--attestation-roots=${roots}`,

@@ -25,7 +25,7 @@ await requirePrograms('python-clients');
 const ACCOUNT = '000000000000';
 let server: TestServer;
 before(async () => {
-  server = await startServer({ checksBounds: true });
+  server = await startServer();
 });
 after(() => server.stop());
 

@@ -32,7 +32,6 @@ before(async () => {
   privateIssuer = await startOidcIssuer((await openLocalAuthority(authority)).issue([]));
   const allowed = ['honest', 'liar', 'slow'].map((name) => `${issuer.url}/${name}`);
   server = await startServer({
-    checksBounds: true,
     args: ['--web-identity-issuers', [...allowed, `${privateIssuer.url}/honest`].join(',')],
     env: { NODE_EXTRA_CA_CERTS: authorityPath(authority) },
   });

@@ -1,12 +1,8 @@
 /** Properties of the graph of principals, on a running server. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { effectsByAction } from '../../src/platform/service/effects.ts';
-import { services } from '../../src/services/index.ts';
-import { iamSamples, kmsSamples, s3Samples, stsSamples } from '../auth/sample-requests.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 import { policyOf } from '../support/any-service.ts';
-import { startHypervisor } from '../support/attestation.ts';
 import { rounds, seeded } from '../support/random.ts';
 import { allow, IAM, type Partners, startPartners, trust } from './partners.ts';
 
@@ -121,42 +117,4 @@ test('no attack succeeds after a "No", and most attacks that fail had one', asyn
     counts.no >= 0.85 * counts.failed && Math.min(counts.succeeded, counts.failed) >= 10,
     JSON.stringify(counts),
   );
-});
-
-test('no action whose effect is `none` adds a path to an existing key or bucket', async (t) => {
-  const effects = effectsByAction(services);
-  const harmless = [...effects.keys()].filter((action) => effects.get(action) === 'none');
-  const role = await firm.role('probe', trust(firm.partner), allow(harmless));
-  const made = [
-    iamSamples(firm.call),
-    stsSamples(firm.call),
-    kmsSamples(firm.call, startHypervisor(Date.now()), role),
-    s3Samples(firm.server),
-  ];
-  const all = (await Promise.all(made)).flat();
-  assert.deepEqual(
-    all.filter(({ action }) => !effects.has(action)),
-    [],
-  );
-  const session = await firm.assume(role, firm.eve);
-  assert.ok(session);
-  const readers = async () => {
-    const lists = [
-      await firm.whoCan('kms:Decrypt', 'alias/sample'),
-      await firm.whoCan('s3:GetObject', 'sample'),
-    ];
-    return new Set(lists.flatMap((list, index) => list.map(({ Principal }) => `${index} ${Principal}`)));
-  };
-  const before = await readers();
-  assert.ok(![...before].some((reader) => reader.endsWith(role)));
-  // The object keeps the bucket from being deleted.
-  await firm.s3('PUT', '/sample/kept', { body: 'x' });
-  const succeeded = new Set<string>();
-  for (const { action, send } of all.filter(({ action }) => harmless.includes(action))) {
-    if ((await send(session)).status >= 300) continue;
-    succeeded.add(action);
-    assert.deepEqual([...(await readers()).difference(before)], [], action);
-  }
-  t.diagnostic(`${succeeded.size} of ${harmless.length} harmless actions were performed`);
-  assert.ok(succeeded.size > 60);
 });

@@ -37,11 +37,9 @@ export type Partners = Awaited<ReturnType<typeof startPartners>>;
 export async function startPartners() {
   const issuer = await startOidcIssuer();
   const provider = `${new URL(issuer.url).host}/honest`;
-  const server = await startRunning(
-    declarations(['partner', provider, 'misspelled']),
-    () => [`--web-identity-issuers=${issuer.url}/honest`],
-    true,
-  );
+  const server = await startRunning(declarations(['partner', provider, 'misspelled']), () => [
+    `--web-identity-issuers=${issuer.url}/honest`,
+  ]);
   const [call, s3] = [anyCaller(server), s3Caller(server)];
   const must = async (...request: Parameters<typeof call>) => succeeded(await call(...request));
   const { AccountId, AccessKey } = await callOperator<{

@@ -44,13 +44,11 @@ export interface RunningServer {
 export async function startRunning(
   facts: readonly object[] = commandOnly,
   more: (folder: string) => readonly string[] = () => [],
-  checksBounds = false,
 ): Promise<RunningServer> {
   const folder = await temporaryFolder();
   const config = join(folder.path, 'lockholm.yaml');
   await writeFile(config, JSON.stringify({ facts }));
   const server = await startServer({
-    checksBounds,
     data: join(folder.path, 'data'),
     args: ['--config', config, ...more(folder.path)],
   });

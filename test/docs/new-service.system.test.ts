@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 
 const root = join(import.meta.dirname, '..', '..');
-const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist'];
+const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist', 'dist.test'];
 
 test('the example service compiles, and passes the acceptance suite', () => {
   using copy = mkdtempDisposableSync(join(tmpdir(), 'lockholm-new-service-'));

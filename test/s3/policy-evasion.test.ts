@@ -9,7 +9,7 @@ import { expectPut, type S3Call, s3Caller } from './s3-raw.ts';
 let server: TestServer;
 let s3: S3Call;
 before(async () => {
-  server = await startServer({ checksBounds: true, args: ['--s3-customer-keys', 'http'] });
+  server = await startServer({ args: ['--s3-customer-keys', 'http'] });
   s3 = s3Caller(server);
 });
 after(() => server.stop());

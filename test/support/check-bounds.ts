@@ -1,9 +1,9 @@
 /**
- * Preloaded into the front of a test server (`checksBounds` in server.ts). A call fails if it is allowed although the
- * bounds are `never` for its caller's account, user or role.
+ * Makes every test of permissions a test of the custody report: a call fails if it is allowed although the bounds are
+ * `never` for its caller's account, user or role. `npm test` bundles this module into the front of every server.
  */
 import assert from 'node:assert/strict';
-import type { Call, Caller, Target } from '../../src/core/call.ts';
+import type { Caller, Target } from '../../src/core/call.ts';
 import {
   accountCallers,
   anonymousCallers,
@@ -35,35 +35,47 @@ function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSe
   return [all, { callers: entityCallers(entity as Role), own }];
 }
 
-function assertPossible(
-  { caller }: Call<never>,
-  target: Target,
-  permissions: Permissions,
-  isByGrant: boolean,
-): void {
+function isPossible(caller: Caller, target: Target, permissions: Permissions, isByGrant: boolean): boolean {
   const { action, resource, policy, account: resourceAccount, policyIsRequired = false } = target;
   const attachment = action.startsWith('kms:') ? 'key' : action.startsWith('sts:') ? 'trust' : 'resource';
   const key = attachment === 'key' ? (target as KeyTarget).subject?.key : undefined;
   const compiled = policy === undefined ? undefined : compileStored(policy, attachment);
   // The report also asks about all objects of a bucket at once.
   const sets = [{ resource }, { resource: resource.replace(/\/.*/s, '/'), isPrefix: true }];
-  for (const { callers, own } of nodesOf(caller, permissions))
-    for (const resources of sets) {
-      const { allowed } = bounds(
-        { callers, action, ...resources, resourceKeys: key && fixedKeyValues(key) },
-        { resourceAccount, policyIsRequired },
-        {
-          identity: own?.identity,
-          boundary: own?.boundary,
-          resource: compiled,
-          grant: isByGrant ? 'caller' : undefined,
-        },
-      );
-      assert.notEqual(allowed, 'never', `${action} on ${resource} was allowed to ${caller.arn}`);
-    }
+  return nodesOf(caller, permissions).every(({ callers, own }) =>
+    sets.every(
+      (resources) =>
+        bounds(
+          { callers, action, ...resources, resourceKeys: key && fixedKeyValues(key) },
+          { resourceAccount, policyIsRequired },
+          {
+            identity: own?.identity,
+            boundary: own?.boundary,
+            resource: compiled,
+            grant: isByGrant ? 'caller' : undefined,
+          },
+        ).allowed !== 'never',
+    ),
+  );
 }
 
-/** What the authorizer has just loaded. It loads nothing if a fixed rule decides. */
+/** Load tests repeat an action under the same policies. Only this many calls in such a series are checked. */
+const MAX_REPEATS = 32;
+const series = new Map<string, { readonly inputs: readonly unknown[]; count: number }>();
+
+function isRepeated(
+  { arn }: Caller,
+  { action, policy }: Target,
+  { identity, boundary }: Permissions,
+): boolean {
+  const inputs = [arn, policy, identity, boundary];
+  const last = series.get(action);
+  if (last?.inputs.every((input, i) => input === inputs[i])) return ++last.count > MAX_REPEATS;
+  series.set(action, { inputs, count: 1 });
+  return false;
+}
+
+/** The permissions that the authorizer has just loaded. It loads none if a fixed rule decides. */
 const loaded: (Permissions | Promise<Permissions>)[] = [];
 const { get } = CallerPermissions.prototype;
 CallerPermissions.prototype.get = function (caller) {
@@ -73,13 +85,24 @@ CallerPermissions.prototype.get = function (caller) {
 
 const { authorize } = PolicyAuthorizer.prototype;
 PolicyAuthorizer.prototype.authorize = function (call, target) {
+  const { caller } = call;
+  // The authorizer looks for a grant only if no policy allows the call.
+  let isByGrant = false;
+  const matchGrant = () => {
+    isByGrant = true;
+    return target.matchGrant?.(caller);
+  };
   loaded.length = 0;
-  const pending = authorize.call(this, call, target);
+  const pending = authorize.call(this, call, target.matchGrant ? { ...target, matchGrant } : target);
   const [permissions] = loaded;
   if (permissions === undefined) return pending;
-  return Promise.all([permissions, pending]).then(async ([own]) =>
-    assertPossible(call, target, own, (await target.matchGrant?.(call.caller)) !== undefined),
-  );
+  const check = (own: Permissions): void => {
+    if (!isRepeated(caller, target, own) && !isPossible(caller, target, own, isByGrant))
+      assert.fail(
+        `the bounds are "never", but ${target.action} on ${target.resource} was allowed to ${caller.arn}`,
+      );
+  };
+  // A synchronous decision stays synchronous, so that tests run the same paths as the published program.
+  if (pending === undefined && !(permissions instanceof Promise)) return check(permissions);
+  return Promise.all([permissions, pending]).then(([own]) => check(own));
 };
-
-process.stderr.write('bounds are checked\n');

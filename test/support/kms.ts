@@ -27,7 +27,7 @@ import type { StoreParts } from '../../src/services/kms/key-stores/cloudhsm/stor
 import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/services/kms/key-stores/start.ts';
 import type { Kms } from '../../src/services/kms/kms.ts';
 import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
-import { checkedAuthorizer } from './checked-authorizer.ts';
+import './check-bounds.ts';
 import { startEngines } from './engines.ts';
 
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account');
@@ -109,7 +109,7 @@ export async function startKms({
   const erase = coalesceRuns(() => store.erase());
   const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
   const kms = bindKms({
-    authorizer: checkedAuthorizer(new PolicyAuthorizer({ rows, bindsRoot })),
+    authorizer: new PolicyAuthorizer({ rows, bindsRoot }),
     rows,
     engine,
     events,

@@ -24,18 +24,9 @@ export interface ServerOptions {
   /** A folder that an earlier server left; it is not removed. */
   readonly data?: string;
   readonly listen?: string;
-  /** Whether each allowed call is compared with the bounds that the custody report rests on (check-bounds.ts). */
-  readonly checksBounds?: boolean;
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
 }
-
-/** It runs from the sources, because a preloaded module cannot reach the classes of a bundle. */
-const CHECKED_PROGRAM = [
-  '--import',
-  import.meta.resolve('./preload-front.ts'),
-  join(import.meta.dirname, '../../src/main.ts'),
-];
 
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
@@ -44,10 +35,9 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   };
   const data = options.data ?? join(folder, 'data');
   const listen = options.listen ?? '127.0.0.1:0';
-  const program = options.checksBounds ? CHECKED_PROGRAM : [lockholmMain];
   const child = spawn(
     process.execPath,
-    [...program, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
+    [lockholmMain, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
     { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...options.env } },
   );
   const exited = once(child, 'exit');
@@ -59,8 +49,6 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
     const endpoint = await endpointOf(child);
     // A client that uses HTTPS needs the certificate of the authority.
     if (endpoint.startsWith('http:')) await healthy(endpoint, child);
-    if (options.checksBounds && !log.includes('bounds are checked'))
-      throw new Error('the front did not load check-bounds.ts');
     return {
       endpoint,
       data,
