@@ -10,6 +10,7 @@ import { hsm } from './groups/hsm.ts';
 import { keyPairs } from './groups/key-pairs.ts';
 import { keyStore } from './groups/key-store.ts';
 import { kms } from './groups/kms.ts';
+import { log } from './groups/log.ts';
 import { policy } from './groups/policy.ts';
 import { s3 } from './groups/s3.ts';
 import { slowCalls } from './groups/slow-calls.ts';
@@ -20,7 +21,7 @@ import type { Report, Table } from './results.ts';
 import { measureGroup } from './rounds.ts';
 import { logProgress, Workbench } from './workbench.ts';
 
-const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy, custody, hostile];
+const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy, custody, log, hostile];
 const choices: Choices = Object.fromEntries(groups.map(({ name, contenders }) => [name, contenders]));
 
 const isWanted = ({ contenders, operations }: Group, bench: Workbench): boolean =>

@@ -17,6 +17,8 @@ export const operationNames = [
   'Decide',
   'AskCustody',
   'ReportCustody',
+  'LookupEvents',
+  'IndexEvent',
   'HealthCheck',
 ] as const;
 export type OperationName = (typeof operationNames)[number];
@@ -68,6 +70,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
              programs weed and minio
   policy     decisions by policies of different sizes, in the benchmark's own process
   custody    one question and the whole report, with 10,000 keys and 2,000 roles; the aims are 2 s and 60 s
+  log        in the benchmark's own process: a tenant's first page among 1,000,000 entries of others, and indexing one
+             event; the aims are 200 ms, and 3 % of the time of an Encrypt
   hostile    how long a health check waits while the server handles a request that was made to be expensive; the aim
              is 100 ms at most for signed requests, and 20 ms for unsigned ones
 

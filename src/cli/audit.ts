@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { registerOperator } from './audit/operator.ts';
 import { registerShow } from './audit/show.ts';
 import { registerTail } from './audit/tail.ts';
 import { registerWho } from './audit/who.ts';
@@ -10,4 +11,5 @@ export function registerAudit(program: Command): void {
   registerTail(audit);
   registerShow(audit);
   registerWho(audit);
+  registerOperator(audit);
 }

@@ -21,7 +21,7 @@ export const vocabulary = {
   provider: { party: 'text', host: 'text' },
   sealedmem: { host: 'text' },
   account: { party: 'text', user: 'text' },
-  /** A sudo rule lets the party run only the `lockholm` command as the server's user. */
+  /** The party reaches only the operator's socket, and cannot act as the server's user: docs/operate/staff.md. */
   confined: { party: 'text' },
   net: { party: 'text', process: 'text' },
   /** Every party can connect to the process. */

@@ -1,5 +1,6 @@
 /** Classifies parties by owner and role, and finds those that are interchangeable. */
 
+import { isApprovable } from './collect/names.ts';
 import { type Fact, type FactOf, OPERATOR, TENANT, vocabulary } from './facts.ts';
 import type { World } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
@@ -30,7 +31,10 @@ export class Parties {
     if (is('root') || is('service-account')) return this.owner(party) === OPERATOR ? 'O' : 'X';
     // Staff has credentials, but not the seal. Most staff can act as the server's user.
     if (is('staff')) return this.#world.each('account').some((fact) => fact.party === party) ? 'O' : 'X';
-    const keeps = [...this.#world.each('keeper'), ...this.#world.each('share')];
+    const keeps = [
+      ...this.#world.each('keeper'),
+      ...this.#world.each('share').filter(({ secret }) => !isApprovable(secret)),
+    ];
     if (is('keeper') || (this.owner(party) === OPERATOR && keeps.some((fact) => fact.party === party)))
       return 'K';
     return is('host-provider') ? 'H' : 'X';

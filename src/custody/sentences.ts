@@ -2,7 +2,7 @@
 
 import type { Step as PathStep } from '../core/shapes/lockholm.ts';
 import { type AccessPath, type AccessStep, stepSentence } from './collect/access-path.ts';
-import { ANYBODY, credentialName } from './collect/names.ts';
+import { ANYBODY, credentialName, isApprovable } from './collect/names.ts';
 import type { Step } from './explain.ts';
 import { basisText, CLEAR, type Fact, factText } from './facts.ts';
 import { capitalize, joinWords, partyWords } from './report/party-names.ts';
@@ -113,9 +113,11 @@ function factWords(fact: Fact): string {
     case 'keeper':
       return `${who} has ${thing(fact.secret)}`;
     case 'share':
-      return `${who} has a share of ${thing(fact.secret)}`;
+      return isApprovable(fact.secret)
+        ? `${who} may sign a request`
+        : `${who} has a share of ${thing(fact.secret)}`;
     case 'quorum':
-      return `${fact.k} shares yield ${thing(fact.secret)}`;
+      return `${fact.k} ${isApprovable(fact.secret) ? 'signatures' : 'shares'} yield ${thing(fact.secret)}`;
     case 'approve':
       return `${fact.k} of ${joinWords(fact.group)} can approve it`;
     case 'sole':

@@ -87,7 +87,7 @@ test('an external seal, a moved folder and a public listener each change the exp
   assert.deepEqual(await cells(arn, { backups, machine: noFile }), plain.with(3, both(needs('seal keeper'))));
 });
 
-test('staff can read key material by default, but only use the key under a sudo rule', async () => {
+test('staff can read key material by default, but only use the key if they are confined', async () => {
   const arn = await newKey();
   const use = async (given: Given) => (await cells(arn, given))[0];
   assert.deepEqual(await use({ declared: [] }), both(alone));

@@ -234,7 +234,7 @@ test('a declaration does not override facts that the server observed', async () 
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const { subjects, warnings } = await reporterOf(kms, { declared, machine: { seal } }).about(arn);
   assert.deepEqual(reportedCells(subjects[0], ['staff', 'thief-of-disk']), [both(alone), both(alone)]);
-  assert.match(warnings.join(), /nothing on this server enforces approvals.*seal-file is still where it was/);
+  assert.match(warnings.join(), /a declaration enforces no approvals.*seal-file is still where it was/);
   const chooses = subjects[0]?.facts.filter((fact) => fact.fact === 'chooses' && fact.process === 'engine');
   assert.ok(chooses?.some((fact) => 'party' in fact && fact.party === 'root'));
 });

@@ -34,6 +34,7 @@ const sources = {
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'systemd-analyze': { command: 'apt-get install systemd' },
+  'systemd-socket-activate': { command: 'apt-get install systemd' },
   tar: { command: 'apt-get install tar', conda: 'tar' },
   terraform: { command: 'install micromamba, then npm run test:system', conda: 'terraform=1.15.5' },
   'terraform-provider-aws': {

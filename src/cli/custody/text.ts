@@ -43,7 +43,8 @@ export function reportText(
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
       width,
     ),
-    ...(withDetails ? details(report, width, target) : ending(report, width)),
+    ...report.custodians.flatMap((line) => paragraph(line, width)),
+    ...(withDetails ? ['', ...details(report, width, target)] : ending(report, width)),
   ].join('\n');
 }
 

@@ -112,6 +112,15 @@ export interface ExplainCustodyResponse {
   readonly FromNextStart?: readonly Path[] | undefined;
 }
 
+export type GetCustodianRulesRequest = Readonly<Record<string, never>>;
+
+export interface GetCustodianRulesResponse {
+  readonly Rules?: string | undefined;
+  readonly Hash?: string | undefined;
+  readonly Established?: number | undefined;
+  readonly Changed?: number | undefined;
+}
+
 export type GetRootRecipientRequest = Readonly<Record<string, never>>;
 
 export interface AnnouncedRecipient {
@@ -156,6 +165,63 @@ export interface ListEventsResponse {
   readonly Events: readonly LogEvent[];
   readonly NextToken?: string | undefined;
   readonly FollowToken: string;
+}
+
+export interface ListOperatorActionsRequest {
+  readonly MaxResults?: number | undefined;
+  readonly NextToken?: string | undefined;
+}
+
+export interface Signature {
+  readonly Name: string;
+  readonly SshKey: string;
+  readonly Signature: string;
+}
+
+export type ReviewStatus = 'open' | 'overdue' | 'justified' | 'unjustified' | 'not needed';
+
+export interface Review {
+  readonly By: Signature;
+  readonly Note: string;
+  readonly Time: number;
+}
+
+export interface OperatorAction {
+  readonly Id: string;
+  readonly Time: number;
+  readonly Operation: string;
+  readonly Effects: readonly string[];
+  readonly Requester: string;
+  readonly Reason: string;
+  readonly Approvers: readonly string[];
+  readonly Statement: string;
+  readonly Signatures: readonly Signature[];
+  readonly ReviewStatus: ReviewStatus;
+  readonly Review?: Review | undefined;
+}
+
+export interface ListOperatorActionsResponse {
+  readonly Actions: readonly OperatorAction[];
+  readonly NextToken?: string | undefined;
+}
+
+export type ListOrdersRequest = ListOperatorActionsRequest;
+
+export interface Order {
+  readonly Id: string;
+  readonly Authority: string;
+  readonly Law: string;
+  readonly Basis: string;
+  readonly DocumentHash: string;
+  readonly Scope: readonly string[];
+  readonly Ciphertexts: number;
+  readonly Approved: number;
+  readonly Noticed: number;
+}
+
+export interface ListOrdersResponse {
+  readonly Orders: readonly Order[];
+  readonly NextToken?: string | undefined;
 }
 
 export interface PutRootRecipientRequest {
@@ -331,7 +397,13 @@ const explainCustodyResponse: StructureShape = {
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
 
-const getRootRecipientRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+const getCustodianRulesRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+
+const getCustodianRulesResponse: StructureShape = {
+  type: 'structure',
+  members: { Rules: text, Hash: text, Established: time, Changed: time },
+  required: [],
+};
 
 const ageRecipient: Shape = { type: 'string', max: 2048 };
 
@@ -407,6 +479,102 @@ const listEventsResponse: StructureShape = {
   required: ['Events', 'FollowToken'],
 };
 
+const recordLimit: Shape = { type: 'integer', min: 1, max: 50 };
+
+const listOperatorActionsRequest: StructureShape = {
+  type: 'structure',
+  members: { MaxResults: recordLimit, NextToken: name },
+  required: [],
+};
+
+const signature: StructureShape = {
+  type: 'structure',
+  members: { Name: text, SshKey: text, Signature: text },
+  required: ['Name', 'SshKey', 'Signature'],
+};
+
+const signatures: Shape = { type: 'list', member: signature };
+
+export const reviewStatusValues = ['open', 'overdue', 'justified', 'unjustified', 'not needed'] as const;
+const reviewStatus: Shape = { type: 'string', enum: reviewStatusValues };
+
+const review: StructureShape = {
+  type: 'structure',
+  members: { By: signature, Note: text, Time: time },
+  required: ['By', 'Note', 'Time'],
+};
+
+const operatorAction: StructureShape = {
+  type: 'structure',
+  members: {
+    Id: text,
+    Time: time,
+    Operation: text,
+    Effects: texts,
+    Requester: text,
+    Reason: text,
+    Approvers: texts,
+    Statement: text,
+    Signatures: signatures,
+    ReviewStatus: reviewStatus,
+    Review: review,
+  },
+  required: [
+    'Id',
+    'Time',
+    'Operation',
+    'Effects',
+    'Requester',
+    'Reason',
+    'Approvers',
+    'Statement',
+    'Signatures',
+    'ReviewStatus',
+  ],
+};
+
+const operatorActions: Shape = { type: 'list', member: operatorAction };
+
+const listOperatorActionsResponse: StructureShape = {
+  type: 'structure',
+  members: { Actions: operatorActions, NextToken: text },
+  required: ['Actions'],
+};
+
+const order: StructureShape = {
+  type: 'structure',
+  members: {
+    Id: text,
+    Authority: text,
+    Law: text,
+    Basis: text,
+    DocumentHash: text,
+    Scope: texts,
+    Ciphertexts: count,
+    Approved: time,
+    Noticed: time,
+  },
+  required: [
+    'Id',
+    'Authority',
+    'Law',
+    'Basis',
+    'DocumentHash',
+    'Scope',
+    'Ciphertexts',
+    'Approved',
+    'Noticed',
+  ],
+};
+
+const orders: Shape = { type: 'list', member: order };
+
+const listOrdersResponse: StructureShape = {
+  type: 'structure',
+  members: { Orders: orders, NextToken: text },
+  required: ['Orders'],
+};
+
 const putRootRecipientRequest: StructureShape = {
   type: 'structure',
   members: { Recipient: ageRecipient },
@@ -437,12 +605,27 @@ export const operations = {
     explainCustodyRequest,
     explainCustodyResponse,
   ),
+  GetCustodianRules: op<GetCustodianRulesRequest, GetCustodianRulesResponse>(
+    'GetCustodianRules',
+    getCustodianRulesRequest,
+    getCustodianRulesResponse,
+  ),
   GetRootRecipient: op<GetRootRecipientRequest, GetRootRecipientResponse>(
     'GetRootRecipient',
-    getRootRecipientRequest,
+    getCustodianRulesRequest,
     getRootRecipientResponse,
   ),
   ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
+  ListOperatorActions: op<ListOperatorActionsRequest, ListOperatorActionsResponse>(
+    'ListOperatorActions',
+    listOperatorActionsRequest,
+    listOperatorActionsResponse,
+  ),
+  ListOrders: op<ListOrdersRequest, ListOrdersResponse>(
+    'ListOrders',
+    listOperatorActionsRequest,
+    listOrdersResponse,
+  ),
   PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),
   ReportCustody: op<ReportCustodyRequest, ReportCustodyResponse>(
     'ReportCustody',

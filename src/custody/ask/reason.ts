@@ -1,7 +1,7 @@
 /** Explains an answer in one short sentence. */
 
 import type { Actor } from '../actors.ts';
-import { OBJECT_KEY, SECRETS_COPY, SECRETS_FOLDER } from '../collect/names.ts';
+import { isApprovable, OBJECT_KEY, SECRETS_COPY, SECRETS_FOLDER } from '../collect/names.ts';
 import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
 import { keptSecrets } from '../former-parties.ts';
@@ -51,7 +51,11 @@ function reasonOf({ step }: Path, actor: Actor): string {
     byRule(ruleNumbers.memoryRevealsSecret, ruleNumbers.processAllowsUse, ruleNumbers.processSeesPlaintext)
   )
     return `${entry(control, actor)}, and the key is in its memory.`;
-  if (byRule(ruleNumbers.approvalAllowsUse)) return 'The others approve, and the server decrypts.';
+  const hasQuorum = steps.some(({ facts }) =>
+    facts.some((fact) => fact.fact === 'quorum' && isApprovable(fact.secret)),
+  );
+  if (hasQuorum || byRule(ruleNumbers.approvalAllowsUse))
+    return 'The others approve, and the server decrypts.';
   if (byRule(ruleNumbers.wrappingRevealsMaterial, ruleNumbers.credentialAllowsUse))
     return steps.some(usesSavedSecrets)
       ? 'The secrets of the HSMs were saved on a disk that it can read, and the HSMs accept them.'

@@ -4,6 +4,7 @@ import type { AccountId } from '../../core/ids.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
+import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';
@@ -25,6 +26,7 @@ import {
   withUntracedImports,
 } from './copies.ts';
 import { type Account, activeCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
+import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
 import {
@@ -77,6 +79,7 @@ export interface Collected {
 
 interface Common {
   readonly callers: Callers;
+  readonly custodians: RulesRecord | undefined;
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
@@ -133,6 +136,7 @@ export class Collector {
     const people = new People(declared);
     const accessPeriods = accessPeriodsOf(history, known);
     const read = {
+      custodians: await getRules(rows),
       people,
       declared: [...declared, ...atWorst],
       warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...warnings],
@@ -160,6 +164,9 @@ export class Collector {
 
   get callers(): Callers {
     return this.#common.callers;
+  }
+  get custodianContext(): CustodianContext {
+    return this.#common;
   }
   get machine(): Machine {
     return this.#common.machine;
@@ -228,7 +235,7 @@ export class Collector {
       sessionKeysSince: this.#sources.sessionKeysSince(),
     });
     const groups = groupBackups(backups, secrets, people);
-    const facts = [
+    const unapproved = [
       ...declared,
       ...peopleFacts(people, machine, [...new Set(accounts.map(({ tenant }) => tenant))]),
       ...machineFacts(people, machine),
@@ -256,6 +263,7 @@ export class Collector {
       ...callers.keeperFacts([...accounts.map(({ id }) => id), ...others]),
       ...(await callers.receivedFacts(question, keys, others)),
     ];
+    const facts = withCustodians(unapproved, this.#common, this.#sources.viewer);
     const all = [
       ...(await withUntracedImports(this.#sources, keys, facts)),
       ...sessionKeyFacts(machine, facts),

@@ -103,7 +103,7 @@ function checkedFact(
   switch (fact.fact) {
     case 'approve':
       return {
-        because: 'nothing on this server enforces approvals, and staff can create their own access keys',
+        because: 'a declaration enforces no approvals; lockholm custodians init does',
       };
     case 'party':
       return checkedOwner(fact, parties);

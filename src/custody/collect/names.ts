@@ -49,3 +49,7 @@ export const cryptoUserName = (cluster: string): string => `crypto-user:${cluste
 export const kmsUserName = (store: string): string => `kmsuser:${store}`;
 export const bucketName = (bucket: string): string => `s3://${bucket}`;
 export const objectName = (bucket: string, key: string): string => `s3://${bucket}/${key}`;
+
+/** Whether staff obtain a secret from the server, so that a share of it is a signature on a request. */
+export const isApprovable = (secret: string): boolean =>
+  secret === COMMAND || secret.startsWith(credentialName(''));

@@ -5,6 +5,7 @@ import type { DeclarationsEntry } from '../../platform/audit/declaration-entries
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Receipt } from '../../platform/audit/views/receipts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { ApprovedAction } from '../../platform/service/custodians/actions.ts';
 import type { Declared, DeclaredSince } from '../declarations.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 
@@ -83,5 +84,7 @@ export interface Sources {
   readonly permissionsChangedAt?: () => number;
   /** Whether the server is running with `--dev`. */
   readonly checksNoSignatures: () => boolean;
+  /** Returns the approved actions that the viewer may see. Without it, they are read from `rows`. */
+  readonly approvedActions?: () => Promise<readonly ApprovedAction[]>;
   readonly hsm: HsmFacts;
 }

@@ -29,6 +29,7 @@ ${report.warnings.map((warning) => html`<p class="warning">${warning}</p>\n`)}${
 <main>
 ${overview(subjects, idOf)}
 ${easiestPath(report)}
+${list('Custodians', report.custodians)}
 ${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1 }))}
 ${list(
   'Not judged',

@@ -75,7 +75,7 @@ const topics: readonly Topic[] = [
     },
   },
   {
-    about: 'whether sudo restricts staff to the lockholm command',
+    about: 'whether staff are confined to the lockholm command',
     assumed: 'no: anyone who can open the operator’s socket is the server’s user, and can read the seal',
     names: (facts) => {
       const accounts = new Set(factsOfKind(facts, 'account').map(({ party }) => party));

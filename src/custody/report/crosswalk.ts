@@ -25,7 +25,7 @@ export const crosswalk: readonly CrosswalkRow[] = [
       'The customer controls the key by its policy; an order to the provider reaches it all the same.',
     awsStates:
       'The key policy decides who uses the key. There is no path by which anybody, operators of the service included, could export it.',
-    here: 'Whoever runs the server can read it. So can its staff; staff restricted to the lockholm command can still use the key.',
+    here: 'Whoever runs the server can read it. So can its staff; staff confined to the lockholm command can still use the key, with a quorum if there are custodians.',
     why: 'A policy binds callers, not whoever runs the machine.',
   },
   {

@@ -134,6 +134,8 @@ export interface Report {
   readonly stopped: boolean;
   /** Reasons why the answers are less certain than they look. They belong before the answers. */
   readonly warnings: readonly string[];
+  /** Sentences about the custodians' rules, and the ways around them. */
+  readonly custodians: readonly string[];
   readonly subjects: readonly SubjectReport[];
   /** Ordered by creation time, with deleted backups last. */
   readonly backups: readonly BackupReport[];

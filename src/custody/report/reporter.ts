@@ -32,6 +32,7 @@ import { verdictsOf } from '../table.ts';
 import { assumptionsOf } from './assumptions.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
+import { custodianNotes } from './custodian-notes.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { transferredKeySubjects } from './hsm-subjects.ts';
 import { collectWithCopies } from './made-copies.ts';
@@ -252,6 +253,7 @@ export class Reporter {
         ...this.#warnings(collector),
         ...collected.readNotes,
         ...answer.notes,
+        ...(collector.custodianContext.custodians ? await custodianNotes(collector, this.#parts) : []),
         ...(isNegative(answer.ability) ? unsavedSecretsNotes(collected) : []),
         ...inUseNotes(answer, collector.accessPeriods),
       ],
@@ -296,6 +298,7 @@ export class Reporter {
       endpoint: machine.endpoint,
       stopped: this.#parts.isStopped === true,
       warnings: this.#warnings(collector),
+      custodians: await custodianNotes(collector, this.#parts),
       subjects,
       backups: backupsOf(backups),
       omitted,

@@ -112,6 +112,7 @@ export function reportSchema(): object {
       endpoint: text,
       stopped: flag,
       warnings: list(text),
+      custodians: list(text),
       groups: { type: 'object', additionalProperties: ref('group') },
       subjects: list(ref('subject')),
       backups: list(object({ id: text, path: text, created: time, deleted: Type.Optional(time) })),

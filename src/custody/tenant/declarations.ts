@@ -52,7 +52,9 @@ function visibleParties(
   const powerful = withPower(all);
   // A party without declared powers has those of its kind.
   const hasRole = (kind: string, owner: string) =>
-    owner === TENANT ? isOnlyTenant : SERVER_ROLES.includes(kind) || kind.endsWith('-provider');
+    owner === TENANT
+      ? isOnlyTenant
+      : [...SERVER_ROLES, 'approver'].includes(kind) || kind.endsWith('-provider');
   const byOwner = parties
     .filter(
       ({ party, kind, owner }) =>

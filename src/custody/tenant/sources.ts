@@ -9,6 +9,7 @@ import { type Receipt, UNKNOWN_HOLDER } from '../../platform/audit/views/receipt
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { listActions } from '../../platform/service/custodians/actions.ts';
 import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { lineageIds } from '../../services/kms/index.ts';
 import { bucketsByAccount } from '../../services/s3/index.ts';
@@ -49,6 +50,7 @@ export async function tenantSources(
     rows,
     hsm,
     viewer: account,
+    approvedActions: () => listActions(all.rows, account),
     now: all.now,
     machine: all.machine,
     domainKeys: all.domainKeys,

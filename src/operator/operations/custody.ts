@@ -3,16 +3,18 @@ import { operations } from '../../core/shapes/lockholm.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { CustodyApi, CustodyOperation } from '../../services/lockholm/index.ts';
 
-/** Returns the operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
+/** Returns the custody operations of the service `lockholm` for the operator's socket, where they cover all accounts. */
 export const custodyOperations = (api: CustodyApi): readonly OperatorOperation[] =>
-  Object.values(operations).map(({ name, input, output }) =>
-    operatorOperation({
-      name,
-      input,
-      output: output as StructureShape,
-      readOnly: true,
-      approval: 'none',
-      audit: Object.keys(input.members),
-      run: async (given) => ({ ...(await api[name as CustodyOperation](given as never)) }),
-    }),
-  );
+  Object.values(operations)
+    .filter(({ name }) => name in api)
+    .map(({ name, input, output }) =>
+      operatorOperation({
+        name,
+        input,
+        output: output as StructureShape,
+        readOnly: true,
+        approval: 'none',
+        audit: Object.keys(input.members),
+        run: async (given) => ({ ...(await api[name as CustodyOperation](given as never)) }),
+      }),
+    );

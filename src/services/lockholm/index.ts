@@ -9,6 +9,7 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { countEvents, listEvents } from './events.ts';
 import { operation } from './operation.ts';
+import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
 import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 
@@ -49,6 +50,9 @@ export const lockholmService = defineService({
     listEvents,
     getRootRecipient,
     putRootRecipient,
+    getCustodianRules,
+    listOperatorActions,
+    listOrders,
     question('AskCustody', ['Who', 'Subject', 'Stopped']),
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
@@ -59,6 +63,9 @@ export const lockholmService = defineService({
     GetRootRecipient: 'none',
     // The caller can open the next root access key that the custodians create.
     PutRootRecipient: 'account',
+    GetCustodianRules: 'none',
+    ListOperatorActions: 'none',
+    ListOrders: 'none',
     AskCustody: 'none',
     ExplainCustody: 'none',
     ReportCustody: 'none',

@@ -1,0 +1,75 @@
+/** The effect of custodians on who can read: docs/reference/custody.md, "Custodians". */
+import {
+  approvingRoles,
+  type CoveredAction,
+  type Quorum,
+  type Rules,
+  type RulesRecord,
+} from '../../platform/service/custodians/rules.ts';
+import { enforced, recorded, withBasis } from '../basis.ts';
+import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind, OPERATOR } from '../facts.ts';
+import { ANY_ACCOUNT, COMMAND, credentialName, isApprovable } from './names.ts';
+import type { People } from './people.ts';
+import type { Credentials, Machine } from './sources.ts';
+
+/** Every other action counts as a way to read, so a new one cannot be forgotten. */
+const ONLY_DESTROY: readonly string[] = ['clock', 'erase-backups'] satisfies readonly CoveredAction[];
+
+const sizeOf = (quorum: Quorum): number => approvingRoles.reduce((sum, role) => sum + (quorum[role] ?? 0), 0);
+
+/** Returns the smallest quorum with which a requester could come to read content, and the size of that coalition. */
+export function weakestQuorum({ actions }: Rules): { readonly quorum: Quorum; readonly persons: number } {
+  const [quorum = {}] = Object.entries(actions)
+    .flatMap(([action, each]) => (ONLY_DESTROY.includes(action) ? [] : each))
+    .sort((a, b) => sizeOf(a) - sizeOf(b));
+  return { quorum, persons: sizeOf(quorum) + 1 };
+}
+
+export interface CustodianContext {
+  readonly custodians: RulesRecord | undefined;
+  readonly people: People;
+  readonly machine: Machine;
+  readonly credentials: readonly Credentials[];
+}
+
+/**
+ * Replaces the powers that the server gives to confined staff with shares of them. Everyone in the rules has a share
+ * too, because each can be the requester. `viewer` is the tenant who asks.
+ */
+export function withCustodians(
+  facts: readonly Fact[],
+  context: CustodianContext,
+  viewer?: string,
+): readonly Fact[] {
+  const { custodians, people, machine, credentials } = context;
+  if (custodians === undefined) return facts;
+  const staff = people.of('staff');
+  // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other accounts.
+  const older = credentials.filter(({ created }) => created <= custodians.established);
+  const kept = new Set(older.flatMap(({ account }) => [account, ANY_ACCOUNT].map(credentialName)));
+  const needsQuorum = (secret: string) =>
+    secret === COMMAND || (secret.startsWith(credentialName(viewer ?? '')) && !kept.has(secret));
+  const isPower = (fact: Fact): fact is FactOf<'keeper'> =>
+    fact.fact === 'keeper' &&
+    fact.basis.basis === 'enforced' &&
+    staff.includes(fact.party) &&
+    isApprovable(fact.secret);
+  const isCovered = (fact: Fact) =>
+    isPower(fact) && !people.serversUser.includes(fact.party) && needsQuorum(fact.secret);
+  const secrets = new Set(facts.filter(isPower).map(({ secret }) => secret));
+  const names = custodians.rules.people.map(({ name }) => name);
+  const k = weakestQuorum(custodians.rules).persons;
+  const shares = [...secrets].flatMap((secret): readonly FactWithoutBasis[] => [
+    { fact: 'quorum', secret, k },
+    ...[...new Set([...staff, ...names])].map((party) => ({ fact: 'share', party, secret }) as const),
+  ]);
+  const known = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
+  const parties = names
+    .filter((party) => !known.has(party))
+    .map((party) => ({ fact: 'party', party, kind: 'approver', owner: OPERATOR }) as const);
+  return [
+    ...facts.filter((fact) => !isCovered(fact)),
+    ...withBasis(enforced('the front, which requires signed approvals', machine.host), ...shares),
+    ...withBasis(recorded('store'), ...parties),
+  ];
+}

@@ -1,0 +1,90 @@
+/** A quorum counts only for staff who have no other way in. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { RULES_ROW, type Rules, rulesTable } from '../../src/platform/service/custodians/rules.ts';
+import { startKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
+import { backupAt, commandOnly, declare, type Given, HOST, reporterOf, withCredential } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
+const established = kms.clock.time;
+const names = ['ana', 'ben', 'cho'];
+
+const setRules = (changes: Partial<Rules> = {}) =>
+  overwriteRow(kms.rows, rulesTable.name, RULES_ROW, {
+    established,
+    serial: 1,
+    rules: {
+      people: names.map((name) => ({ name, roles: ['custodian'] })),
+      actions: { rules: { custodian: 2 }, disclose: { custodian: 1 } },
+      maxNoticeDelayDays: 0,
+      ...changes,
+    },
+  });
+const ask = (who: string, given?: Given) => reporterOf(kms, given).ask(who, arn);
+const ability = async (who: string, given?: Given) => (await ask(who, given)).ability;
+const notes = async (given?: Given) => (await reporterOf(kms, given).about(arn)).custodians.join('\n');
+
+test('a server without custodians says so', async () => {
+  assert.match(await notes(), /no custodians/);
+  assert.equal(await ability('staff'), 'yes');
+});
+
+test('confined staff need the weakest quorum, and those with access to the machine need none', async () => {
+  await setRules();
+  assert.match((await ask('staff')).answer, /^Not alone.* 1 of ana, ben, cho/);
+  assert.equal(await ability('ana'), 'with others');
+  assert.match(await notes(), /2 of 3 custodians together.*still acts alone.*cannot be delayed/s);
+  for (const who of ['root', 'service account', 'operator']) assert.equal(await ability(who), 'yes', who);
+  assert.equal(await ability('staff', { declared: [] }), 'yes');
+  assert.doesNotMatch(await notes({ declared: [] }), /together/);
+});
+
+test('staff who were confined only later may have kept the key', async () => {
+  const period = { host: HOST, user: 'lockholm' };
+  const declarations = async () => [
+    { ...period, from: 0, facts: [] },
+    { ...period, from: established + 1, facts: commandOnly },
+  ];
+  assert.equal(await ability('staff', { sources: { declarations } }), 'not known');
+});
+
+test('an authority over staff can compel a quorum, unless the custodians are under another law', async () => {
+  const declared = [
+    ...commandOnly,
+    declare('law', { party: 'staff', law: 'US' }),
+    ...['root', 'service-account', 'keeper', 'build', 'tenant'].map((party) =>
+      declare('law', { party, law: 'CH' }),
+    ),
+  ];
+  const useBy = async (given: Given) =>
+    (await reporterOf(kms, given).about(arn)).subjects[0]?.rows.find(
+      ({ actor }) => actor.id === 'authority:US',
+    )?.cells.U.answer;
+  assert.equal(await useBy({ declared }), 'alone');
+  const abroad = names.flatMap((party) => [
+    declare('party', { party, kind: 'approver', owner: 'operator' }),
+    declare('law', { party, law: 'CH' }),
+  ]);
+  assert.equal(await useBy({ declared: [...declared, ...abroad] }), 'needs');
+});
+
+test('the report names older backups, delayed notice and overdue reviews', async () => {
+  await setRules({ maxNoticeDelayDays: 90 });
+  const action = { statement: { id: 'late', rules: 'a' }, accounts: 'all', time: established - 31 * DAY_MS };
+  await overwriteRow(kms.rows, 'approved-action', 'late', action);
+  const backups = [backupAt(established - 1, { id: 'old' }), backupAt(established + 1)];
+  assert.match(
+    await notes({ backups }),
+    /way around them: old\.\n.*delayed by 90 days.*\n.*after 30 days: late/,
+  );
+});
+
+test('staff act alone while an access key from before the rules is active', async () => {
+  await withCredential(kms);
+  assert.equal(await ability('staff'), 'yes');
+  assert.match(await notes(), /replace these: AKIA/);
+});
