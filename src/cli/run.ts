@@ -3,6 +3,7 @@ import { parseSignedFile } from '../operator/custodians/documents.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
 import { readText } from './custodians/files.ts';
 import { callOperator } from './operator-client.ts';
+import { showProduction } from './orders/archive.ts';
 import { print, printFacts, printJson, printNotice } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
@@ -32,6 +33,7 @@ const followUps: Readonly<Record<string, FollowUp>> = {
   CreateAccessKey: showCredentials,
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
+  ProduceOrder: ({ OrderId }, data) => showProduction(data, String(OrderId)),
   PutRules: () => print('The rules are in force.'),
 };
 

@@ -12,6 +12,7 @@ const loggedRules = new Set<number>([
   ruleNumbers.wrappingRevealsMaterial,
   ruleNumbers.credentialAllowsUse,
   ruleNumbers.approvalAllowsUse,
+  ruleNumbers.orderDisclosedContent,
 ]);
 
 export type DetectionOf = (coalition: Coalition, question: Question) => NoticedBy;

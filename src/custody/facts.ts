@@ -28,6 +28,8 @@ export const vocabulary = {
   reachable: { process: 'text' },
   /** It cannot be shown that the party is unable to read. `because` continues a sentence that begins with its name. */
   unproven: { party: 'text', because: 'text' },
+  /** The party has received content of the subject under a legal order. */
+  disclosed: { party: 'text', order: 'text' },
   keeper: { party: 'text', secret: 'text' },
   share: { party: 'text', secret: 'text' },
   quorum: { secret: 'text', k: 'count' },

@@ -114,6 +114,10 @@ export const dataFolderFiles: Files = [
   [/^credentials$/, 'access-key-secret'],
   [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
   [/^objects\//, 'key-material'],
+  [
+    /^orders\//,
+    { harmless: 'Only the authority opens it, and collect/disclosures.ts counts that it has the content.' },
+  ],
   [/^volumes\/[^/]+\/slots-/, 'key-material'],
   [/^volumes\/(?:lock\.|[^/.]+\/[^/.]+\.map)/, noSecret],
   [/^hsm(?:-backups)?\//, 'hsm-storage-key'],

@@ -147,6 +147,8 @@ function factWords(fact: Fact): string {
       return `the data is encrypted under ${thing(fact.material)}`;
     case 'came':
       return `${thing(fact.material)} came from ${fact.from}`;
+    case 'disclosed':
+      return `${who} has received content under order ${fact.order}`;
     case 'ever':
       return `${who} could once have copied ${thing(fact.material)}`;
     default:

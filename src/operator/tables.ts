@@ -15,6 +15,7 @@ import { recipientTable } from '../platform/service/custodians/recipients.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { services } from '../services/index.ts';
 import { backupTable } from './backup/record.ts';
+import { itemTable, orderTable } from './orders/records.ts';
 
 /** The tables that belong to no service. The first two are written without `Rows`. */
 export const serverTables: readonly Table<object>[] = [
@@ -26,6 +27,8 @@ export const serverTables: readonly Table<object>[] = [
   iamTable,
   nameTable,
   jobTable,
+  orderTable,
+  itemTable,
   noticeTable,
   disclosedTable,
   declarationTable,

@@ -44,6 +44,9 @@ test('the tour gives the documented results, and leaves only two HTML pages', {
   const env = { ...programEnvironment, HOME: folder, TMPDIR: folder, NO_UPDATE_NOTIFIER: '1' };
   const { code, stdout, stderr } = await runShell(tour, { cwd: root, env });
   assert.equal(code, 0, `${stdout}\n${stderr}`);
+  assert.match(stdout, /ana tries alone, and is refused/);
+  assert.equal(stdout.match(/the file, but not its key$/gm)?.length, 5);
+  assert.match(stdout, /the customer finds 5 reads by order:/);
   const found = obtained(stdout);
   assert.equal(found.length, 8, stdout);
   for (const [number, material, use] of promised())

@@ -4,6 +4,7 @@ import type { Report } from '../../src/custody/report/report.ts';
 import type { Arrangement } from './arrangement.ts';
 import { Order } from './order/order.ts';
 import { searchFolder } from './order/search-folder.ts';
+import { followWarrant } from './order/warrant.ts';
 import { line, step, title } from './screen.ts';
 import { lockholm, type Server, serve } from './server.ts';
 import { makeTenant, type Tenant } from './tenant/tenant.ts';
@@ -25,18 +26,21 @@ export async function tour({ folder, pages }: TourOptions): Promise<readonly str
   const { tenant } = stage;
   const { inStore } = tenant;
 
-  title('ACT 1. An order is served on whoever runs the server: hand over the file.');
+  title('ACT 1. A warrant is served on whoever runs the server: hand over the file.');
+  await followWarrant({ server: stage.server, tenant, file: stage.file, folder });
+
+  title('ACT 2. The operator is ordered to go around that procedure, with disk and seal.');
   const before = await stage.order('connected', tenant.arrangements);
   const page = (name: string) => join(pages, `custody-${name}.html`);
   await writePage(stage.server.data, page('connected'));
 
-  title('ACT 2. The customer disconnects the key store, and the order is served again.');
+  title('ACT 3. The customer disconnects the key store, and the order is served again.');
   await tenant.disconnectStore();
   step('disconnected');
   const disconnected = { ...inStore, number: '5', name: 'the same, disconnected' };
   const after = await stage.order('disconnected', [disconnected]);
 
-  title('ACT 3. The HSMs stop, as in a shutdown, and the order is served again.');
+  title('ACT 4. The HSMs stop, as in a shutdown, and the order is served again.');
   await stage.restart();
   step('the server runs again; its HSMs wait for the customer’s unlock code');
   const stopped = await stage.order('stopped', [
@@ -65,13 +69,13 @@ class Stage {
   readonly tenant: Tenant;
   readonly problems: string[] = [];
   readonly #folder: string;
-  readonly #file: TourFile;
+  readonly file: TourFile;
   #lastReport: Report | undefined;
   #earlierPassword: string | undefined;
 
   private constructor(folder: string, file: TourFile, server: Server, tenant: Tenant) {
     this.#folder = folder;
-    this.#file = file;
+    this.file = file;
     this.server = server;
     this.tenant = tenant;
   }
@@ -99,7 +103,7 @@ class Stage {
   ): Promise<readonly (readonly [Result, Report])[]> {
     const order = await Order.serve({
       server: this.server,
-      file: this.#file,
+      file: this.file,
       copyTo: join(this.#folder, `seized-${moment}`),
     });
     step('the data folder is copied, and a server started on the copy');
@@ -120,7 +124,7 @@ class Stage {
   }
 
   #search({ folder }: Order): void {
-    const searched = searchFolder(folder.path, this.#file, this.tenant.secrets, this.server);
+    const searched = searchFolder(folder.path, this.file, this.tenant.secrets, this.server);
     if (this.#lastReport === undefined) showSearch(searched);
     this.problems.push(...searched.found.map((what) => `in clear in the data folder: ${what}`));
   }

@@ -8,7 +8,7 @@ import { type Ability, abilities, type ReadAccess, readAccessOfActor } from '../
 import { othersWords } from '../report/verdict-words.ts';
 import { explainByPath, isNegative, limitsOfNo } from './by-path.ts';
 import { type FoundActors, findActors } from './find-actors.ts';
-import { reasonSentence } from './reason.ts';
+import { explainByOrder, reasonSentence } from './reason.ts';
 
 export interface Answer {
   /** The actor's id in the report. */
@@ -64,6 +64,7 @@ export function ask(
         : safeguardSentence(access, unsure !== undefined),
     notes: [...asked.notes, ...(isNegative(access.ability) ? limitsOfNo(actor) : [])],
     ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
+    ...explainByOrder(judged, actor),
   };
 }
 

@@ -116,3 +116,15 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
 
 const placeWords = (place: string): string =>
   places.find(([prefix]) => place.startsWith(prefix))?.[1] ?? place;
+
+/** Returns the sentences that replace the usual ones if the actor already has content under a legal order. */
+export function explainByOrder({ world }: Judged, { parties }: Actor) {
+  const found = world.each('disclosed').find(({ party }) => parties.includes(party));
+  return (
+    found && {
+      because: `${found.party} has received content of it under order ${found.order}.`,
+      noticed: 'The account has had notice of that order.',
+      stops: 'A disclosure cannot be undone.',
+    }
+  );
+}

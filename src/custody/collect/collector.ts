@@ -29,6 +29,7 @@ import { type Account, activeCredentials, credentialFacts, otherAccountFacts } f
 import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
+import { disclosureFacts, hasNotices } from './disclosures.ts';
 import {
   type EarlierBucket,
   type EarlierMaterial,
@@ -90,6 +91,7 @@ interface Common {
   readonly credentials: readonly Credentials[];
   readonly accountNames: ReadonlyMap<string, string>;
   readonly erasurePending: boolean;
+  readonly hasNotices: boolean;
   readonly accessPeriods: readonly AccessPeriod[];
   readonly history: readonly DeclaredSince[];
   readonly silent: UnreachableClusters;
@@ -148,6 +150,7 @@ export class Collector {
       accessPeriods,
       history,
       silent,
+      hasNotices: await hasNotices(rows),
       callers: new Callers({
         sources,
         people,
@@ -270,6 +273,7 @@ export class Collector {
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),
       ...callers.untiedFacts(facts),
+      ...(this.#common.hasNotices ? await disclosureFacts(this.#sources.rows, question, facts) : []),
       ...callers.questionFacts(question, facts),
     ];
     const usable = keys.filter((key) => this.#use(key, holdings, now).length > 0);

@@ -1,5 +1,8 @@
 /** Describes the custodians' rules, and the ways around them. */
+
+import { scanAll } from '../../platform/database/scan-all.ts';
 import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../platform/service/custodians/actions.ts';
+import { noticeTable } from '../../platform/service/custodians/notices.ts';
 import { quorumInWords, type Rules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';
@@ -30,6 +33,13 @@ export async function custodianNotes(
         .filter(backupExists)
         .filter(isOlder)
         .map(({ id }) => id),
+    ),
+    ...listing(
+      'Legal orders that were approved',
+      await Array.fromAsync(
+        scanAll(rows, noticeTable, ''),
+        ({ value }) => `${value.id} by ${value.authority}`,
+      ),
     ),
     noticeNote(custodians),
     ...listing(
@@ -73,7 +83,7 @@ function coalitionWords(rules: Rules): string {
 /** Earlier rules may have allowed an order whose notice is still to come. */
 function noticeNote({ rules: { actions, maxNoticeDelayDays: days }, serial }: RulesRecord): string {
   if (days > 0)
-    return `Notice of a legal order can be delayed by ${days} days, and longer with new approvals, so this report cannot say that nothing was disclosed.`;
+    return `Notice of a legal order can be delayed by ${days} days, so this report cannot say that nothing was disclosed.`;
   const now =
     actions.disclose === undefined
       ? 'The rules allow no legal orders.'

@@ -28,6 +28,12 @@ const when = (holds: boolean, text: string): readonly string[] => (holds ? [text
 
 const checks: readonly Check[] = [
   {
+    title: 'Disclosed',
+    namesAll: true,
+    find: ({ facts }) =>
+      factsOfKind(facts, 'disclosed').map(({ party }) => `${party} has received content of`),
+  },
+  {
     title: 'Public',
     namesAll: true,
     find: ({ paths }) => paths.filter(isPublic).map((path) => `${path.party} ${reads(path)}`),

@@ -7,6 +7,7 @@ import { isNegative } from '../ask/by-path.ts';
 import { recorded, withBasis } from '../basis.ts';
 import type { Callers } from '../collect/callers.ts';
 import type { Collected } from '../collect/collector.ts';
+import { disclosedCopyFacts } from '../collect/disclosures.ts';
 import { ANYBODY, bucketName } from '../collect/names.ts';
 import type { Sources } from '../collect/sources.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
@@ -91,7 +92,7 @@ async function doubtsAbout(
     ];
   } catch (error) {
     if (!(error instanceof SubjectError)) throw error;
-    return pastReaders(false);
+    return [...(await pastReaders(false)), ...(await disclosedCopyFacts(sources.rows, arn))];
   }
 }
 

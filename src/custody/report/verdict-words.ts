@@ -8,7 +8,7 @@ import type { CellReport } from './report.ts';
 const byWhat = {
   M: 'yes, has the key',
   U: 'yes, can have it decrypted',
-  P: 'yes, data in transit',
+  P: 'yes, sees plaintext',
 } as const;
 
 /** Returns the text of a table cell, such as `yes, has the key` or `only with you`. */

@@ -42,6 +42,7 @@ export const ruleNumbers = {
   processSeesPlaintext: 17,
   controlsNextStart: 18,
   hasUnknownOrigin: 20,
+  orderDisclosedContent: 27,
 } as const;
 
 export interface Clause {

@@ -16,7 +16,7 @@ import {
   rootControlsHost,
 } from './inside.ts';
 import { controlsNextStart, nextStartRevealsMemory } from './next.ts';
-import { processSeesPlaintext } from './pass.ts';
+import { orderDisclosedContent, processSeesPlaintext } from './pass.ts';
 import { hostReadsPlace, readerReadsPlace } from './reads.ts';
 import { unknownPartyHasMaterial } from './unknown.ts';
 import { approvalAllowsUse, credentialAllowsUse, materialAllowsUse, processAllowsUse } from './use.ts';
@@ -42,6 +42,7 @@ const now = [
     materialAllowsUse,
     approvalAllowsUse,
     processSeesPlaintext,
+    orderDisclosedContent,
     unknownPartyHasMaterial,
     networkReachesProcess,
   ],

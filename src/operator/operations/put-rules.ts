@@ -8,6 +8,7 @@ import { flag, structure } from '../../platform/service/operator/shapes.ts';
 import { effectsChanged, loadRules } from '../custodians/gate.ts';
 import type { CustodianParts } from '../custodians/parts.ts';
 import { changesInWords, rulesInWords, settingsInWords } from '../custodians/words.ts';
+import { checkPendingDelays } from '../orders/checks.ts';
 
 interface Input {
   readonly Rules: string;
@@ -59,6 +60,7 @@ async function plan(input: Input, parts: CustodianParts) {
   if (!input.First && !stored)
     throw validationError('This server has no custodians. Use: lockholm custodians init');
   const rules = await newRules(input);
+  await checkPendingDelays(parts.rows, rules);
   const settings = stored?.value.settings ?? parts.givenSettings();
   const effects = stored
     ? changesInWords(rulesInWords(stored.value.rules), rulesInWords(rules))

@@ -29,6 +29,8 @@ export interface JobContext {
 export interface JobHandler {
   /** Whether the job cannot be undone. Such a job waits while the clock is in doubt. */
   readonly destructive: boolean;
+  /** If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others. */
+  readonly isSerial?: true;
   run(job: JobRequest, context: JobContext): Promise<void>;
 }
 
@@ -141,6 +143,7 @@ export class JobRunner {
       const page = await this.#due(kind, now, after, PAGE);
       for (const stored of page) {
         if (this.#running.size >= this.#concurrency || this.#stopped) return;
+        if (handler.isSerial && this.#running.keys().some((id) => id.startsWith(kindPrefix(kind)))) return;
         if (this.#isAvailable(stored)) this.#begin(stored, handler, now);
       }
       if (page.length < PAGE) return;

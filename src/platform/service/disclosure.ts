@@ -42,7 +42,7 @@ export interface Disclosure<Row, Started = unknown> {
   ): AsyncIterable<DisclosureItem> | Iterable<DisclosureItem>;
   /**
    * Yields exactly `item.size` bytes of content, and never a key. A chunk MUST NOT be reused once it is yielded. Throws
-   * ItemGone before the first chunk if that version no longer exists.
+   * ItemGone if that version no longer exists, or ItemDamaged. Errors of `dataKeys` MUST pass unchanged.
    */
   read(
     resource: Stored<Row>,
@@ -52,5 +52,26 @@ export interface Disclosure<Row, Started = unknown> {
   ): AsyncIterable<Uint8Array>;
 }
 
-/** The item was deleted or replaced after the order listed it. */
-export class ItemGone extends Error {}
+/** The statement that an authority gets instead of content. A changed program could produce what is only `refused`. */
+export type Withholding = { readonly kind: 'refused' | 'impossible'; readonly reason: string };
+
+/** The item yields a statement. Any other error fails the order's job, which then runs again. */
+export class ItemWithheld extends Error {
+  readonly statement: Withholding;
+  constructor(statement: Withholding) {
+    super(statement.reason);
+    this.statement = statement;
+  }
+}
+
+export class ItemGone extends ItemWithheld {
+  constructor() {
+    super({ kind: 'impossible', reason: 'It was deleted or replaced after the order was opened.' });
+  }
+}
+
+export class ItemDamaged extends ItemWithheld {
+  constructor() {
+    super({ kind: 'impossible', reason: 'Its stored content is missing or damaged.' });
+  }
+}

@@ -36,7 +36,7 @@ export interface ResourceType<Row> {
   /** The KMS keys whose data keys encrypt the resource. They make it a subject of the custody report. */
   readonly encryptedUnder: { of(row: Row): readonly Pick<KmsDataKey, 'keyArn' | 'materialId'>[] } | 'none';
   /** How a legal order produces the resource's content. `withheld` is the sentence that the authority gets instead. */
-  readonly disclosure: Disclosure<Row> | { readonly withheld: string };
+  readonly disclosure: Disclosure<Row> | { readonly withheld: string; readonly isImpossible?: true };
 }
 
 /** The tagging API changes tags with the service's own operations, so that their permissions and rules apply. */

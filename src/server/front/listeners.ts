@@ -18,6 +18,7 @@ import { reloadSettings } from '../../operator/operations/reload-settings.ts';
 import { resumeAccount } from '../../operator/operations/resume-account.ts';
 import { revokeSessions } from '../../operator/operations/revoke-sessions.ts';
 import { rotateDomainKey } from '../../operator/operations/rotate-domain-key.ts';
+import { orderOperations } from '../../operator/orders/index.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
 import { recordDeclarations } from '../../operator/record-declarations.ts';
 import { operatorService } from '../../operator/service.ts';
@@ -220,6 +221,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     putRules(custodians),
     approveSettings(custodians),
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
+    ...orderOperations(services.orders),
     ...bindCustody(bound, server),
   ]);
 }

@@ -6,6 +6,7 @@ import { Suspension } from '../../operator/backup/restore/suspension.ts';
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
+import { orderJobs } from '../../operator/orders/index.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
@@ -20,7 +21,7 @@ import { ServiceHost } from '../../platform/service/host.ts';
 import type { SharedPlatform } from '../../platform/service/platform.ts';
 import { cloudHsmService } from '../../services/cloudhsm/index.ts';
 import { services } from '../../services/index.ts';
-import { kmsService } from '../../services/kms/index.ts';
+import { kmsService, OrderKeys } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
@@ -124,7 +125,17 @@ export async function startServices(
     guard,
     suspension,
   });
+  const orders = {
+    ...events,
+    rows,
+    data,
+    services: host.running,
+    keys: new OrderKeys(kms, clock),
+    progress: new Map(),
+    wakeJobs: shared.wakeJobs,
+  };
   const handlers: Record<string, JobHandler> = {
+    ...orderJobs(orders),
     [ROTATION_JOB]: rotationJob({ domain, rows, engine, erase }),
   };
   for (const { definition, started } of host.running)
@@ -172,6 +183,7 @@ export async function startServices(
     s3,
     questions,
     backups,
+    orders,
     guard,
     runner,
     erase,

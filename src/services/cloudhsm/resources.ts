@@ -21,8 +21,10 @@ const tagging: Omit<TagAccess<object>, 'of'> = {
 };
 
 const disclosure = {
-  withheld: 'Keys in an HSM are used only by its users, and the operator is not one of them.',
-};
+  withheld:
+    'Keys in an HSM are used only by its users, and orders never use a login. The custody report shows who can reach the HSMs.',
+  isImpossible: true,
+} as const;
 
 export const clusterResource = regionalResource({
   type: 'cloudhsm:cluster',

@@ -96,6 +96,7 @@ export {
 } from './lineage.ts';
 export { materialTable } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
+export { type GivenCiphertext, materialIdOf, OrderKeys } from './order-keys.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
 export { fixedKeyValues } from './rules/condition-values.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';

@@ -72,7 +72,7 @@ export class ObjectKeys {
     this.#kms = kms;
   }
 
-  /** Returns keys that reach KMS through `kms`. */
+  /** Returns keys that reach KMS through `kms`. Their cache is separate, because custody reports show this one. */
   withDataKeys(kms: DataKeys): ObjectKeys {
     return new ObjectKeys(this.#roots, kms);
   }

@@ -1,0 +1,83 @@
+/** Waits for the archive of an order, exports it and discards it. */
+
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { progressLine, readableSize } from '../progress.ts';
+import { describeOrder, type ServerOptions, stateWords, tallyWords } from './show.ts';
+
+const POLL_MS = 100;
+const POLL_MOST_MS = 2000;
+
+/** Shows progress until the archive is complete. Rejects if the order is not approved, or its job is failing. */
+export async function waitForArchive(data: string, id: string) {
+  const line = progressLine();
+  try {
+    for (let pause = POLL_MS; ; pause = Math.min(pause * 1.5, POLL_MOST_MS)) {
+      const order = await describeOrder(data, id);
+      if (order.Archive !== undefined) return order.Archive;
+      const state = `Order ${id} is ${stateWords(order)}`;
+      if (order.State !== 'approved') throw new Failure(`${state}. It has no archive.`);
+      if (order.Failure) throw new Failure(`${state}. The server retries, and needs no new approval.`);
+      line.show(state);
+      await wait(pause);
+    }
+  } finally {
+    line.end();
+  }
+}
+
+export async function showProduction(data: string, id: string): Promise<void> {
+  print(`Order ${id} is produced. Items: ${tallyWords(await waitForArchive(data, id))}.`);
+  print(`To get the archive: lockholm orders export ${id} > ${id}.tar.age`);
+}
+
+/** Yields the archive once it is complete. Throws at its end if it differs from the one that was produced. */
+export async function* readArchive(data: string, OrderId: string): AsyncGenerator<Buffer> {
+  const { Sha256 } = await waitForArchive(data, OrderId);
+  const [hash, line] = [createHash('sha256'), progressLine()];
+  for (let Offset = 0; ; ) {
+    const { Bytes } = await callOperator<{ Bytes: string }>(data, 'ReadOrderArchive', { OrderId, Offset });
+    if (Bytes === '') break;
+    const chunk = Buffer.from(Bytes, 'base64');
+    hash.update(chunk);
+    Offset += chunk.length;
+    line.show(`${readableSize(Offset)} exported`);
+    yield chunk;
+  }
+  line.end();
+  if (hash.digest('hex') !== Sha256)
+    throw new Failure(
+      'The archive has changed since it was produced. Do not hand it over: open the order again.',
+    );
+}
+
+export function registerExport(orders: Command): void {
+  const command = orders
+    .command('export')
+    .description('write the archive, which only the authority can open, to standard output')
+    .argument('<order>');
+  addServerOptions(command).action(async (id: string, { data, json }: ServerOptions) => {
+    if (process.stdout.isTTY || json)
+      throw new Failure(`The archive is binary. Use: lockholm orders export ${id} > FILE`, EXIT_USAGE);
+    for await (const chunk of readArchive(data, id))
+      if (!process.stdout.write(chunk)) await once(process.stdout, 'drain');
+  });
+}
+
+export function registerDiscard(orders: Command): void {
+  const command = orders
+    .command('discard')
+    .description('delete the server’s copy of an archive that was handed over')
+    .argument('<order>');
+  addServerOptions(command).action(async (OrderId: string, { data, json }: ServerOptions) => {
+    await callOperator(data, 'DiscardOrderArchive', { OrderId });
+    if (json) printJson({ OrderId });
+    else print(`The archive of order ${OrderId} is deleted. Its records remain.`);
+  });
+}

@@ -1,0 +1,29 @@
+import type { Command } from 'commander';
+import type { OrderDescription } from '../../operator/orders/operations/describe-orders.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, printTable } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { noticeWords, type ServerOptions } from './show.ts';
+
+export const listOrders = (data: string) =>
+  callOperator<{ Orders: readonly OrderDescription[] }>(data, 'ListAllOrders', {});
+
+export function registerList(orders: Command): void {
+  const command = orders.command('list').description('list all orders, oldest first');
+  addServerOptions(command).action(async ({ data, json }: ServerOptions) => {
+    const { Orders } = await listOrders(data);
+    if (json) return printJson({ Orders });
+    if (Orders.length === 0) return print('No order is on record.');
+    printTable(
+      ['ORDER', 'OPENED', 'ACCOUNT', 'STATE', 'NOTICE', 'AUTHORITY'],
+      Orders.map((each) => [
+        each.OrderId,
+        each.Opened.slice(0, 10),
+        each.AccountId,
+        each.State,
+        noticeWords(each),
+        each.Authority,
+      ]),
+    );
+  });
+}

@@ -1,0 +1,76 @@
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { type Command, InvalidArgumentError } from 'commander';
+import { Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { printNotice } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { addServerOptions } from '../program.ts';
+import { type ServerOptions, showOrder } from './show.ts';
+
+interface Options
+  extends ServerOptions,
+    Readonly<Record<'account' | 'authority' | 'law' | 'basis' | 'document' | 'recipient', string>> {
+  readonly ciphertext?: readonly unknown[];
+  readonly noticeOn?: string;
+}
+
+export function registerOpen(orders: Command): void {
+  const command = orders
+    .command('open')
+    .description('record an order, and show for each item whether it can be produced; decrypts nothing')
+    .argument('[scope...]', 's3://BUCKET/PREFIX, or the ARN of a resource')
+    .requiredOption('--account <id>', 'the account whose content is demanded')
+    .requiredOption('--authority <name>', 'the court or agency')
+    .requiredOption('--law <jurisdiction>', 'its jurisdiction, such as US or DE')
+    .requiredOption('--basis <text>', 'the legal basis')
+    .requiredOption(
+      '--document <file>',
+      'the served document, or - for stdin; only its hash is kept',
+      parsePath,
+    )
+    .requiredOption('--recipient <key>', 'the authority’s age public key, to which the archive is encrypted')
+    .option(
+      '--ciphertext <json>',
+      'a KMS ciphertext to decrypt: the output of aws kms encrypt, plus any EncryptionContext; repeatable',
+      addCiphertext,
+    )
+    .option('--notice-on <date>', 'keep the order from the tenant until this day or time, in UTC');
+  addServerOptions(command).action(async (Scope: readonly string[], options: Options) => {
+    const { OrderId } = await callOperator<{ OrderId: string }>(options.data, 'OpenOrder', {
+      AccountId: options.account,
+      Authority: options.authority,
+      Law: options.law,
+      Basis: options.basis,
+      DocumentHash: await hashDocument(options.document),
+      Recipient: options.recipient,
+      Scope,
+      Ciphertexts: options.ciphertext,
+      NoticeDate: options.noticeOn,
+    });
+    await showOrder(OrderId, options);
+    printNotice(
+      `\nTo ask for approval: lockholm orders produce ${OrderId} --request FILE --by YOUR-NAME --reason TEXT\n` +
+        `To refuse:           lockholm orders reject ${OrderId} --reason TEXT`,
+    );
+  });
+}
+
+function addCiphertext(json: string, earlier: readonly unknown[] = []): readonly unknown[] {
+  try {
+    return [...earlier, JSON.parse(json)];
+  } catch {
+    throw new InvalidArgumentError('It must be a JSON object with KeyId and CiphertextBlob.');
+  }
+}
+
+async function hashDocument(path: string): Promise<string> {
+  const hash = createHash('sha256');
+  let size = 0;
+  for await (const chunk of path === '-' ? process.stdin : createReadStream(path)) {
+    hash.update(chunk);
+    size += chunk.length;
+  }
+  if (size === 0) throw new Failure('The document is empty.');
+  return hash.digest('hex');
+}

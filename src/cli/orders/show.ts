@@ -1,0 +1,72 @@
+import type { Command } from 'commander';
+import type { ItemDescription, OrderDescription } from '../../operator/orders/operations/describe-orders.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printFacts, printJson, printLines } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { percent, readableSize } from '../progress.ts';
+
+export interface ServerOptions {
+  readonly data: string;
+  readonly json?: boolean;
+}
+
+export function registerShow(orders: Command): void {
+  const command = orders.command('show').description('show an order and its items').argument('<order>');
+  addServerOptions(command).action(showOrder);
+}
+
+export const describeOrder = (data: string, OrderId: string) =>
+  callOperator<OrderDescription>(data, 'DescribeOrder', { OrderId });
+
+export async function showOrder(id: string, { data, json }: ServerOptions): Promise<void> {
+  const order = await describeOrder(data, id);
+  if (json) return printJson({ ...order, Items: await Array.fromAsync(listItems(data, id)) });
+  const { List, Archive } = order;
+  printFacts([
+    ['Order', order.OrderId],
+    ['State', stateWords(order)],
+    ['Account', order.AccountId],
+    ['Authority', `${order.Authority}, under ${order.Law} law`],
+    ['Basis', order.Basis],
+    ['Document', order.DocumentHash],
+    ['Recipient', order.Recipient],
+    ['Scope', ...order.Scope],
+    ['Notice', noticeWords(order)],
+    ['List', tallyWords(List), List.Sha256],
+    ['Approvals', ...order.Actions],
+    ['Archive', ...(Archive ? [tallyWords(Archive), Archive.Sha256] : [])],
+  ]);
+  print('');
+  for await (const { Result, Size, Name, Version, Reason } of listItems(data, id)) {
+    const version = Version === '' || Version.startsWith('null') ? '' : `  version ${Version}`;
+    printLines([
+      `${Result.padEnd(10)}  ${readableSize(Size).padStart(10)}  ${Name}${version}`,
+      ...(Reason === undefined ? [] : [`    ${Reason}`]),
+    ]);
+  }
+}
+
+async function* listItems(data: string, OrderId: string): AsyncGenerator<ItemDescription> {
+  let page: { Items: readonly ItemDescription[]; Next?: string } = { Items: [] };
+  do {
+    page = await callOperator(data, 'ListOrderItems', { OrderId, After: page.Next });
+    yield* page.Items;
+  } while (page.Next !== undefined);
+}
+
+export const tallyWords = ({ Content, Bytes, Statements }: OrderDescription['List']): string =>
+  `${Content} with content (${readableSize(Bytes)}), ${Statements} with a statement`;
+
+export function stateWords({ State, Rejection, Failure, BytesWritten = 0, List, Archive }: OrderDescription) {
+  if (Rejection !== undefined) return `rejected: ${Rejection}`;
+  if (Failure !== undefined) return `failing: ${Failure}`;
+  if (State === 'approved')
+    return `approved, ${percent(BytesWritten, List.Bytes)} of ${readableSize(List.Bytes)} written`;
+  return Archive?.IsStored === false ? 'produced, archive no longer here' : State;
+}
+
+export function noticeWords({ State, Actions, Noticed, NoticeDate }: OrderDescription): string {
+  if (Noticed !== undefined) return `given ${Noticed}`;
+  if (State === 'rejected' && Actions.length === 0) return 'none';
+  return NoticeDate === undefined ? 'on approval' : `delayed until ${NoticeDate}`;
+}

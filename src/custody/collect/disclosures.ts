@@ -1,0 +1,80 @@
+/** Finds the authorities that have received a subject's content under a legal order: rule 27. */
+
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import type { Disclosed } from '../../platform/service/custodians/notices.ts';
+import {
+  disclosedPrefix,
+  disclosedTable,
+  noticeTable,
+  resourcesName,
+  serviceKeyName,
+} from '../../platform/service/custodians/notices.ts';
+import { bucketArn } from '../../services/s3/index.ts';
+import { areSeparate } from '../ask/jurisdictions.ts';
+import { recorded, withBasis } from '../basis.ts';
+import { type Fact, type FactWithoutBasis, factsOfKind } from '../facts.ts';
+import type { Question } from './collector.ts';
+import { sseS3Name } from './names.ts';
+
+export const hasNotices = async (rows: Rows): Promise<boolean> =>
+  (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;
+
+/** Returns the facts about each such authority. `known` are the subject's other facts. */
+export async function disclosureFacts(rows: Rows, question: Question, known: readonly Fact[]) {
+  const { subject, bucketKeys = [] } = question;
+  const own = 'object' in subject ? [subject.object.replace(/^s3:\/\//, bucketArn(''))] : [];
+  const doubt =
+    'key' in subject
+      ? 'has received content that is encrypted under this key, but not the key'
+      : 'has received content of which this may be a copy';
+  const facts: FactWithoutBasis[] = [];
+  // The name of a deleted bucket can pass to another account.
+  for await (const order of ordersOn(rows, own))
+    if (bucketKeys.every(({ account }) => account === order.account))
+      facts.push(...authorityFacts(order, known), {
+        fact: 'disclosed',
+        party: partyOf(order),
+        order: order.id,
+      });
+  for await (const order of ordersOn(rows, relatedNames(question)))
+    facts.push(...authorityFacts(order, known), { fact: 'unproven', party: partyOf(order), because: doubt });
+  return withBasis(recorded('store'), ...facts);
+}
+
+/** Returns the doubts about data that was copied to `arn`, where it no longer is. They hold under every law. */
+export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<readonly Fact[]> {
+  const because = `may have received a copy from ${arn}`;
+  return (await Array.fromAsync(ordersOn(rows, [arn]), partyOf)).flatMap((party) =>
+    withBasis(recorded('store'), partyFact(party), { fact: 'unproven', party, because }),
+  );
+}
+
+/** Returns the names of a key, or of the places from which stored content may have been copied. */
+function relatedNames({ subject, keys, earlierBuckets }: Question): readonly string[] {
+  if ('key' in subject)
+    return keys.map(({ nameInFacts: name, account }) =>
+      name === sseS3Name(account) ? serviceKeyName(account) : name,
+    );
+  return earlierBuckets === undefined
+    ? keys.map(({ account }) => resourcesName(account))
+    : earlierBuckets.flatMap(({ name }) => (name === undefined ? [] : bucketArn(name)));
+}
+
+async function* ordersOn(rows: Rows, names: readonly string[]): AsyncGenerator<Disclosed> {
+  for (const name of new Set(names))
+    for await (const { value } of scanAll(rows, disclosedTable, disclosedPrefix(name))) yield value;
+}
+
+/** The suffix keeps an authority apart from a declared party of the same name. */
+const partyOf = ({ authority }: Disclosed): string => `${authority} (by legal order)`;
+const partyFact = (party: string) =>
+  ({ fact: 'party', party, kind: 'order-recipient', owner: party }) as const;
+
+/** Laws are free text, so the authority also counts under each declared law that may be the same one. */
+function authorityFacts(order: Disclosed, known: readonly Fact[]): readonly FactWithoutBasis[] {
+  const party = partyOf(order);
+  const declared = new Set(factsOfKind(known, 'law').map(({ law }) => law));
+  const laws = [order.law, ...[...declared].filter((law) => !areSeparate(law, order.law))];
+  return [partyFact(party), ...laws.map((law) => ({ fact: 'law', party, law }) as const)];
+}

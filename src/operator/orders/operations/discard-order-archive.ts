@@ -1,0 +1,22 @@
+import { rm } from 'node:fs/promises';
+import { operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { structure } from '../../../platform/service/operator/shapes.ts';
+import { orderArchivePath } from '../../data-files.ts';
+import { orderId, requireProduced } from '../checks.ts';
+import type { OrderParts } from '../parts.ts';
+
+/** Deletes the server's copy of an archive. The records of the order remain. */
+export const discardOrderArchive = ({ rows, data }: OrderParts) =>
+  operatorOperation({
+    name: 'DiscardOrderArchive',
+    input: structure({ OrderId: orderId }),
+    output: structure({}),
+    readOnly: false,
+    approval: 'none',
+    audit: ['OrderId'],
+    async run({ OrderId }) {
+      await requireProduced(rows, OrderId);
+      await rm(orderArchivePath(data, OrderId), { force: true });
+      return {};
+    },
+  });

@@ -1,0 +1,16 @@
+/** The parts of the server that legal orders use. */
+
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { RunningService } from '../../platform/service/host.ts';
+import type { OrderKeys } from '../../services/kms/index.ts';
+import type { EventParts } from '../server-event.ts';
+
+export interface OrderParts extends EventParts {
+  readonly rows: Rows;
+  readonly data: string;
+  readonly services: readonly RunningService[];
+  readonly keys: OrderKeys;
+  /** The state of this process's productions, by order. It is only displayed. */
+  readonly progress: Map<string, { readonly bytes: number; readonly failure?: string }>;
+  wakeJobs(): void;
+}

@@ -1,0 +1,101 @@
+/** Follows a warrant by the procedure of docs/operate/legal-orders.md. Signing and age run in this process. */
+import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
+import { unpackTar } from 'modern-tar';
+import { ApiClient } from '../../../src/cli/api-client.ts';
+import { FIRST_ACCOUNT } from '../../../src/core/ids.ts';
+import * as cloudTrail from '../../../src/core/shapes/cloudtrail.ts';
+import { orderArchivePath } from '../../../src/operator/data-files.ts';
+import { establishCustodians, signedBy } from '../../../test/support/custodians.ts';
+import { BUCKET } from '../arrangement.ts';
+import { fact, line, step } from '../screen.ts';
+import { lockholm, type Server } from '../server.ts';
+import type { Tenant } from '../tenant/tenant.ts';
+import { assertSameFile, type TourFile } from '../tour-file.ts';
+
+interface Parts {
+  readonly server: Server;
+  readonly tenant: Tenant;
+  readonly file: TourFile;
+  readonly folder: string;
+}
+
+/** Throws unless the warrant yields the file under every key but the one in HSMs, and the tenant's log shows it. */
+export async function followWarrant(parts: Parts): Promise<void> {
+  const { data } = parts.server;
+  await establishCustodians(data);
+  step('the rules: a disclosure needs two of three custodians, and counsel');
+  const identity = await generateIdentity();
+  const id = await openOrder(parts, await identityToRecipient(identity));
+  await approveOrder(parts, id);
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identity);
+  step('the court opens the archive with its own key');
+  await showArchive(parts, await decrypter.decrypt(await readFile(orderArchivePath(data, id))));
+  await showLog(parts, id);
+}
+
+async function openOrder({ server, folder }: Parts, recipient: string): Promise<string> {
+  const document = join(folder, 'warrant.txt');
+  await writeFile(document, `Hand over the content of the bucket ${BUCKET}.\n`);
+  const terms = { account: FIRST_ACCOUNT, authority: 'Example Court', law: 'US', basis: 'a search warrant' };
+  const options = Object.entries({ ...terms, document, recipient, data: server.data });
+  const flags = options.flatMap(([name, value]) => [`--${name}`, value]);
+  const { OrderId, List } = JSON.parse(
+    await lockholm('orders', 'open', `s3://${BUCKET}`, '--json', ...flags),
+  );
+  step(`ana records the warrant: ${List.Content} items can be produced, ${List.Statements} cannot`);
+  return OrderId;
+}
+
+async function approveOrder({ server: { data }, folder }: Parts, id: string): Promise<void> {
+  const produce = ['orders', 'produce', id, '--data', data];
+  await assert.rejects(lockholm(...produce), /cannot do this alone/);
+  step('ana tries alone, and is refused');
+  const request = await lockholm(
+    ...produce,
+    '--request',
+    '-',
+    '--by',
+    'ana',
+    '--reason',
+    'The warrant is valid.',
+  );
+  const path = join(folder, 'request.json');
+  await writeFile(path, JSON.stringify(signedBy(JSON.parse(request), 'ana', 'ben', 'dee')));
+  await lockholm('run', path, '--data', data);
+  step('ben (custodian) and dee (counsel) approve, and the server complies');
+}
+
+async function showArchive({ tenant, file }: Parts, tar: Uint8Array): Promise<void> {
+  const members = new Map((await unpackTar(tar)).map(({ header, data }) => [header.name, data]));
+  const read = (path: string) => Buffer.from(members.get(path) ?? []);
+  const manifest = read('manifest/000001.jsonl')
+    .toString()
+    .trim()
+    .split('\n')
+    .map((text) => JSON.parse(text));
+  line();
+  for (const arrangement of tenant.arrangements) {
+    const { content, statement } = manifest.find(({ name }) => name.endsWith(`/${arrangement.object}`));
+    assert.equal(content === undefined, arrangement === tenant.inStore, arrangement.name);
+    if (content) assertSameFile(read(content.path), file);
+    fact(
+      `${arrangement.number}  ${arrangement.name}`,
+      content ? 'the file, but not its key' : statement.reason,
+    );
+  }
+  line();
+}
+
+async function showLog({ server, tenant }: Parts, id: string): Promise<void> {
+  const { endpoint, credentials } = server;
+  const api = new ApiClient({ endpoint: new URL(endpoint), region: 'us-east-1', credentials, ca: undefined });
+  const { Events = [] } = await api.call(cloudTrail, 'LookupEvents', {
+    LookupAttributes: [{ AttributeKey: 'EventName', AttributeValue: 'OrderItemDisclosed' }],
+  });
+  assert.equal(Events.length, tenant.arrangements.length - 1);
+  step(`the customer finds ${Events.length} reads by order:${id} in CloudTrail`);
+}
