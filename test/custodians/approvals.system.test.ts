@@ -125,7 +125,7 @@ const refusals: Record<string, [(file: SignedFile) => SignedFile | Promise<unkno
   ],
   'the rule of another action': [(file) => byQuorum(edited(file, { action: 'clock' })), /call differs/],
   'a false description': [
-    (file) => byQuorum(edited(file, { effects: ['Do nothing.'] })),
+    (file) => byQuorum(edited(file, { effects: file.statement.effects.with(0, 'Do nothing.') })),
     /what the approvers read/,
   ],
   'an operation that is not covered': [
