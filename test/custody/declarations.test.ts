@@ -247,3 +247,12 @@ test('a share without a declared quorum counts as the whole seal', async () => {
   const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
   assert.ok(ways.some(({ needs }) => needs.length === 1 && needs[0]?.of.includes('ann')));
 });
+
+test('a former holder of a share without a quorum still has the whole seal', async () => {
+  const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
+  const history = [then(1, [declare('share', { party: 'ann', secret: 'seal' })]), then(2, [])];
+  const given = { sources: { declarations: async () => history }, backups: [backupAt(kms.clock.time)] };
+  const [found] = (await reporterOf(kms, given).about(arn)).subjects;
+  const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
+  assert.ok(ways.some(({ needs }) => needs.length === 1 && needs[0]?.of.includes('ann')));
+});

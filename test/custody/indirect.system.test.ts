@@ -118,6 +118,28 @@ test('a ciphertext can be read under the key that it was re-encrypted to', async
   assert.deepEqual(verdicts, ['Not known', 'Not known']);
 });
 
+test('a copy can be read where its source was also copied to', async () => {
+  for (const name of ['/origin', '/twin']) await s3('PUT', name);
+  await sharedBucket('open-twin', firm.partner);
+  await s3('PUT', '/origin/a', { body: 'secret' });
+  for (const to of ['/twin/a', '/open-twin/a']) await copy('origin/a', to);
+  assert.equal(await firm.verdict('partner', 'twin'), 'Not known');
+  assert.equal(await s3('GET', '/open-twin/a', firm.eve), 'secret');
+});
+
+test('a bucket counts as under the key of a deleted object until that is erased', async () => {
+  const Policy = policyOf(allow('kms:*', '*', { Principal: { AWS: [firm.partner, `${IAM}:root`] } }));
+  await s3('PUT', '/again');
+  await s3('PUT', '/again/a', { body: 'secret', headers: under((await firm.key({ Policy })).arn) });
+  await s3('DELETE', '/again/a');
+  await s3('PUT', '/again/a', { body: 'secret', headers: under((await firm.key()).arn) });
+  assert.equal(await firm.verdict('partner', 'again'), 'Yes');
+  assert.equal(await tenantVerdict(firm.partner, 'again'), 'Yes');
+  const { code, stderr } = await firm.server.command('storage', 'erase');
+  assert.equal(code, 0, stderr);
+  assert.equal(await firm.verdict('partner', 'again'), 'No');
+});
+
 test('an unfinished upload counts for its bucket', async () => {
   await sharedBucket('uploads', firm.partner);
   await s3('PUT', '/uploads/a', { body: 'x', headers: under((await firm.key()).arn) });

@@ -35,7 +35,7 @@ export function explainByPath(
 export const limitsOfNo = ({ kind }: Actor): readonly string[] => [
   'This assumes true declarations, the shipped program, and no help from others, such as a lent access key or a presigned URL.',
   'It does not exclude that something was kept from memory while the data was in use, or from an unrecorded copy.',
-  'It does not cover copies that a client made itself, or deleted objects that remain on the disk or in a backup.',
+  'It does not cover copies that a client made itself, or deleted copies that remain on the disk or in a backup.',
   ...(kind === 'authority' ? ['An authority can also ask another country for legal assistance.'] : []),
 ];
 

@@ -2,7 +2,7 @@
 import { assumed, recorded, toIsoTime, withBasis } from '../basis.ts';
 import type { DeclaredSince } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
-import type { Basis, Fact, FactWithoutBasis } from '../facts.ts';
+import { type Basis, type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../facts.ts';
 import { checkDeclarations, declaredFacts, type KnownNames } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
 import { DATA_FOLDER, SEAL } from './names.ts';
@@ -14,6 +14,8 @@ export interface AccessPeriod {
   readonly from: number;
   readonly to: number | undefined;
   readonly people: People;
+  /** The keepers that invalid declarations count as, such as holders of shares without a quorum. */
+  readonly keepersAtWorst: readonly FactOf<'keeper'>[];
   /** Who could read memory and data folder. */
   readonly partiesWithAccess: readonly string[];
 }
@@ -52,7 +54,13 @@ export const accessPeriodsOf = (
       const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), then);
       const people = new People(declared);
       const partiesWithAccess = [...partiesWithAccessTo(people, host, user), ...partiesIn(atWorst)];
-      return { from, to: history[index + 1]?.from, people, partiesWithAccess };
+      return {
+        from,
+        to: history[index + 1]?.from,
+        people,
+        keepersAtWorst: factsOfKind(atWorst, 'keeper'),
+        partiesWithAccess,
+      };
     })
     .map(withFormerReaders);
 
@@ -136,7 +144,7 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: readonly Fact[]): readonly Fact[] {
   const before = accessPeriods.slice(0, -1);
-  const kept = before.flatMap(({ people }) => secretHolders(people));
+  const kept = before.flatMap(({ people, keepersAtWorst }) => [...secretHolders(people), ...keepersAtWorst]);
   const quorums = before.flatMap(({ people }) => people.each('quorum'));
   const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
   const known = [

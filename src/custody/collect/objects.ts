@@ -1,10 +1,12 @@
 /** Counts stored objects by the key material that protects them. */
 
 import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
+import { materialsTopic } from '../../platform/audit/views/receipts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { lineageOf } from '../../services/kms/index.ts';
 import {
+  bucketArn,
   bucketTable,
   contentTables,
   type EarlierKey,
@@ -26,6 +28,7 @@ import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import type { EarlierBucket, EarlierMaterial } from './earlier-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
 import { customerKeysName, s3RootName } from './names.ts';
+import type { Sources } from './sources.ts';
 
 export interface ObjectsUnder {
   readonly material: string;
@@ -104,6 +107,27 @@ async function resolveHistory(
       earlierBuckets.push({ name: under && key.bucket, created, isVisible: bucket !== undefined });
   }
   return { earlier, earlierBuckets };
+}
+
+/** Returns every material that the journal has for a bucket. Deleted objects under it may be on disk or in backups. */
+export async function usedMaterials(
+  { rows, receipts }: Sources,
+  { id: bucket, value: { account, created } }: StoredBucket,
+): Promise<readonly EarlierMaterial[]> {
+  const used = (await receipts(materialsTopic(bucketArn(bucket)))).filter(({ last }) => last >= created);
+  const erasures = await listErasures(rows);
+  return Array.fromAsync(
+    Map.groupBy(used, ({ holder }) => holder),
+    async ([material, writes]) => {
+      const time = Math.max(...writes.map(({ last }) => last));
+      const key = { bucket, material, time, remains: true, isRewrapped: false };
+      return {
+        under: await findEarlier(rows, key, account),
+        lastStored: lastStored(key, erasures),
+        isRewrapped: false,
+      };
+    },
+  );
 }
 
 async function findEarlier(

@@ -1,6 +1,7 @@
 /** Follows the copies that the server made of a subject's data, by CopyObject, UploadPartCopy or ReEncrypt. */
 
 import { copiesTopic } from '../../platform/audit/views/receipts.ts';
+import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { actorsOf } from '../actors.ts';
 import { isNegative } from '../ask/by-path.ts';
@@ -15,7 +16,7 @@ import { judge } from '../judge.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { readAccessOfActor } from './read-access.ts';
 import type { ReporterParts } from './reporter.ts';
-import { findSubject } from './subjects.ts';
+import { findWithHistory } from './subjects.ts';
 
 /** Each destination costs one evaluation. */
 const MAX_DESTINATIONS = 16;
@@ -48,13 +49,17 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
 
 /** Returns the ARNs of the keys or buckets with copies, and with copies of those, each with the time of its first. */
 async function destinationsOf(
-  { receipts }: Sources,
-  { kind, name, bucketKeys = [] }: FoundSubject,
+  { receipts, viewer }: Sources,
+  { kind, name, keys, bucketKeys = [], earlierBuckets = [] }: FoundSubject,
 ): Promise<readonly (readonly [arn: string, since: number])[]> {
   const own = bucketKeys.map(({ bucket }) => [bucketArn(bucket.id), bucket.value.created] as const);
-  const queue: (readonly [string, number])[] = kind === 'key' ? [[name, 0]] : [...own];
+  const related = [name, ...keys.flatMap(({ record }) => (record ? relatedArns(record) : []))];
+  const queue: (readonly [string, number])[] = kind === 'key' ? related.map((arn) => [arn, 0]) : [...own];
   // A copy under another name in the same bucket is covered, unless the subject is a single object.
   const covered = new Set(kind === 'object' ? [] : queue.map(([arn]) => arn));
+  // Other copies of the subject's sources have the same content.
+  for (const { name: source, created, isVisible } of earlierBuckets)
+    if (source && (isVisible || viewer === undefined)) queue.push([bucketArn(source), created]);
   const found = new Map<string, number>();
   for (const [source, since] of queue)
     for (const { holder, first, last } of await receipts(copiesTopic(source))) {
@@ -83,7 +88,7 @@ async function doubtsAbout(
       new Set(),
     );
   try {
-    const copy = { ...(await findSubject(sources.rows, name)), caller: found.caller };
+    const copy = { ...(await findWithHistory(sources, name)), caller: found.caller };
     const because = `may have access to a copy: data was copied to ${name}`;
     return [
       ...readerFacts(copy, await collect(copy), because),

@@ -47,7 +47,7 @@ import {
   type ReportPage,
   type SubjectReport,
 } from './report.ts';
-import { findSubject } from './subjects.ts';
+import { findWithHistory } from './subjects.ts';
 import { accessWords } from './verdict-words.ts';
 import { shortName } from './words.ts';
 
@@ -117,9 +117,9 @@ export class Reporter {
   /** Reports on one subject. Rejects with SubjectError if it is unknown, or TooManyWays if it cannot be evaluated. */
   async about(name: string): Promise<ReportPage> {
     const { rows, now } = this.#parts;
-    // Open the collector first. It records HSM exports, which `findSubject` needs to trace imports.
+    // Open the collector first. It records HSM exports, which `findWithHistory` needs to trace imports.
     const collector = await Collector.open(this.#parts);
-    const found = await findSubject(rows, name);
+    const found = await findWithHistory(this.#parts, name);
     const objects = await countObjects(rows);
     const parts = { ...this.#buildParts(collector), now: now(), objects };
     const subject = await subjectReport(found, parts);
@@ -170,7 +170,7 @@ export class Reporter {
       name: string,
     ): Promise<{ readonly found: readonly FoundSubject[]; readonly missing?: Omitted }> => {
       try {
-        const subject = await findSubject(rows, name);
+        const subject = await findWithHistory(this.#parts, name);
         return { found: [subject, ...(await transferredKeySubjects(rows, subject))] };
       } catch (error) {
         if (!(error instanceof SubjectError)) throw error;
@@ -268,7 +268,7 @@ export class Reporter {
   async #openQuestion(actorName: string, name: string) {
     const collector = await Collector.open(this.#parts);
     const found = {
-      ...(await findSubject(this.#parts.rows, name)),
+      ...(await findWithHistory(this.#parts, name)),
       caller: await findCaller(this.#parts, actorName),
     };
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };

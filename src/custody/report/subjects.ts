@@ -13,9 +13,11 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { aliasesByKey, aliasTable, keyTable, lineageIds, regionsOf } from '../../services/kms/index.ts';
 import { bucketTable, isBucketName, isKey } from '../../services/s3/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
+import type { EarlierMaterial } from '../collect/earlier-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
 import { bucketName, customerKeysName, objectName } from '../collect/names.ts';
-import { contentsOf, keyNameOf } from '../collect/objects.ts';
+import { contentsOf, keyNameOf, usedMaterials } from '../collect/objects.ts';
+import type { Sources } from '../collect/sources.ts';
 import { abbreviatedKeyId, normalizeSubject } from '../subject-name.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { findInHsms } from './hsm-subjects.ts';
@@ -47,6 +49,20 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
   if ((await rows.get(bucketTable, text)) !== undefined)
     throw new SubjectError(`${text} is a bucket and an alias: write s3://${text} or alias/${text}`);
   return findSubject(rows, `alias/${text}`);
+}
+
+/** Like `findSubject`, but a bucket also gets the materials of its deleted objects. Verdicts MUST rest on this. */
+export async function findWithHistory(sources: Sources, given: string): Promise<FoundSubject> {
+  const found = await findSubject(sources.rows, given);
+  const { kind, materials = [], earlier = [], bucketKeys: [own] = [] } = found;
+  if (kind !== 'bucket' || own === undefined) return found;
+  const addsNothing = ({ under, lastStored = Infinity }: EarlierMaterial): boolean =>
+    materials.includes(under?.material ?? '') ||
+    earlier.some(
+      (each) => each.under?.material === under?.material && (each.lastStored ?? Infinity) >= lastStored,
+    );
+  const used = await usedMaterials(sources, own.bucket);
+  return { ...found, earlier: [...earlier, ...used.filter((each) => !addsNothing(each))] };
 }
 
 const looksLikeKey = (text: string): boolean =>

@@ -26,6 +26,8 @@ export type Receipt = {
 export const ISSUED = 'issued';
 /** The topic of copies from a key or bucket. Their `holder` is the ARN of the key or bucket that they went to. */
 export const copiesTopic = (arn: string): string => `copies/${arn}`;
+/** The topic of the materials that a bucket's objects were stored under. Their `holder` names the material. */
+export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
 export const ANONYMOUS_HOLDER = 'anybody';
 /** The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were read. */
 export const UNKNOWN_HOLDER = 'unknown';
@@ -49,6 +51,13 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
   ['UploadPartCopy', 'bucket'],
 ]);
 
+const WRITES: ReadonlySet<string> = new Set([
+  'PutObject',
+  'PostObject',
+  'CopyObject',
+  'CompleteMultipartUpload',
+  'UpdateObjectEncryption',
+]);
 const COPIES: ReadonlySet<string> = new Set(['ReEncrypt', 'CopyObject', 'UploadPartCopy']);
 const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
@@ -85,6 +94,7 @@ export class ReceiptsView {
   }
 
   apply(entry: JournalEntry, facts: EntryFacts): void {
+    if (WRITES.has(facts.name) && facts.errorCode === undefined) this.#recordMaterial(entry, facts);
     const kind = kinds.get(facts.name);
     if (kind === undefined || facts.errorCode !== undefined) return;
     if (COPIES.has(facts.name)) this.#recordCopy(facts);
@@ -149,6 +159,14 @@ export class ReceiptsView {
     for (const [topic, receipts] of this.#flushing)
       for (const each of receipts.values()) this.#record(topic, each);
     this.#flushing = new Map();
+  }
+
+  #recordMaterial(entry: JournalEntry, facts: EntryFacts): void {
+    const { storedUnder, storedAt } = (facts.caller ? facts : parseBody(entry))?.additionalEventData ?? {};
+    const bucket = facts.resources[0]?.split('/', 1)[0];
+    if (typeof storedUnder !== 'string' || bucket === undefined) return;
+    const receipt = { holder: storedUnder, of: 'material', first: facts.time, last: Number(storedAt) };
+    this.#record(materialsTopic(bucket), receipt);
   }
 
   #recordCopy({ name, uses, resources, time }: EntryFacts): void {

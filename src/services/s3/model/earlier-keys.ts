@@ -3,6 +3,7 @@
  * still have the content under them, so the custody report counts them.
  */
 
+import type { CallRecord } from '../../../core/call.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import type { ObjectRow, StoredBucket } from './rows.ts';
 
@@ -27,6 +28,20 @@ const MAX_ENTRIES = 8;
 export function materialOf(wrap: Wrap, account: string): string {
   if (wrap.by === 'kms') return `kms ${wrap.keyArn} ${wrap.materialId}`;
   return wrap.by === 's3-root' ? `s3-root ${account}` : wrap.by;
+}
+
+/** Adds a write's material to its event, from which the journal derives all materials that a bucket has used. */
+export function recordMaterial(
+  record: CallRecord,
+  wrap: Wrap,
+  { value }: StoredBucket,
+  storedAt: number,
+): void {
+  record.additionalEventData = {
+    ...record.additionalEventData,
+    storedAt,
+    storedUnder: materialOf(wrap, value.account),
+  };
 }
 
 /** Returns the list of a row. A row of an earlier release has none, and gets the worst one as of `time`. */

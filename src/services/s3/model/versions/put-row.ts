@@ -8,7 +8,7 @@ import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
 import { checkWrite, type WriteConditions } from '../conditions.ts';
-import { keysAfterWrite } from '../earlier-keys.ts';
+import { keysAfterWrite, recordMaterial } from '../earlier-keys.ts';
 import { lockFacts, newLock, type ObjectLock } from '../lock.ts';
 import type { Joined } from '../multipart/join-parts.ts';
 import { partTable, uploadTable } from '../multipart/uploads.ts';
@@ -141,6 +141,7 @@ async function replaceRow(
     wrap,
   };
   versions.put(value);
+  recordMaterial(call.record, wrap, bucket, s3.clock.now());
   if (lock !== undefined)
     call.record.additionalEventData = {
       ...call.record.additionalEventData,
