@@ -8,7 +8,7 @@ import { lockholm } from '../support/command-line.ts';
 for (const [name, args] of Object.entries({
   'key import': ['mine', '-'],
   'hsm key export-to-kms': [
-    '--alias',
+    '--yes',
     'mine',
     '--filter',
     'attr.label=x',
