@@ -14,6 +14,7 @@ import { log } from './groups/log.ts';
 import { policy } from './groups/policy.ts';
 import { s3 } from './groups/s3.ts';
 import { slowCalls } from './groups/slow-calls.ts';
+import { volumes } from './groups/volumes.ts';
 import { type Choices, type Options, readOptions, UsageError, usage } from './options.ts';
 import { benchPath } from './paths.ts';
 import { renderReport } from './render.ts';
@@ -21,7 +22,19 @@ import type { Report, Table } from './results.ts';
 import { measureGroup } from './rounds.ts';
 import { logProgress, Workbench } from './workbench.ts';
 
-const groups: readonly Group[] = [kms, keyPairs, slowCalls, keyStore, hsm, s3, policy, custody, log, hostile];
+const groups: readonly Group[] = [
+  kms,
+  keyPairs,
+  slowCalls,
+  keyStore,
+  hsm,
+  s3,
+  volumes,
+  policy,
+  custody,
+  log,
+  hostile,
+];
 const choices: Choices = Object.fromEntries(groups.map(({ name, contenders }) => [name, contenders]));
 
 const isWanted = ({ contenders, operations }: Group, bench: Workbench): boolean =>

@@ -8,6 +8,8 @@ export interface Measurement extends LoadResult {
   readonly requestsPerSecond: number;
   /** Successful requests per CPU second of the measured processes; undefined if CPU time is unavailable. */
   readonly requestsPerCpuSecond: number | undefined;
+  /** The server's highest resident memory since its start, if the group measures it. */
+  readonly peakBytes?: number;
 }
 
 /** Selects whose CPU time is counted: the server (by process id) with its descendants, the load process, or both. */

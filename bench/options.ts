@@ -14,6 +14,10 @@ export const operationNames = [
   'UploadPart',
   'CopyObject',
   'ListObjectVersions',
+  'RandomRead',
+  'RandomWrite',
+  'SequentialRead',
+  'SequentialWrite',
   'Decide',
   'AskCustody',
   'ReportCustody',
@@ -68,6 +72,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   s3         PutObject and GetObject of 4 KiB, 1 MiB and 256 MiB, 1 GiB in 8 parallel parts, read and copied, and lists of
              100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO if there are
              programs weed and minio
+  volumes    fio over NBD with TLS and durable writes, beside nbdkit with its LUKS filter (Debian packages fio, nbdkit and
+             qemu-utils); the aims are its speed, and 300 MiB of memory with 50 volumes
   policy     decisions by policies of different sizes, in the benchmark's own process
   custody    one question and the whole report, with 10,000 keys and 2,000 roles; the aims are 2 s and 60 s
   log        in the benchmark's own process: a tenant's first page among 1,000,000 entries of others, and indexing one

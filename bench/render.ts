@@ -8,6 +8,8 @@ const throughput: Column = [
   'MB/s',
   (row, { payloadBytes = 0 }) => amount((row.requestsPerSecond * payloadBytes) / 1e6),
 ];
+const peakOf = (row: Row): number => row.rounds.at(-1)?.peakBytes ?? 0;
+const memory: Column = ['peak MiB', (row) => amount(peakOf(row) / 2 ** 20)];
 const ratio = ({ yardstick }: Table): Column => [
   `of ${yardstick}`,
   ({ ofYardstick }) => (ofYardstick === undefined ? '-' : ofYardstick.toFixed(ofYardstick < 0.1 ? 4 : 2)),
@@ -25,6 +27,7 @@ const columnsOf = (table: Table): readonly Column[] => [
   ...(table.payloadBytes === undefined ? [] : [throughput]),
   ratio(table),
   ...others,
+  ...(table.rows.some((row) => peakOf(row) > 0) ? [memory] : []),
 ];
 
 /** Formats a number, with decimals below 100 so that the low request rates of large objects stay comparable. */

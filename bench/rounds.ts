@@ -35,7 +35,7 @@ const isFirstOfSpecs = (trial: Trial, index: number, trials: readonly Trial[]): 
 const warmUp = async (group: Group, trials: readonly Trial[]): Promise<void> => {
   logProgress(`${group.name}: warming up`);
   for (const trial of trials.filter((each) => hasMostConnections(each, trials)).filter(isFirstOfSpecs)) {
-    for (const subject of trial.subjects) await subject.turn(WARM_UP_SECONDS);
+    for (const subject of trial.subjects) await subject.turn(group.warmUpSeconds ?? WARM_UP_SECONDS);
   }
 };
 

@@ -24,7 +24,7 @@ const POLL_MS = 5;
 /** Larger logs are deleted, because local-kms logs every request. */
 const KEPT_LOG_BYTES = 2 ** 20;
 
-const freePort = async (): Promise<number> => {
+export const freePort = async (): Promise<number> => {
   const probe = createServer().listen(0, '127.0.0.1');
   await once(probe, 'listening');
   const { port } = probe.address() as AddressInfo;

@@ -27,6 +27,8 @@ export interface Group {
   /** The contenders that are Lockholm. Errors from them or the yardstick invalidate the figures and fail the run. */
   readonly ours: readonly string[];
   readonly operations: readonly OperationName[];
+  /** Replaces the default duration of each unmeasured first turn. */
+  readonly warmUpSeconds?: number;
   /** Starts the group's servers and returns its trials. The workbench stops the servers. */
   prepare(bench: Workbench): Promise<readonly Trial[]>;
 }

@@ -36,19 +36,23 @@ export class VolumeClient {
     this.#listeners.push(listener);
   }
 
-  /** Uses this socket, unless there is a connection already. */
+  /** Uses this socket once the host answers on it, unless there is a connection already. */
   connect(socket: Socket): void {
-    if (this.#isClosed || this.#link !== undefined) {
-      socket.destroy();
-      return;
-    }
     this.#isWanted = true;
     const closed = (): void => {
-      this.#link = undefined;
-      if (!this.#isClosed) this.#requestSocket();
+      if (this.#link === link) this.#link = undefined;
+      if (this.#link === undefined && !this.#isClosed) this.#requestSocket();
     };
-    this.#link = new Link(socket, toVolumeHost, { deadlineMs: DEADLINE_MS, pauseWhenBlocked: false, closed });
-    for (const notify of [...this.#waiting, ...this.#listeners]) notify();
+    const link: VolumeLink = new Link(socket, toVolumeHost, {
+      deadlineMs: DEADLINE_MS,
+      pauseWhenBlocked: false,
+      closed,
+    });
+    // Just after a crash, the socket may still lead to the old host.
+    link.call('status', {}).then(
+      () => this.#adopt(link),
+      () => link.close(),
+    );
   }
 
   /** Waits up to 30 seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
@@ -64,6 +68,13 @@ export class VolumeClient {
     this.#isClosed = true;
     this.#link?.close();
     for (const wake of this.#waiting) wake();
+  }
+
+  #adopt(link: VolumeLink): void {
+    if (this.#isClosed || this.#link !== undefined) link.close();
+    if (link.closed) return;
+    this.#link = link;
+    for (const notify of [...this.#waiting, ...this.#listeners]) notify();
   }
 
   async #waitForConnection(): Promise<void> {

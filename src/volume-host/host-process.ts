@@ -31,6 +31,7 @@ export class VolumeProcess {
   readonly #options: VolumeProcessOptions;
   readonly #child: Child;
   readonly #liveness: Liveness;
+  #lastExit: number | null = null;
   #state: 'unused' | 'starting' | 'ready' | 'stopped' = 'unused';
 
   constructor(options: VolumeProcessOptions) {
@@ -40,14 +41,15 @@ export class VolumeProcess {
       name: 'volume-host',
       spawn: () => {
         this.#liveness.watch();
-        return spawnHost(options);
+        return spawnHost(options, this.#lastExit);
       },
       failed: (error: Error) => {
         this.#state = 'unused';
         this.#retry(error);
       },
       message: (message: unknown) => this.#receive(message as FromVolumeProcess),
-      ended: () => {
+      ended: (code: number | null) => {
+        this.#lastExit = code;
         this.#liveness.stop();
         if (this.#state === 'ready') this.#state = 'starting';
         return true;
@@ -102,12 +104,12 @@ export class VolumeProcess {
   }
 }
 
-function spawnHost({ data, listen }: VolumeProcessOptions) {
+function spawnHost({ data, listen }: VolumeProcessOptions, lastExit: number | null) {
   const { NODE_COMPILE_CACHE } = process.env;
-  const flags = ['--disable-sigusr1', '--disable-warning=ExperimentalWarning'];
+  const flags = ['--disable-sigusr1', '--expose-gc', '--disable-warning=ExperimentalWarning'];
   return spawn(
     process.execPath,
-    [...flags, programFile('volume-host/main'), data, listen.host, `${listen.port}`],
+    [...flags, programFile('volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
     {
       // Each pool that is being synced occupies a thread.
       env: {

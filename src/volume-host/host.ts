@@ -19,6 +19,8 @@ export interface VolumeHostOptions {
   readonly data: string;
   readonly listen: NbdAddress;
   readonly log: Log;
+  /** The previous host exited with an error, which `status` then reports for a while. */
+  readonly followsFailure?: boolean;
   /** A sync has failed. Only a new host can tell what is on disk. */
   onFatal(error: unknown): void;
 }
@@ -33,7 +35,8 @@ const LOCK_WAIT_MS = 5_000;
 const MAX_PROBLEMS = 100;
 
 /** Locks and opens the volumes of a data folder. The NBD server listens from the first attachment on. */
-export async function openVolumeHost({ data, listen, log, onFatal }: VolumeHostOptions): Promise<VolumeHost> {
+export async function openVolumeHost(options: VolumeHostOptions): Promise<VolumeHost> {
+  const { data, listen, log, onFatal } = options;
   const folder = volumesPath(data);
   await realDisk.createFolder(folder);
   await realDisk.syncFolder(data);
@@ -44,8 +47,9 @@ export async function openVolumeHost({ data, listen, log, onFatal }: VolumeHostO
   );
   const attachments = new Attachments(store);
   const server = opened.use(new NbdServer(listen, attachments, log));
+  if (options.followsFailure) server.addProblem('the volume host failed and was restarted');
   const routes = hostRoutes(folder, store, attachments, server).map(
-    (route) => route && withLinkErrors(route, log),
+    (route) => route && withLinkErrors(withKeysErased(route), log),
   );
   const closing = opened.move();
   return {
@@ -60,6 +64,7 @@ function hostRoutes(folder: string, store: VolumeStore, attachments: Attachments
     async remove({ id }) {
       await store.remove(id);
       for (const each of attachments.all) if (each.id === id) attachments.detach(each.attachment);
+      collectKeysSoon();
       return {};
     },
     async attach(request) {
@@ -69,6 +74,7 @@ function hostRoutes(folder: string, store: VolumeStore, attachments: Attachments
     },
     detach({ attachment }) {
       attachments.detach(attachment);
+      collectKeysSoon();
       return {};
     },
     status: () => ({
@@ -89,6 +95,28 @@ function hostRoutes(folder: string, store: VolumeStore, attachments: Attachments
     }),
   });
 }
+
+const KEY_FIELDS = ['key', 'sourceKey', 'targetKey', 'psk'];
+const COLLECT_MS = 2_000;
+let collection: NodeJS.Timeout | undefined;
+
+/** OpenSSL erases its copy of a key when the KeyObject is collected, which an idle process might never do. */
+function collectKeysSoon(): void {
+  collection ??= setTimeout(() => globalThis.gc?.(), COLLECT_MS).unref();
+  collection.refresh();
+}
+
+const withKeysErased = (route: Route): Route => ({
+  ...route,
+  async handle(request) {
+    try {
+      return await route.handle(request);
+    } finally {
+      for (const name of KEY_FIELDS)
+        if ((request as Record<string, Buffer>)[name]?.fill(0)) collectKeysSoon();
+    }
+  },
+});
 
 /** A Link transports only HsmErrors. The client converts them back. */
 const withLinkErrors = (route: Route, log: Log): Route => ({

@@ -17,6 +17,7 @@ export async function openLocalVolumes(data: string): Promise<LocalVolumes> {
   const client = new VolumeClient(() => undefined);
   host.serve(hostEnd);
   client.connect(clientEnd);
+  await client.call('status', {});
   return {
     client,
     async [Symbol.asyncDispose]() {

@@ -1,6 +1,6 @@
 /**
- * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data folder, and
- * the host and port for NBD clients.
+ * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data folder, the
+ * host and port for NBD clients, and the exit code of the previous host.
  */
 import type { Socket } from 'node:net';
 import { messageOf } from '../core/errors.ts';
@@ -11,10 +11,14 @@ import type { FromVolumeProcess, ToVolumeProcess } from './host-process.ts';
 
 exitWithParent();
 const log = createLog('volume-host');
-const [, , data = '', host = '', port] = process.argv;
-const opening = openVolumeHost({ data, listen: { host, port: Number(port) }, log, onFatal: exit }).catch(
-  exit,
-);
+const [, , data = '', host = '', port, lastExit] = process.argv;
+const opening = openVolumeHost({
+  data,
+  listen: { host, port: Number(port) },
+  log,
+  onFatal: exit,
+  followsFailure: lastExit === '1',
+}).catch(exit);
 
 process.on('message', async (message: ToVolumeProcess, socket: unknown) => {
   if (message === 'ping') send('pong');

@@ -30,6 +30,7 @@ const sources = {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
     file: join(cache, 'venv', '.installed-requirements'),
   },
+  'qemu-img': { command: 'apt-get install qemu-utils' },
   rsyslogd: { command: 'apt-get install rsyslog', file: '/usr/sbin/rsyslogd' },
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },

@@ -19,9 +19,8 @@ export interface NbdAddress {
 const HANDSHAKE_MS = 10_000;
 const CLOSE_MS = 1_000;
 const KEEP_ALIVE_MS = 30_000;
-/** A failure is logged, and stays among the problems, once for this long. */
 const FAILURE_MS = 10 * 60_000;
-export const MAX_CONNECTIONS_PER_ATTACHMENT = 16;
+const MAX_CONNECTIONS_PER_ATTACHMENT = 16;
 const LIMITS = { total: 8192, perSource: 8192, unauthenticated: 512, unauthenticatedPerSource: 256 };
 
 export class NbdServer implements Observer, Disposable {
@@ -43,7 +42,7 @@ export class NbdServer implements Observer, Disposable {
     secureOptions: constants.SSL_OP_NO_TICKET,
   });
   #listening: Promise<unknown> | undefined;
-  readonly #problems = new Map<'listen' | 'request', string>();
+  readonly #problems = new Map<string, string>();
 
   constructor(address: NbdAddress, attachments: Attachments, log: Log) {
     this.#wanted = address;
@@ -76,13 +75,17 @@ export class NbdServer implements Observer, Disposable {
   }
 
   reportFailure(error: unknown): void {
-    if (this.#problems.has('request')) return;
-    this.#log('nbd-request-failed', errorOrigin(error));
-    this.#problems.set(
-      'request',
-      `a request to a volume failed (${errorOrigin(error).error}): check the log and the disk`,
-    );
-    setTimeout(() => this.#problems.delete('request'), FAILURE_MS).unref();
+    const origin = errorOrigin(error);
+    if (this.addProblem(`a request to a volume failed (${origin.error})`))
+      this.#log('nbd-request-failed', origin);
+  }
+
+  /** Lists a failure among the problems for ten minutes. Returns false if it is listed already. */
+  addProblem(failure: string): boolean {
+    if (this.#problems.has(failure)) return false;
+    this.#problems.set(failure, `${failure}: check the log and the disk`);
+    setTimeout(() => this.#problems.delete(failure), FAILURE_MS).unref();
+    return true;
   }
 
   [Symbol.dispose](): void {

@@ -18,12 +18,11 @@ export interface SectorCipher {
 /** Leaves bytes as they are: for unencrypted images, and for blocks that are copied in their stored form. */
 export const asStored: SectorCipher = { encrypt: () => undefined, decrypt: () => undefined };
 
-/** Returns the cipher of an image, and erases `key`. Throws VolumeError `refused` if the key cannot be the image's. */
+/** Returns the cipher of an image. Throws VolumeError `refused` if the key cannot be the image's. */
 export function cipherOf(
   { encrypted }: { readonly encrypted: boolean },
   key: Uint8Array | undefined,
 ): SectorCipher {
-  using _ = { [Symbol.dispose]: () => void key?.fill(0) };
   if (encrypted !== (key !== undefined))
     throw new VolumeError(
       'refused',

@@ -159,8 +159,7 @@ export class Pool {
     for (const id of ids) {
       const image = await this.#load(id);
       if (image === undefined) continue;
-      // A killed process may have left a release in the page cache only.
-      await image.file.sync().finally(() => image.file.close());
+      await makeDurable(image).finally(() => image.file.close());
       const named = image.map.slots();
       if (named.every((slot) => slot < slots.found)) slots.retain(named);
       else {
@@ -197,6 +196,12 @@ export class Pool {
   #mapPath(id: string): string {
     return join(this.#folder, `${id}.map`);
   }
+}
+
+/** After a kill, a release may be in the page cache only. After a failed sync, its page is not even dirty. */
+async function makeDurable({ file, map, header }: Image): Promise<void> {
+  if (!header.frozen) file.write(map.copy(header), 0);
+  await file.sync();
 }
 
 async function readAll(file: DiskFile): Promise<Buffer> {
