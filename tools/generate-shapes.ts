@@ -11,6 +11,7 @@ import { basename, join } from 'node:path';
 
 interface Ref {
   readonly shape: string;
+  readonly locationName?: string;
 }
 interface ModelShape {
   readonly type: string;
@@ -163,7 +164,11 @@ class Generator {
     const shape = this.#shape(name);
     const type = shape.type === 'structure' ? 'StructureShape' : 'Shape';
     if (shape.enum === undefined) {
-      const literal = shapeLiteral(shape, (ref) => this.#constantOf(ref));
+      const literal = shapeLiteral(
+        shape,
+        (ref) => this.#constantOf(ref),
+        this.#model.metadata.protocol === 'ec2',
+      );
       const earlier = this.#earlierName(name, literal);
       if (earlier === undefined) return `const ${constantName(name)}: ${type} = ${literal};`;
       this.#shared.set(name, constantName(earlier));
@@ -201,13 +206,18 @@ const references = (shape: ModelShape): readonly Ref[] =>
     (ref) => ref !== undefined,
   );
 
-function shapeLiteral(shape: ModelShape, constantOf: (ref: Ref) => string): string {
+function shapeLiteral(shape: ModelShape, constantOf: (ref: Ref) => string, isEc2: boolean): string {
   const fields = [`type: ${quoted(shape.type)}`];
   if (shape.type === 'structure') {
     const members = Object.entries(shape.members ?? {}).map(([name, ref]) => `${name}: ${constantOf(ref)}`);
     fields.push(`members: {${members.join(', ')}}`);
     fields.push(`required: [${(shape.required ?? []).map(quoted).join(', ')}]`);
   }
+  const renamed = Object.entries(shape.members ?? {}).flatMap(([name, { locationName = name }]) => {
+    const onWire = locationName.replace(/^./, (first) => first.toUpperCase());
+    return onWire === name ? [] : `${name}: ${quoted(onWire)}`;
+  });
+  if (isEc2 && renamed.length > 0) fields.push(`wireNames: {${renamed.join(', ')}}`);
   for (const part of ['member', 'key', 'value'] as const) {
     const ref = shape[part];
     if (ref !== undefined) fields.push(`${part}: ${constantOf(ref)}`);

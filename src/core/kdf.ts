@@ -28,7 +28,8 @@ export type KdfPurpose =
   | 'object-stream'
   | 'object-sums'
   | 's3-root'
-  | 'symmetric-default';
+  | 'symmetric-default'
+  | 'volume-attachment';
 export type KdfLabel = `lockholm/${KdfPurpose}/1`;
 
 export interface Label {

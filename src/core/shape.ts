@@ -47,5 +47,7 @@ export interface StructureShape {
   /** In the model's order, which is the order of validation errors. */
   readonly members: Readonly<Record<string, Shape>>;
   readonly required: readonly string[];
+  /** The members that have other names in EC2's requests. In its responses, every name begins in lower case. */
+  readonly wireNames?: Readonly<Record<string, string>>;
   readonly sensitive?: boolean;
 }

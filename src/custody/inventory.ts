@@ -104,6 +104,7 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'object-sums': 'key-material',
   's3-root': 'key-material',
   'symmetric-default': 'key-material',
+  'volume-attachment': 'key-material',
 };
 
 /** What a file has, or what opens it. `rows` stands for all of `rowSecrets`. A test lists real folders. */

@@ -3,6 +3,7 @@
 import type { ServiceDefinition } from '../platform/service/definition.ts';
 import { cloudHsmService } from './cloudhsm/index.ts';
 import { cloudTrailService } from './cloudtrail/index.ts';
+import { ec2Service } from './ec2/index.ts';
 import { iamService } from './iam/index.ts';
 import { kmsService } from './kms/index.ts';
 import { lockholmService } from './lockholm/index.ts';
@@ -16,6 +17,7 @@ export const services: readonly ServiceDefinition[] = [
   kmsService,
   cloudHsmService,
   s3Service,
+  ec2Service,
   taggingService,
   cloudTrailService,
   lockholmService,

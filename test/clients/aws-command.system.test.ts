@@ -161,7 +161,6 @@ describe('a key', () => {
 
 test('an unsupported service is refused with an error that names it', async () => {
   for (const [service, operation] of [
-    ['ec2', 'describe-volumes'],
     ['lambda', 'list-functions'],
     ['dynamodb', 'list-tables'],
     ['cloudwatch', 'list-metrics'],

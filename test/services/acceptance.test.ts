@@ -89,7 +89,10 @@ for (const { name: service, operations } of services)
       assert.notEqual(requestsOf(service, name).length, 0, `${name} has no sample request`);
       for (const { send } of requestsOf(service, name)) {
         const { status, text } = await send(user);
-        assert.ok(text === '' ? status === 403 : text.includes('AccessDenied'), `${name}: ${status} ${text}`);
+        assert.ok(
+          text === '' ? status === 403 : /AccessDenied|UnauthorizedOperation/.test(text),
+          `${name}: ${status} ${text}`,
+        );
       }
     }
   });

@@ -18,6 +18,7 @@ import {
   Tags,
 } from '../auth/sample-requests.ts';
 import type { Reachable } from '../clients/environment.ts';
+import { ec2Samples } from '../ec2/samples.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import type { AnyCall } from '../support/any-service.ts';
 import { succeeded } from '../support/any-service.ts';
@@ -32,6 +33,7 @@ export interface SampleParts {
 /** Add a service here if `derivedSamples` cannot build its requests. */
 const written: Readonly<Record<string, (parts: SampleParts) => Promise<Sample[]>>> = {
   iam: ({ call }) => iamSamples(call),
+  ec2: ({ call }) => ec2Samples(call),
   sts: async ({ call }) => stsSamples(call),
   kms: ({ call, hypervisor }) => kmsSamples(call, hypervisor, `${IAM}:role/sample`),
   cloudhsm: ({ call, server }) => cloudHsmSamples(call, server),

@@ -1,6 +1,7 @@
 /** Calls the operations of the JSON and query services by their action names, and returns the undecoded replies. */
 
 import assert from 'node:assert/strict';
+import type { Shape } from '../../src/core/shape.ts';
 import { services } from '../../src/services/index.ts';
 import type { Reachable } from '../clients/environment.ts';
 import { type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
@@ -12,10 +13,12 @@ export function anyCaller(server: Reachable): AnyCall {
   const send = s3Caller(server);
   return (action, input = {}, options = {}) => {
     const [service = '', Action] = action.split(':');
-    const { targetPrefix, apiVersion } = services.find(({ name }) => name === service)?.model.metadata ?? {};
+    const model = services.find(({ name }) => name === service)?.model;
+    const { targetPrefix, apiVersion } = model?.metadata ?? {};
+    const members = service === 'ec2' ? ec2Members(input, model?.operations[Action ?? '']?.input) : input;
     const Version = targetPrefix === undefined ? apiVersion : undefined;
     const body = Version
-      ? new URLSearchParams(fields({ Action, Version, ...input })).toString()
+      ? new URLSearchParams(fields({ Action, Version, ...members })).toString()
       : JSON.stringify(input);
     const headers = Version
       ? { 'Content-Type': 'application/x-www-form-urlencoded' }
@@ -23,6 +26,17 @@ export function anyCaller(server: Reachable): AnyCall {
     return send('POST', '/', { ...options, service, body, headers: { ...headers, ...options.headers } });
   };
 }
+
+/** Gives members their names on the wire, and numbers the items of lists. */
+const ec2Members = (input: object, shape?: Shape): object =>
+  Object.fromEntries(
+    Object.entries(input).map(([key, value]) => {
+      const { wireNames, members } = shape?.type === 'structure' ? shape : {};
+      const [name, inner] =
+        shape?.type === 'list' ? [Number(key) + 1, shape.member] : [wireNames?.[key] ?? key, members?.[key]];
+      return [name, typeof value === 'object' ? ec2Members(value, inner) : value];
+    }),
+  );
 
 const fields = (input: object, prefix = ''): [string, string][] =>
   Object.entries(input).flatMap(([key, value]): [string, string][] => {

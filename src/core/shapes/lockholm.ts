@@ -133,6 +133,18 @@ export interface GetRootRecipientResponse {
   readonly Announced?: AnnouncedRecipient | undefined;
 }
 
+export interface GetVolumeConnectionRequest {
+  readonly VolumeId: string;
+}
+
+export interface GetVolumeConnectionResponse {
+  readonly Host?: string | undefined;
+  readonly Port: number;
+  readonly ExportName: string;
+  readonly Identity: string;
+  readonly PreSharedKey: string;
+}
+
 export interface ListEventsRequest {
   readonly Filter?: EventFilter | undefined;
   readonly StartTime?: number | undefined;
@@ -419,6 +431,28 @@ const getRootRecipientResponse: StructureShape = {
   required: [],
 };
 
+const connectionName: Shape = { type: 'string', max: 255 };
+
+const getVolumeConnectionRequest: StructureShape = {
+  type: 'structure',
+  members: { VolumeId: connectionName },
+  required: ['VolumeId'],
+};
+
+const preSharedKey: Shape = { type: 'string', sensitive: true };
+
+const getVolumeConnectionResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    Host: connectionName,
+    Port: count,
+    ExportName: connectionName,
+    Identity: connectionName,
+    PreSharedKey: preSharedKey,
+  },
+  required: ['Port', 'ExportName', 'Identity', 'PreSharedKey'],
+};
+
 const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
 
 const listEventsRequest: StructureShape = {
@@ -614,6 +648,11 @@ export const operations = {
     'GetRootRecipient',
     getCustodianRulesRequest,
     getRootRecipientResponse,
+  ),
+  GetVolumeConnection: op<GetVolumeConnectionRequest, GetVolumeConnectionResponse>(
+    'GetVolumeConnection',
+    getVolumeConnectionRequest,
+    getVolumeConnectionResponse,
   ),
   ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
   ListOperatorActions: op<ListOperatorActionsRequest, ListOperatorActionsResponse>(

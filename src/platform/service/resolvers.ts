@@ -14,13 +14,20 @@ import { parseResourceArn } from './resource.ts';
 const ADDED = ['Tags', 'TagList'];
 const REMOVED = ['TagKeys', 'TagKeyList'];
 /** The input members that supply `aws:RequestTag` and `aws:TagKeys`. */
-export const TAG_MEMBERS: readonly string[] = [...ADDED, ...REMOVED];
+export const TAG_MEMBERS: readonly string[] = [...ADDED, ...REMOVED, 'TagSpecifications'];
 
 const firstOf = (input: unknown, members: readonly string[]): unknown =>
   members.map((member) => (input as Fields)[member]).find((value) => value !== undefined);
 
+function addedTags(input: unknown): AnyTags | undefined {
+  const { TagSpecifications } = input as { readonly TagSpecifications?: readonly Fields[] };
+  return (TagSpecifications?.flatMap(({ Tags = [] }) => Tags) ?? firstOf(input, ADDED)) as
+    | AnyTags
+    | undefined;
+}
+
 function tagConditions(input: unknown, resource?: AnyTags) {
-  const tags = { resource, added: firstOf(input, ADDED), removed: firstOf(input, REMOVED) } as TagFacts;
+  const tags = { resource, added: addedTags(input), removed: firstOf(input, REMOVED) } as TagFacts;
   return (key: string) => tagCondition(key, tags);
 }
 
@@ -89,7 +96,7 @@ export const created =
     const name = typeof naming === 'function' ? naming() : input[naming];
     const at = { account, region, name };
     const found = await type.find(rows, at);
-    const added = firstOf(input, ADDED) as AnyTags | undefined;
+    const added = addedTags(input);
     const actions = type.tags !== 'none' && tagKeys(added) ? [action, type.tags.action] : [action];
     const target = targetOf(type, at, found, input, added);
     return {

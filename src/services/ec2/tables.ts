@@ -1,7 +1,7 @@
 /** The rows of volumes and snapshots. Each names the image of the same id on the volume host. */
 
 import type { AccountRegion } from '../../core/ids.ts';
-import { defineTable } from '../../platform/database/table.ts';
+import { defineIndex, defineTable } from '../../platform/database/table.ts';
 
 export const GIB = 2 ** 30;
 
@@ -94,13 +94,16 @@ const common = {
   files: 'none',
 } as const;
 
+/** The volume host owns the files, so rows name none. The empty list makes a reset call the service's `free`. */
+const image = { ...common, secret: 'data-key', files: { of: () => [] } } as const;
+
 /** Ids are `<account>/<region>/<volume id>`. */
-export const volumeTable = defineTable<VolumeRecord>({ ...common, name: 'volume', secret: 'data-key' });
+export const volumeTable = defineTable<VolumeRecord>({ ...image, name: 'volume' });
 /** Ids are `<account>/<region>/<snapshot id>`. */
-export const snapshotTable = defineTable<SnapshotRecord>({ ...common, name: 'snapshot', secret: 'data-key' });
+export const snapshotTable = defineTable<SnapshotRecord>({ ...image, name: 'snapshot' });
 
 /** The snapshots that are shared with an account. Ids are `<that account>/<region>/<snapshot id>`. */
-export const shareTable = defineTable<{ readonly owner: AccountRegion['account'] }>({
+export const shareTable = defineIndex<{ readonly owner: AccountRegion['account'] }>({
   ...common,
   name: 'snapshot-share',
 });

@@ -6,6 +6,7 @@ import type { EventsOf, ServiceEvent } from '../../platform/service/events.ts';
 
 export type KmsEvent = ServiceEvent<
   | 'CreateKey'
+  | 'PutKeyPolicy'
   | 'RotateKey'
   | 'DeleteKeyStarted'
   | 'DeleteKey'

@@ -94,6 +94,7 @@ export {
   lineageOf,
   sameMaterial,
 } from './lineage.ts';
+export { upgradeEbsKey } from './managed-key.ts';
 export { materialTable } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { type GivenCiphertext, materialIdOf, OrderKeys } from './order-keys.ts';

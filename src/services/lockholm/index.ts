@@ -7,6 +7,7 @@ import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
+import { ec2Service, getVolumeConnection } from '../ec2/index.ts';
 import { countEvents, listEvents } from './events.ts';
 import { operation } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
@@ -35,6 +36,7 @@ export const lockholmService = defineService({
   start: async ({ rows, use }: Platform) => ({
     rows,
     questions: new Questions(),
+    ec2: await use(ec2Service),
     search: await use(cloudTrailService),
   }),
   protocols: ['json'],
@@ -53,6 +55,7 @@ export const lockholmService = defineService({
     getCustodianRules,
     listOperatorActions,
     listOrders,
+    getVolumeConnection,
     question('AskCustody', ['Who', 'Subject', 'Stopped']),
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
@@ -66,6 +69,8 @@ export const lockholmService = defineService({
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
     ListOrders: 'none',
+    // The operation is authorised as ec2:AttachVolume, so this action gives nothing.
+    GetVolumeConnection: 'none',
     AskCustody: 'none',
     ExplainCustody: 'none',
     ReportCustody: 'none',

@@ -2,11 +2,13 @@ import type * as model from '../../core/shapes/lockholm.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import type { LogSearch } from '../cloudtrail/index.ts';
+import type { Ec2 } from '../ec2/index.ts';
 import type { Questions } from './questions.ts';
 
 interface Parts {
   readonly rows: Rows;
   readonly questions: Questions;
+  readonly ec2: Ec2;
   readonly search: LogSearch;
 }
 

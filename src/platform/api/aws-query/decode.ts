@@ -5,14 +5,15 @@ import { ServiceError } from '../../../core/errors.ts';
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../core/shape.ts';
 import { decodeBase64 } from '../json/base64.ts';
 import type { Fields } from '../services.ts';
-import type { FormNode } from './form.ts';
+import type { Dialect, FormNode } from './form.ts';
 
 type Decode<T = unknown> = (node: FormNode) => T;
 
 /** Returns a decoder that throws MalformedInput for a value of the wrong type. It does not check constraints. */
-export const compileForm = (shape: StructureShape): Decode<Fields> => structureDecoder(shape);
+export const compileForm = (shape: StructureShape, dialect: Dialect = 'query'): Decode<Fields> =>
+  structureDecoder(shape, dialect);
 
-function compile(shape: Shape): Decode {
+function compile(shape: Shape, dialect: Dialect): Decode {
   switch (shape.type) {
     case 'string':
       return text;
@@ -26,11 +27,11 @@ function compile(shape: Shape): Decode {
     case 'timestamp':
       return timestamp;
     case 'list':
-      return listDecoder(shape);
+      return listDecoder(shape, dialect);
     case 'map':
-      return mapDecoder(shape);
+      return mapDecoder(shape, dialect);
     case 'structure':
-      return structureDecoder(shape);
+      return structureDecoder(shape, dialect);
   }
 }
 
@@ -65,8 +66,8 @@ const timestamp: Decode = (node) => {
 };
 
 /** `<name>.1`, `<name>.2`, ..., in the order of their numbers. */
-const numbered = (node: FormNode, name: string): readonly FormNode[] =>
-  [...(node.below.get(name)?.below ?? [])]
+const numbered = (node: FormNode | undefined): readonly FormNode[] =>
+  [...(node?.below ?? [])]
     .map(([index, each]) => {
       if (!/^[1-9][0-9]{0,8}$/.test(index)) throw malformed();
       return [Number(index), each] as const;
@@ -74,25 +75,30 @@ const numbered = (node: FormNode, name: string): readonly FormNode[] =>
     .sort(([a], [b]) => a - b)
     .map(([, each]) => each);
 
-function listDecoder(shape: ListShape): Decode {
-  const member = compile(shape.member);
-  return (node) => numbered(node, 'member').map(member);
+function listDecoder(shape: ListShape, dialect: Dialect): Decode {
+  const member = compile(shape.member, dialect);
+  return (node) => numbered(dialect === 'ec2' ? node : node.below.get('member')).map(member);
 }
 
-function mapDecoder(shape: MapShape): Decode {
-  const value = compile(shape.value);
+function mapDecoder(shape: MapShape, dialect: Dialect): Decode {
+  const value = compile(shape.value, dialect);
   return (node) =>
     Object.fromEntries(
-      numbered(node, 'entry').map((entry) => [text(below(entry, 'key')), value(below(entry, 'value'))]),
+      numbered(node.below.get('entry')).map((entry) => [
+        text(below(entry, 'key')),
+        value(below(entry, 'value')),
+      ]),
     );
 }
 
-function structureDecoder(shape: StructureShape): Decode<Fields> {
-  const members = Object.entries(shape.members).map(([name, member]) => [name, compile(member)] as const);
+function structureDecoder(shape: StructureShape, dialect: Dialect): Decode<Fields> {
+  const members = Object.entries(shape.members).map(
+    ([name, member]) => [name, shape.wireNames?.[name] ?? name, compile(member, dialect)] as const,
+  );
   return (node) => {
     const fields: Record<string, unknown> = {};
-    for (const [name, decode] of members) {
-      const member = node.below.get(name);
+    for (const [name, onWire, decode] of members) {
+      const member = node.below.get(onWire);
       if (member !== undefined) fields[name] = decode(member);
     }
     return fields;

@@ -3,6 +3,7 @@ import type { Shape, StructureShape } from '../../../core/shape.ts';
 import { compileEncoder, type Encode as EncodeJson } from '../json/encode.ts';
 import type { Reply } from '../protocol.ts';
 import { writeXml, type XmlElement, type XmlValue } from '../rest-xml/xml.ts';
+import type { Dialect } from './form.ts';
 
 type Encode = (value: unknown) => XmlValue;
 
@@ -15,7 +16,7 @@ export function compileResult(
   output: StructureShape | null,
   namespace: string,
 ): (value: unknown) => Reply {
-  const encode = output === null ? undefined : compile(output);
+  const encode = output === null ? undefined : compile(output, 'query');
   return (value) => {
     const result = encode === undefined ? {} : { [`${name}Result`]: encode(value) };
     return {
@@ -45,7 +46,7 @@ export function compileJsonResult(name: string, output: StructureShape | null): 
   };
 }
 
-function compile(shape: Shape): Encode {
+function compile(shape: Shape, dialect: Dialect): Encode {
   switch (shape.type) {
     case 'string':
     case 'integer':
@@ -55,30 +56,39 @@ function compile(shape: Shape): Encode {
     case 'blob':
       return (value) => Buffer.from(value as Uint8Array).toString('base64');
     case 'timestamp':
+      if (dialect === 'ec2') return (value) => new Date(value as number).toISOString();
       return (value) => new Date(value as number).toISOString().replace(/\.[0-9]+/, '');
     case 'list': {
-      const member = compile(shape.member);
-      return (value) => ({ member: (value as readonly unknown[]).map(member) });
+      const member = compile(shape.member, dialect);
+      return (value) => ({
+        [dialect === 'ec2' ? 'item' : 'member']: (value as readonly unknown[]).map(member),
+      });
     }
     case 'map': {
-      const each = compile(shape.value);
+      const each = compile(shape.value, dialect);
       return (value) => ({
         entry: Object.entries(value as object).map(([key, entry]) => ({ key, value: each(entry) })),
       });
     }
     case 'structure':
-      return structureEncoder(shape);
+      return structureEncoder(shape, dialect);
   }
 }
 
-function structureEncoder(shape: StructureShape): Encode {
-  const members = Object.entries(shape.members).map(([name, member]) => [name, compile(member)] as const);
+export function structureEncoder(shape: StructureShape, dialect: Dialect): Encode {
+  const wireName = (name: string) =>
+    dialect === 'ec2'
+      ? (shape.wireNames?.[name] ?? name).replace(/^./, (first) => first.toLowerCase())
+      : name;
+  const members = Object.entries(shape.members).map(
+    ([name, member]) => [name, wireName(name), compile(member, dialect)] as const,
+  );
   return (value) => {
     const fields = value as Readonly<Record<string, unknown>>;
     const element: Record<string, XmlValue> = {};
-    for (const [name, encode] of members) {
+    for (const [name, onWire, encode] of members) {
       const field = fields[name];
-      if (field !== undefined) element[name] = encode(field);
+      if (field !== undefined) element[onWire] = encode(field);
     }
     return element satisfies XmlElement;
   };

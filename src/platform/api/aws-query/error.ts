@@ -31,12 +31,16 @@ const common: ReadonlyMap<string, readonly [number, string]> = new Map([
 /** Messages may quote client input. XML 1.0 cannot represent these characters, even as references (section 2.2). */
 const NOT_IN_XML = /[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}]/gu;
 
-/** Returns the XML ErrorResponse. An unlisted code gets status 400 for a client fault and 500 for a server fault. */
+/** An unlisted code gets status 400 for a client fault and 500 for a server fault. */
+export function describeError(error: ServiceError) {
+  const [status, code] = common.get(error.code) ?? [error.fault === 'client' ? 400 : 500, error.code];
+  return { status, code, message: errorText(error.wireMessage ?? code).replace(NOT_IN_XML, '\ufffd') };
+}
+
+/** Returns the XML ErrorResponse. */
 export function errorReply(error: ServiceError, namespaceOf: (head: HttpHead) => string | undefined): Reply {
-  const isClients = error.fault === 'client';
-  const [status, code] = common.get(error.code) ?? [isClients ? 400 : 500, error.code];
-  const message = errorText(error.wireMessage ?? code).replace(NOT_IN_XML, '\ufffd');
-  const facts = { Type: isClients ? 'Sender' : 'Receiver', Code: code, Message: message };
+  const { status, code, message } = describeError(error);
+  const facts = { Type: error.fault === 'client' ? 'Sender' : 'Receiver', Code: code, Message: message };
   return {
     status,
     errorCode: code,

@@ -7,6 +7,9 @@ export interface FormNode {
   readonly below: Map<string, FormNode>;
 }
 
+/** The protocol of IAM and STS, or EC2's variant of it. */
+export type Dialect = 'query' | 'ec2';
+
 const ACTION = /(?:^|&)Action=([A-Za-z0-9]{1,128})(?:&|$)/;
 /** No valid input is nested this deeply. */
 const MAX_DEPTH = 32;

@@ -97,10 +97,10 @@ const hasActionInQuery = ({ method, query }: HttpHead): boolean =>
  * Returns the parameters. The query never adds to a body or overrides it, because relays such as Vault check the body
  * before they forward a request.
  */
-const formOf = (head: HttpHead, body: Buffer): string =>
+export const formOf = (head: HttpHead, body: Buffer): string =>
   head.method === 'GET' || body.length === 0 ? head.query : body.toString('latin1');
 
-const missingAction = (): ServiceError =>
+export const missingAction = (): ServiceError =>
   new ServiceError(
     'MissingAction',
     `The request names no Action. Send all parameters in the query, or all in a POST body of type ${FORM}.`,

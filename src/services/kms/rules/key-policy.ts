@@ -34,18 +34,18 @@ export function defaultKeyPolicy(account: AccountId): string {
 
 /** Returns the policy of an AWS managed key: its service uses it for the account, which can only read its metadata. */
 export function managedKeyPolicy(account: AccountId, region: string, service: ManagedService): string {
-  const { id, name, via = id } = service;
+  const { id, name, via = id, usesGrants } = service;
   const use = ['kms:Encrypt', 'kms:Decrypt', 'kms:ReEncrypt*', 'kms:GenerateDataKey*', 'kms:DescribeKey'];
   return JSON.stringify(
     {
       Version: '2012-10-17',
-      Id: `auto-${id}-1`,
+      Id: `auto-${id}-${usesGrants ? 2 : 1}`,
       Statement: [
         {
           Sid: `Allow access through ${name} for all principals in the account that are authorized to use ${name}`,
           Effect: 'Allow',
           Principal: { AWS: '*' },
-          Action: use,
+          Action: usesGrants ? [...use, 'kms:CreateGrant'] : use,
           Resource: '*',
           Condition: {
             StringEquals: {

@@ -8,7 +8,7 @@ import { accessDenied, type ServiceError } from '../../../core/errors.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
 
 const READ_METADATA = /^kms:(?:Describe|Get|List)/;
-const USE = /^kms:(?:Encrypt|Decrypt|ReEncrypt(?:From|To)|GenerateDataKey(?:WithoutPlaintext)?)$/;
+const USE = /^kms:(?:CreateGrant|Encrypt|Decrypt|ReEncrypt(?:From|To)|GenerateDataKey(?:WithoutPlaintext)?)$/;
 
 /** Throws AccessDeniedException for an AWS managed key, unless the call reads metadata or is a use by a service. */
 export function requireManagedKeyAccess(key: KeyRecord, action: string, caller: Caller): void {

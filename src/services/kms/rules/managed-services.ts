@@ -11,6 +11,8 @@ interface ManagedServiceRow {
   readonly protects: string;
   /** Its name in `kms:ViaService`, if that differs. */
   readonly via?: string;
+  /** The service creates grants on its callers' behalf. */
+  readonly usesGrants?: true;
   /** ListAliases lists the alias before the key exists. */
   readonly isPredefined?: true;
 }
@@ -26,7 +28,7 @@ const services: Readonly<Record<string, ManagedServiceRow>> = {
   connect: { name: 'Amazon Connect', protects: 'Connect data' },
   dms: { name: 'DMS', protects: 'DMS replication instance volumes' },
   dynamodb: { name: 'Amazon DynamoDB', protects: 'DynamoDB data', isPredefined },
-  ebs: { name: 'EBS', protects: 'EBS volumes', via: 'ec2', isPredefined },
+  ebs: { name: 'EBS', protects: 'EBS volumes', via: 'ec2', usesGrants: true, isPredefined },
   ecr: { name: 'Amazon ECR', protects: 'ECR data' },
   elasticache: { name: 'ElastiCache Service', protects: 'Elasticache data' },
   elasticfilesystem: { name: 'EFS', protects: 'EFS filesystems', isPredefined },

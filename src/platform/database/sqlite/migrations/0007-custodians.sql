@@ -7,3 +7,9 @@ SELECT 1;
 -- custodian-rules
 -- approved-action
 -- root-recipient
+-- volume
+-- snapshot
+-- snapshot-share
+-- volume-device
+-- volume-request
+-- volume-defaults

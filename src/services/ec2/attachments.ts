@@ -1,0 +1,150 @@
+/**
+ * Makes the volume host agree with the rows. An attachment is committed before it is exported, and leaves its row only
+ * after its export has ended.
+ */
+import { createSecretKey } from 'node:crypto';
+import { messageOf } from '../../core/errors.ts';
+import type { AccountRegion } from '../../core/ids.ts';
+import { derive, kdfLabel } from '../../core/kdf.ts';
+import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges } from '../../platform/database/table.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { type Named, scheduleFor } from './cleanup.ts';
+import { openKey, retireGrants } from './keys.ts';
+import { arnOf, findVolume, rowId } from './resources.ts';
+import { type Attachment, deviceTable, GIB, type VolumeRecord, volumeTable } from './tables.ts';
+
+export const SALT_SIZE = 32;
+const LABEL = kdfLabel('lockholm/volume-attachment/1', SALT_SIZE);
+const RETRY_MS = { first: 1000, max: 60_000 } as const;
+
+export const deviceRowId = (
+  scope: AccountRegion,
+  { instanceId, device }: Pick<Attachment, 'instanceId' | 'device'>,
+) => rowId(scope, `${instanceId}/${device}`);
+
+export class Attachments {
+  readonly #platform: Platform;
+  readonly #failures = new Map<string, string>();
+  #retryMs: number = RETRY_MS.first;
+  #timer: NodeJS.Timeout | undefined;
+  #isRunning = false;
+
+  constructor(platform: Platform) {
+    this.#platform = platform;
+  }
+
+  /** The reason why each attached volume could not be exported again, by volume id. */
+  get failures(): ReadonlyMap<string, string> {
+    return this.#failures;
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.#platform.volumeHost.onConnected(() => void this.reconcile());
+    void this.reconcile();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    clearTimeout(this.#timer);
+  }
+
+  /** Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. */
+  async serve(id: string, attachment: Attachment, key: Uint8Array | undefined) {
+    const salt = Buffer.from(attachment.salt, 'base64');
+    const psk = derive(createSecretKey(key ?? salt), LABEL, salt);
+    const address = await this.#platform.volumeHost.call('attach', {
+      id,
+      attachment: attachment.id,
+      key,
+      psk,
+    });
+    this.#failures.delete(id);
+    return { ...address, psk };
+  }
+
+  /** Commits a change and completes it. If that fails or the server stops, a job completes it and reports errors. */
+  async commitAndSettle(call: ServiceCall, volume: Named, change: RowsChange): Promise<void> {
+    await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS.first)));
+    await this.settle(volume).catch(() => undefined);
+  }
+
+  /** Completes the growth or detachment that a volume's row records. */
+  settle(name: Named): Promise<void> {
+    const { rows, volumeHost, clock } = this.#platform;
+    return retryConflicts(async () => {
+      const found = await findVolume(rows, name, name.id);
+      if (found === undefined) return;
+      const { attachment, ...detached } = found.value;
+      const { id, size, modification } = detached;
+      if (attachment?.state === 'detaching') {
+        await volumeHost.call('detach', { attachment: attachment.id });
+        await retireGrants(this.#platform, attachment.grants);
+        const device = await rows.get(deviceTable, deviceRowId(name, attachment));
+        await rows.commit(
+          joinChanges(volumeTable.update(found, detached), device ? deviceTable.delete(device) : {}),
+        );
+        this.#failures.delete(id);
+        await this.settle(name);
+      } else if (modification && modification.ended === undefined && detached.state === 'ready') {
+        await volumeHost.call('grow', { id, size: size * GIB });
+        await rows.commit(
+          volumeTable.update(found, {
+            ...found.value,
+            modification: { ...modification, ended: clock.now() },
+          }),
+        );
+      }
+    });
+  }
+
+  /** Exports the attachments that the host lacks, and ends those that no row has. It retries until all are exported. */
+  readonly reconcile: () => Promise<void> = coalesceRuns(async () => {
+    clearTimeout(this.#timer);
+    if (!this.#isRunning) return;
+    const isComplete = await this.#compare().catch((error: unknown) => {
+      if (this.#isRunning) this.#platform.log.warn('attached volumes could not be checked', { error });
+      return false;
+    });
+    if (!isComplete) this.#timer = setTimeout(this.reconcile, this.#retryMs).unref();
+    this.#retryMs = isComplete ? RETRY_MS.first : Math.min(2 * this.#retryMs, RETRY_MS.max);
+  });
+
+  async #compare(): Promise<boolean> {
+    const { rows, volumeHost } = this.#platform;
+    if (volumeHost.state === 'unused' && (await rows.count(deviceTable, '')) === 0) return true;
+    // The host is asked before the rows are read, so that a concurrent AttachVolume is not taken for a stale export.
+    const unclaimed = new Set(
+      (await volumeHost.call('status', {})).attachments.map(({ attachment }) => attachment),
+    );
+    const missing = new Set<string>();
+    for await (const { value } of scanAll(rows, volumeTable, '')) {
+      if (value.attachment?.state !== 'attached' || unclaimed.delete(value.attachment.id)) continue;
+      missing.add(value.id);
+      await this.#reattach(value, value.attachment);
+    }
+    for (const attachment of unclaimed) await volumeHost.call('detach', { attachment });
+    for (const id of this.#failures.keys()) if (!missing.has(id)) this.#failures.delete(id);
+    return this.#failures.size === 0;
+  }
+
+  async #reattach(volume: VolumeRecord, attachment: Attachment): Promise<void> {
+    const { backup, log } = this.#platform;
+    try {
+      if (backup.isSuspended(volume.account)) throw new Error('The account is suspended.');
+      if (volume.state !== 'ready') throw new Error('The volume has no content.');
+      using key = await openKey(this.#platform, volume.dataKey, arnOf(volume));
+      (await this.serve(volume.id, attachment, key.bytes)).psk.fill(0);
+    } catch (error) {
+      const reason = messageOf(error);
+      if (this.#failures.get(volume.id) !== reason)
+        log.warn('an attached volume cannot be served', { volume: arnOf(volume), reason });
+      this.#failures.set(volume.id, reason);
+    }
+  }
+}

@@ -1,0 +1,31 @@
+import type { Effects } from '../../platform/service/effects.ts';
+
+/** A copy escapes the policies of its source. Tags, size and type decide which policies apply. */
+export const effects = {
+  AttachVolume: 'reads',
+  CopySnapshot: 'reads',
+  CreateSnapshot: 'reads',
+  CreateTags: 'resource',
+  CreateVolume: 'reads',
+  DeleteSnapshot: 'none',
+  DeleteTags: 'resource',
+  DeleteVolume: 'none',
+  DescribeAvailabilityZones: 'none',
+  DescribeInstances: 'none',
+  DescribeSnapshotAttribute: 'none',
+  DescribeSnapshots: 'none',
+  DescribeTags: 'none',
+  DescribeVolumeStatus: 'none',
+  DescribeVolumes: 'none',
+  DescribeVolumesModifications: 'none',
+  DetachVolume: 'none',
+  DisableEbsEncryptionByDefault: 'none',
+  EnableEbsEncryptionByDefault: 'none',
+  GetEbsDefaultKmsKeyId: 'none',
+  GetEbsEncryptionByDefault: 'none',
+  ModifyEbsDefaultKmsKeyId: 'none',
+  ModifySnapshotAttribute: 'resource',
+  ModifyVolume: 'resource',
+  ResetEbsDefaultKmsKeyId: 'none',
+  ResetSnapshotAttribute: 'none',
+} satisfies Effects;

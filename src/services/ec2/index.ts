@@ -1,0 +1,60 @@
+/** The volumes and snapshots of Amazon EC2. */
+import * as model from '../../core/shapes/ec2.ts';
+import { ec2Query } from '../../platform/api/aws-query/ec2.ts';
+import { defineService } from '../../platform/service/definition.ts';
+import type { Platform } from '../../platform/service/platform.ts';
+import { Attachments } from './attachments.ts';
+import { holdingsOf, release } from './cleanup.ts';
+import type { Ec2 } from './ec2.ts';
+import { effects } from './effects.ts';
+import { unsupported } from './errors.ts';
+import { volumeJobs } from './jobs.ts';
+import * as operations from './operations/index.ts';
+import { snapshotResource, volumeResource } from './resources.ts';
+import {
+  defaultsTable,
+  deviceTable,
+  type ImageRecord,
+  requestTable,
+  shareTable,
+  snapshotTable,
+  volumeTable,
+} from './tables.ts';
+
+function start(platform: Platform): Ec2 {
+  const attachments = new Attachments(platform);
+  platform.onReady(() => attachments.start());
+  platform.closing.defer(() => attachments.stop());
+  return { ...platform, attachments };
+}
+
+export const ec2Service = defineService({
+  name: 'ec2',
+  actionPrefix: 'ec2',
+  model,
+  start,
+  protocols: [{ own: (service, signatures) => ec2Query(service, signatures, model.metadata.xmlNamespace) }],
+  signatures: 'standard',
+  errors: { internal: 'InternalError', unavailable: 'Unavailable', unsupported },
+  tables: [volumeTable, snapshotTable, shareTable, deviceTable, requestTable, defaultsTable],
+  resources: [volumeResource, snapshotResource],
+  operations: Object.values(operations),
+  effects,
+  content: {
+    listedFiles: async () => [],
+    free(_table, deleted, { rows, clock, log }) {
+      for (const image of deleted.map(({ value }) => value as ImageRecord))
+        rows
+          .commit(release(image, holdingsOf(image), clock.now()))
+          .catch((error: unknown) => log.warn('an image was not removed', { id: image.id, error }));
+    },
+  },
+  init: 'none',
+  jobs: volumeJobs,
+  operatorOperations: () => [],
+});
+
+// What other folders may use.
+
+export { getVolumeConnection } from './connection.ts';
+export type { Ec2 } from './ec2.ts';

@@ -1,0 +1,21 @@
+import { joinChanges } from '../../../platform/database/table.ts';
+import { holdingsOf, release } from '../cleanup.ts';
+import { operation } from '../ec2.ts';
+import { onOwnSnapshot } from '../rules/targets.ts';
+import { snapshotTable } from '../tables.ts';
+import { withShares } from './snapshot-attributes.ts';
+
+/** EC2 API reference, "DeleteSnapshot". Volumes and copies that were made from the snapshot keep their blocks. */
+export const deleteSnapshot = operation('DeleteSnapshot', {
+  on: onOwnSnapshot(),
+  accepts: 'all',
+  audit: ['SnapshotId'],
+  readOnly: false,
+  run: (_input, call, found) =>
+    call.commit(
+      joinChanges(
+        withShares(snapshotTable.delete(found), found.value, []),
+        release(call, holdingsOf(found.value), call.time),
+      ),
+    ),
+});

@@ -1,0 +1,40 @@
+import type { AvailabilityZone } from '../../../core/shapes/ec2.ts';
+import { operation } from '../ec2.ts';
+import { compileFilters, type Filters } from '../rules/listing.ts';
+import { onRegion } from '../rules/targets.ts';
+import { zoneIdOf, zonesOf } from '../rules/zones.ts';
+
+const filters: Filters<AvailabilityZone> = {
+  'opt-in-status': (zone) => zone.OptInStatus,
+  'region-name': (zone) => zone.RegionName,
+  state: (zone) => zone.State,
+  'zone-id': (zone) => zone.ZoneId,
+  'zone-name': (zone) => zone.ZoneName,
+  'zone-type': (zone) => zone.ZoneType,
+};
+
+/** EC2 API reference, "DescribeAvailabilityZones". */
+export const describeAvailabilityZones = operation('DescribeAvailabilityZones', {
+  on: onRegion,
+  accepts: 'all',
+  audit: [],
+  readOnly: true,
+  run({ Filters = [], ZoneIds, ZoneNames }, call) {
+    const named = [
+      { Name: 'zone-id', Values: ZoneIds },
+      { Name: 'zone-name', Values: ZoneNames },
+    ].filter(({ Values }) => Values?.length);
+    const zones = zonesOf(call.region).map(
+      (ZoneName): AvailabilityZone => ({
+        ZoneName,
+        ZoneId: zoneIdOf(ZoneName),
+        ZoneType: 'availability-zone',
+        RegionName: call.region,
+        GroupName: call.region,
+        State: 'available',
+        OptInStatus: 'opt-in-not-required',
+      }),
+    );
+    return { AvailabilityZones: zones.filter(compileFilters(filters, call, [...Filters, ...named])) };
+  },
+});

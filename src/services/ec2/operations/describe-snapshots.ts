@@ -1,0 +1,55 @@
+import { operation } from '../ec2.ts';
+import { findSnapshot, rowId, snapshotResource } from '../resources.ts';
+import { snapshotOf } from '../responses.ts';
+import { listPage, scanAfter, tagFilters, timeText } from '../rules/listing.ts';
+import { onRegion } from '../rules/targets.ts';
+import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
+
+/** EC2 API reference, "DescribeSnapshots". Only the owner sees a snapshot's tags, and whom it is shared with. */
+export const describeSnapshots = operation('DescribeSnapshots', {
+  on: onRegion,
+  accepts: 'all',
+  audit: ['SnapshotIds', 'OwnerIds', 'RestorableByUserIds', 'Filters'],
+  readOnly: true,
+  async run(input, call, _found, { rows }) {
+    const get = async (id: string) => snapshotResource.require(await findSnapshot(rows, call, id), id).value;
+    const scan = async (after: string) => {
+      const shares = await scanAfter(rows, shareTable, call, after);
+      const shared = await Array.fromAsync(shares, ({ id }) =>
+        findSnapshot(rows, call, id.slice(rowId(call, '').length)),
+      );
+      return [...(await scanAfter(rows, snapshotTable, call, after)), ...shared].flatMap(
+        (row) => row?.value ?? [],
+      );
+    };
+    const isOwner = accountMatcher(call.account, input.OwnerIds);
+    const isRestorer = accountMatcher(call.account, input.RestorableByUserIds);
+    const itemsOf = (row: SnapshotRecord) => {
+      const seen = row.account === call.account ? row : { ...row, tags: [], sharedWith: [call.account] };
+      return isOwner(seen.account) && [seen.account, ...seen.sharedWith].some(isRestorer)
+        ? [snapshotOf(seen)]
+        : [];
+    };
+    const source = { named: { ids: input.SnapshotIds, get }, scan };
+    const { items, NextToken } = await listPage(input, call, source, itemsOf, {
+      ...tagFilters,
+      description: (snapshot) => snapshot.Description,
+      encrypted: (snapshot) => snapshot.Encrypted,
+      'owner-alias': () => undefined,
+      'owner-id': (snapshot) => snapshot.OwnerId,
+      progress: (snapshot) => snapshot.Progress,
+      'snapshot-id': (snapshot) => snapshot.SnapshotId,
+      'start-time': (snapshot) => timeText(snapshot.StartTime),
+      status: (snapshot) => snapshot.State,
+      'storage-tier': (snapshot) => snapshot.StorageTier,
+      'volume-id': (snapshot) => snapshot.VolumeId,
+      'volume-size': (snapshot) => snapshot.VolumeSize,
+    });
+    return { Snapshots: items, NextToken };
+  },
+});
+
+function accountMatcher(self: string, names: readonly string[] = []) {
+  const accounts = new Set(names.map((name) => (name === 'self' ? self : name)));
+  return (account: string): boolean => accounts.size === 0 || accounts.has(account);
+}

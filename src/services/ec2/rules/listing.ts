@@ -1,0 +1,126 @@
+/** Filters and pages for the Describe operations (EC2 user guide, "List and filter using the CLI and API"). */
+import { ServiceError } from '../../../core/errors.ts';
+import { makePageToken, parsePageToken } from '../../../core/paging.ts';
+import type { Filter, Tag } from '../../../core/shapes/ec2.ts';
+import { compileWildcards, matches, VALUE_STEPS } from '../../../platform/auth/policy/pattern.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { Table } from '../../../platform/database/table.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
+import { invalidCombination, invalidValue } from '../errors.ts';
+import { findVolume, rowId, volumeResource } from '../resources.ts';
+import { type VolumeRecord, volumeTable } from '../tables.ts';
+
+/** A call looks at this many rows at most, so a page can be empty although more follow. */
+export const MAX_ROWS = 1000;
+const MAX_FILTER_VALUES = 200;
+
+type Value = string | number | boolean | undefined;
+/** The values of an item, by filter name. `tag:` stands for all names with that prefix, and receives the rest. */
+export type Filters<Item> = Readonly<
+  Record<string, (item: Item, tagKey: string) => Value | readonly Value[]>
+>;
+
+export const tagFilters: Filters<{ readonly Tags?: readonly Tag[] | undefined }> = {
+  'tag:': ({ Tags }, key) => Tags?.find(({ Key }) => Key === key)?.Value,
+  'tag-key': ({ Tags }) => Tags?.map(({ Key }) => Key),
+  'tag-value': ({ Tags }) => Tags?.map(({ Value }) => Value),
+};
+
+export const timeText = (time: number | undefined) =>
+  time === undefined ? undefined : new Date(time).toISOString();
+
+/** An item matches if each filter has a value that matches. */
+export function compileFilters<Item>(
+  known: Filters<Item>,
+  { budget }: ServiceCall,
+  given: readonly Filter[] = [],
+): (item: Item) => boolean {
+  if (given.flatMap(({ Values = [] }) => Values).length > MAX_FILTER_VALUES)
+    throw new ServiceError('FilterLimitExceeded', `A call can have ${MAX_FILTER_VALUES} filter values.`);
+  const tests = given.map(({ Name = '', Values = [] }) => {
+    const name = Name.startsWith('tag:') ? 'tag:' : Name;
+    const read = Object.hasOwn(known, name) ? known[name] : undefined;
+    if (read === undefined) throw invalidValue(`The filter '${Name}' is invalid`);
+    const patterns = Values.map(compileWildcards);
+    const isWanted = (value: Value): boolean => {
+      budget.spend(VALUE_STEPS * patterns.length);
+      return value !== undefined && patterns.some((pattern) => matches(pattern, String(value), budget));
+    };
+    return (item: Item) => [read(item, Name.slice(name.length))].flat().some(isWanted);
+  });
+  return (item) => tests.every((test) => test(item));
+}
+
+interface Source<Row> {
+  /** The ids that the request names. `get` throws if one does not exist. */
+  readonly named?: { readonly ids: readonly string[] | undefined; get(id: string): Promise<Row> };
+  /** Returns the rows after an id, in any order: at least the first MAX_ROWS. */
+  scan(after: string): Promise<readonly Row[]>;
+}
+
+interface PageRequest {
+  readonly Filters?: readonly Filter[] | undefined;
+  readonly MaxResults?: number | undefined;
+  readonly NextToken?: string | undefined;
+}
+
+/** Returns a page of the items that the rows yield. A token has the last complete row, and an offset into the next. */
+export async function listPage<Row extends { readonly id: string }, Item>(
+  request: PageRequest,
+  call: ServiceCall,
+  source: Source<Row>,
+  itemsOf: (row: Row) => readonly Item[],
+  filters: NoInfer<Filters<Item>>,
+): Promise<{ readonly items: readonly Item[]; readonly NextToken?: string }> {
+  const isMatch = compileFilters(filters, call, request.Filters);
+  const limit = Math.min(request.MaxResults ?? MAX_ROWS, MAX_ROWS);
+  if (limit < 5) throw invalidValue('MaxResults must be at least 5.');
+  let [after, offset] = positionOf(call.operation, request.NextToken);
+  const named = await namedRows(source, request);
+  const rows =
+    named ?? (await source.scan(after)).toSorted((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MAX_ROWS);
+  const items: Item[] = [];
+  for (const row of rows) {
+    await call.budget.nextItem();
+    for (const [i, item] of itemsOf(row).entries()) {
+      if (i < offset || !isMatch(item)) continue;
+      if (items.length === limit) return { items, NextToken: makePageToken(call.operation, after, i) };
+      items.push(item);
+    }
+    [after, offset] = [row.id, 0];
+  }
+  return named || rows.length < MAX_ROWS
+    ? { items }
+    : { items, NextToken: makePageToken(call.operation, after, 0) };
+}
+
+function positionOf(listing: string, token: string | undefined): readonly [after: string, offset: number] {
+  const [after, offset] = token ? (parsePageToken(listing, token) ?? []) : ['', 0];
+  if (typeof after === 'string' && /^[a-z0-9-]{0,32}$/.test(after) && typeof offset === 'number')
+    return [after, offset];
+  throw new ServiceError('InvalidPaginationToken', 'The pagination token is not valid.');
+}
+
+function namedRows<Row>({ named }: Source<Row>, { MaxResults }: PageRequest): Promise<Row[]> | undefined {
+  if (!named?.ids?.length) return undefined;
+  if (MaxResults !== undefined)
+    throw invalidCombination('The parameter MaxResults cannot be used with a list of ids.');
+  return Array.fromAsync(distinctIds(named.ids), (id) => named.get(id));
+}
+
+export function distinctIds(ids: readonly string[]): ReadonlySet<string> {
+  if (ids.length > MAX_ROWS) throw invalidValue(`A call can name ${MAX_ROWS} resources.`);
+  return new Set(ids);
+}
+
+export const scanAfter = <Row>(rows: Rows, table: Table<Row>, call: ServiceCall, after: string) =>
+  rows.scan(table, rowId(call, ''), { limit: MAX_ROWS, after: rowId(call, after) });
+
+export const volumeSource = (
+  rows: Rows,
+  call: ServiceCall,
+  ids: readonly string[] | undefined,
+): Source<VolumeRecord> => ({
+  named: { ids, get: async (id) => volumeResource.require(await findVolume(rows, call, id), id).value },
+  scan: async (after) => (await scanAfter(rows, volumeTable, call, after)).map(({ value }) => value),
+});
