@@ -109,6 +109,33 @@ groups:
           summary: The disk has no space left for S3 uploads.
           description: Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the
             space, and `lockholm storage limit` limits them.
+      - alert: LockholmVolumesFailing
+        expr: lockholm_problem{kind="VolumesFailing"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The volume host does not answer, or cannot read or write volumes.
+          description: "`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots;
+            writes then resume. After an I/O error, repair the disk and restart the server."
+      - alert: LockholmVolumeNotServed
+        expr: lockholm_problem{kind="VolumeNotServed"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: An attached volume could not be opened again after a restart.
+          description: Look for `cannot be served` in the log. Usually its KMS key is disabled, its key store is disconnected or
+            its grant was revoked. The tenant corrects that or detaches the volume; the server retries every minute.
+      - alert: LockholmVolumeBackupStale
+        expr: lockholm_problem{kind="VolumeBackupStale"} == 1
+        for: 60m
+        labels:
+          severity: critical
+        annotations:
+          summary: A volume or snapshot has not been backed up for more than a day.
+          description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change
+            in a day. The server retries every ten minutes.
       - alert: LockholmJournalTruncated
         expr: lockholm_problem{kind="JournalTruncated"} == 1
         for: 0m

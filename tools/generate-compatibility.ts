@@ -64,6 +64,7 @@ const sections: Readonly<Record<string, () => string>> = {
 const awsOperations: Readonly<Record<string, number>> = {
   cloudhsm: 18,
   cloudtrail: 60,
+  ebs: 6,
   iam: 210,
   kms: 56,
   lockholm: 0,

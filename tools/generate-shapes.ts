@@ -11,12 +11,14 @@ import { basename, join } from 'node:path';
 
 interface Ref {
   readonly shape: string;
+  readonly location?: string;
   readonly locationName?: string;
 }
 interface ModelShape {
   readonly type: string;
   readonly members?: Readonly<Record<string, Ref>>;
   readonly required?: readonly string[];
+  readonly payload?: string;
   readonly member?: Ref;
   readonly key?: Ref;
   readonly value?: Ref;
@@ -32,6 +34,8 @@ interface ModelOperation {
   readonly name: string;
   readonly input?: Ref;
   readonly output?: Ref;
+  readonly http?: { readonly method: string; readonly requestUri: string; readonly responseCode?: number };
+  readonly unsignedPayload?: boolean;
 }
 export interface ServiceModel {
   readonly metadata: Readonly<Record<string, unknown>>;
@@ -100,7 +104,22 @@ class Generator {
       ...[...this.#ordered].filter(([, shape]) => isNamedType(shape)).map(([name]) => this.#typeOf(name)),
       ...constants,
       `export const operations = {${operations}} as const ;`,
+      ...(this.#model.metadata.protocol === 'rest-json' ? [this.#httpBindings()] : []),
     ].join('\n\n');
+  }
+
+  #httpBindings(): string {
+    const located = (ref: Ref | undefined) => {
+      const { members = {}, payload } = this.#shape(refOf(ref));
+      return Object.entries(members).flatMap(([member, { location, locationName = member }]) =>
+        location || member === payload ? [[member, location ?? 'payload', locationName]] : [],
+      );
+    };
+    const bindings = this.#operations().map(({ name, http, input, output, unsignedPayload = false }) => [
+      name,
+      { responseCode: 200, ...http, unsignedPayload, input: located(input), output: located(output) },
+    ]);
+    return `export const http = ${JSON.stringify(Object.fromEntries(bindings))} as const;`;
   }
 
   #operations(): readonly ModelOperation[] {

@@ -81,15 +81,17 @@ const problemsText = ({ Problems }: Status): readonly string[] =>
       ]);
 
 function backupText({ Backup }: Status): readonly string[] {
-  const { Repository, Problem, NewestPoint, IncompletePoints, NotBackedUp, Drill } = Backup;
+  const { Repository, Problem, NewestPoint, VolumesAsOf, IncompletePoints, NotBackedUp, Drill } = Backup;
   if (Drill) return ['RESTORED and not promoted: no backup is written, and no HSM or timer runs'];
   if (Repository === undefined)
     return [
       'NO REPOSITORY: if this disk is lost, so is everything since the last snapshot (docs/operate/backup.md)',
     ];
-  const age = NewestPoint && duration(Math.max(0, Date.now() - Date.parse(NewestPoint)) / 1000);
+  const withAge = (time: string) =>
+    `${time} (${duration(Math.max(0, Date.now() - Date.parse(time)) / 1000)} ago)`;
   return [
-    age ? `${Repository}, newest point ${NewestPoint} (${age} ago)` : Repository,
+    NewestPoint ? `${Repository}, newest point ${withAge(NewestPoint)}` : Repository,
+    ...(VolumesAsOf === undefined ? [] : [`volumes as of ${withAge(VolumesAsOf)}`]),
     ...(Problem === undefined ? [] : [`FAILING: ${Problem}`]),
     ...(IncompletePoints === 0 ? [] : [`copying the content of ${IncompletePoints} points`]),
     ...NotBackedUp.map((what) => `in no backup: ${what}`),

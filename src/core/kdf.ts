@@ -28,6 +28,7 @@ export type KdfPurpose =
   | 'object-stream'
   | 'object-sums'
   | 's3-root'
+  | 'snapshot-checksum'
   | 'symmetric-default'
   | 'volume-attachment';
 export type KdfLabel = `lockholm/${KdfPurpose}/1`;

@@ -4,7 +4,7 @@
  */
 
 import type { Actor } from './actors.ts';
-import { OBJECT_KEY, SEAL } from './collect/names.ts';
+import { OBJECT_KEY, SEAL, UNENCRYPTED } from './collect/names.ts';
 import { coversAny } from './evaluate/coalition.ts';
 import type { FactName, FactOf } from './facts.ts';
 import { goal, type Judged, type Question } from './judge.ts';
@@ -15,12 +15,14 @@ type Each = <Name extends FactName>(name: Name) => readonly FactOf<Name>[];
 /** Facts that tie a party to the server now. A share does not, because former holders keep theirs. */
 const ties = ['root', 'provider', 'account', 'reader', 'keeper', 'chooses'] as const;
 
-/** Returns the past exposures to parties that have no current access, and all those of object keys. */
+/** Returns the past exposures to parties that have no current access, and all those of object keys and unencrypted content. */
 export function exposuresToFormerParties(each: Each): readonly FactOf<'ever'>[] {
   const present = new Set(ties.flatMap((name) => each(name).map(({ party }) => party)));
   // The seal's exposures list the parties that lost access to the server, even if they have another tie.
   for (const { material, party } of each('ever')) if (material === SEAL) present.delete(party);
-  return each('ever').filter(({ material, party }) => material === OBJECT_KEY || !present.has(party));
+  return each('ever').filter(
+    ({ material, party }) => material === OBJECT_KEY || material === UNENCRYPTED || !present.has(party),
+  );
 }
 
 /** Rule 22: returns the secrets that the actor may have kept, if they would let it succeed alone. Otherwise none. */

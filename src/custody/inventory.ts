@@ -103,6 +103,7 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'object-stream': 'key-material',
   'object-sums': 'key-material',
   's3-root': 'key-material',
+  'snapshot-checksum': 'key-material',
   'symmetric-default': 'key-material',
   'volume-attachment': 'key-material',
 };
@@ -126,14 +127,14 @@ export const dataFolderFiles: Files = [
     /^tls\//,
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
-  [/^(?:journal|hsm-marks)\//, noSecret],
+  [/^(?:journal|volume-captures|hsm-marks)\//, noSecret],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [/^(?:VERSION|node|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/, noSecret],
 ];
 
 export const backupFiles: Files = [
   [/^(?:points|snapshots|partial)\//, 'rows'],
-  [/^(?:ranges\/|files\/\w\w\/objects\+)/, 'key-material'],
+  [/^(?:ranges\/|files\/\w\w\/(?:objects|volume-blocks)\+)/, 'key-material'],
   [/^(?:clusters\/|files\/\w\w\/hsm-backups\+)/, 'hsm-storage-key'],
-  [/^(?:content\/|start\/|end\/|files\/\w\w\/journal\+|repository\.json$)/, noSecret],
+  [/^(?:content\/|start\/|end\/|files\/\w\w\/(?:journal|volume-captures)\+|repository\.json$)/, noSecret],
 ];

@@ -19,7 +19,7 @@ export interface OperatorParts extends GateParts {
   /** How many entries were missing from the end of the journal at startup, according to the store. */
   readonly missingEntries: number;
   readonly server: ServerFacts;
-  readonly backup: () => BackupStatus;
+  readonly backup: () => Promise<BackupStatus>;
   readonly engines: () => readonly EngineState[];
   readonly hsms: () => Promise<HsmStatus>;
   readonly jobs: Pick<JobRunner, 'status'>;

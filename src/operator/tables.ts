@@ -13,8 +13,10 @@ import { actionTable } from '../platform/service/custodians/actions.ts';
 import { disclosedTable, noticeTable } from '../platform/service/custodians/notices.ts';
 import { recipientTable } from '../platform/service/custodians/recipients.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
+import { backedUpPoolTable } from '../services/ec2/index.ts';
 import { services } from '../services/index.ts';
 import { backupTable } from './backup/record.ts';
+import { captureTable } from './backup/volumes/capture.ts';
 import { itemTable, orderTable } from './orders/records.ts';
 
 /** The tables that belong to no service. The first two are written without `Rows`. */
@@ -33,6 +35,8 @@ export const serverTables: readonly Table<object>[] = [
   disclosedTable,
   declarationTable,
   backupTable,
+  captureTable,
+  backedUpPoolTable,
   rulesTable,
   actionTable,
   recipientTable,

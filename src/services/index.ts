@@ -3,6 +3,7 @@
 import type { ServiceDefinition } from '../platform/service/definition.ts';
 import { cloudHsmService } from './cloudhsm/index.ts';
 import { cloudTrailService } from './cloudtrail/index.ts';
+import { ebsService } from './ebs/index.ts';
 import { ec2Service } from './ec2/index.ts';
 import { iamService } from './iam/index.ts';
 import { kmsService } from './kms/index.ts';
@@ -18,6 +19,7 @@ export const services: readonly ServiceDefinition[] = [
   cloudHsmService,
   s3Service,
   ec2Service,
+  ebsService,
   taggingService,
   cloudTrailService,
   lockholmService,

@@ -44,6 +44,7 @@ export async function setUp(t: TestContext) {
     domain: { inForce: { keys: [] } },
     authenticator: { authenticate: async () => [Buffer.alloc(33)], verify: async () => [true] },
     clusters: { take: async () => ({ images: [], stale: [] }) },
+    captures: { take: async () => ({ obsolete: [], failed: [] }), drop: async () => undefined },
     tableNamed: (name: string) => (name === notes.name ? notes : untypedTable(name)),
     passwordChanges: () => 0,
     timeline: () => '',

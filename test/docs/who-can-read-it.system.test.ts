@@ -47,6 +47,7 @@ test('the tour gives the documented results, and leaves only two HTML pages', {
   assert.match(stdout, /ana tries alone, and is refused/);
   assert.equal(stdout.match(/the file, but not its key$/gm)?.length, 5);
   assert.match(stdout, /the customer finds 5 reads by order:/);
+  assert.match(stdout, /box not ticked +The file is in clear/);
   const found = obtained(stdout);
   assert.equal(found.length, 8, stdout);
   for (const [number, material, use] of promised())

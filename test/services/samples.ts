@@ -23,6 +23,7 @@ import { s3Caller } from '../s3/s3-raw.ts';
 import type { AnyCall } from '../support/any-service.ts';
 import { succeeded } from '../support/any-service.ts';
 import type { TestHypervisor } from '../support/attestation.ts';
+import { ebsClient, putInput } from '../support/ebs.ts';
 
 export interface SampleParts {
   readonly call: AnyCall;
@@ -34,6 +35,24 @@ export interface SampleParts {
 const written: Readonly<Record<string, (parts: SampleParts) => Promise<Sample[]>>> = {
   iam: ({ call }) => iamSamples(call),
   ec2: ({ call }) => ec2Samples(call),
+  async ebs({ server }) {
+    const ebs = ebsClient(s3Caller(server));
+    const SnapshotId = await ebs.upload({ 0: SECRET }, { Encrypted: true, Tags });
+    const inputs = {
+      StartSnapshot: { VolumeSize: 1, Tags },
+      PutSnapshotBlock: putInput(SnapshotId, 0, Buffer.from(SECRET)),
+      CompleteSnapshot: { SnapshotId, ChangedBlocksCount: 1 },
+      ListSnapshotBlocks: { SnapshotId },
+      ListChangedBlocks: { FirstSnapshotId: SnapshotId, SecondSnapshotId: SnapshotId },
+      GetSnapshotBlock: { SnapshotId, ...(await ebs.json('ListSnapshotBlocks', { SnapshotId })).Blocks[0] },
+    };
+    return Object.entries(inputs).map(([operation, input]) => ({
+      operation,
+      action: `ebs:${operation}`,
+      input,
+      send: (options) => ebs.send(operation as keyof typeof inputs, input, options),
+    }));
+  },
   sts: async ({ call }) => stsSamples(call),
   kms: ({ call, hypervisor }) => kmsSamples(call, hypervisor, `${IAM}:role/sample`),
   cloudhsm: ({ call, server }) => cloudHsmSamples(call, server),

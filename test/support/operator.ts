@@ -82,7 +82,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     engine,
     clock,
     journal,
-    backup: () => ({ IncompletePoints: 0, NotBackedUp: [], Drill: false, SuspendedAccounts: [] }),
+    backup: async () => ({ IncompletePoints: 0, NotBackedUp: [], Drill: false, SuspendedAccounts: [] }),
     missingEntries: options.missingEntries ?? 0,
     server: {
       version: '1.2.3',

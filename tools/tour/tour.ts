@@ -1,4 +1,5 @@
 /** Runs the whole tour and returns a description of each unexpected result. */
+
 import { join } from 'node:path';
 import type { Report } from '../../src/custody/report/report.ts';
 import type { Arrangement } from './arrangement.ts';
@@ -8,6 +9,7 @@ import { followWarrant } from './order/warrant.ts';
 import { line, step, title } from './screen.ts';
 import { lockholm, type Server, serve } from './server.ts';
 import { makeTenant, type Tenant } from './tenant/tenant.ts';
+import { compareVolumes } from './tenant/volumes.ts';
 import { newFile, type TourFile } from './tour-file.ts';
 import { type Result, resultOf } from './verdict/check.ts';
 import { reportOf, writePage } from './verdict/reports.ts';
@@ -47,6 +49,9 @@ export async function tour({ folder, pages }: TourOptions): Promise<readonly str
     { ...inStore, number: '5s', name: 'the same, HSMs stopped' },
   ]);
   await writePage(stage.server.data, page('stopped'));
+
+  title('ACT 5. The same file on a block volume, where encryption is a box to tick.');
+  await compareVolumes(stage.server, stage.file);
 
   const reports = new Map([...before, ...after, ...stopped]);
   const results = inOrder([...reports.keys()]);

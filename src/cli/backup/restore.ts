@@ -50,7 +50,12 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
         for (const loss of losses.slice(shown)) printNotice(`LOST: ${printable(loss)}`);
         shown = losses.length;
       };
-      const { mark, losses, lastComplete } = await restoreBackup({
+      const {
+        mark,
+        losses,
+        lastComplete,
+        volumeTimes = {},
+      } = await restoreBackup({
         backup: resolve(folder),
         data,
         tables,
@@ -66,6 +71,12 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
       showLosses(losses);
       if (lastComplete !== undefined)
         printNotice(`The last point with all its content: --at ${isoTime(lastComplete)}`);
+      const Volumes = Object.entries(volumeTimes).map(([VolumeId, time]) => ({
+        VolumeId,
+        RestoredTo: isoTime(time),
+      }));
+      for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
+        print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
       if (json)
         printJson({
           BackupId: mark.backup,
@@ -73,6 +84,7 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
           RestoredTo: isoTime(mark.time),
           Rollback: mark.newestPoint === null,
           Losses: losses,
+          Volumes,
         });
       else print(nextSteps(mark, seal, options).join('\n'));
       if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;

@@ -18,7 +18,10 @@ const words = new Map(
 export function registerExplain(custody: Command): void {
   const command = custody
     .command('explain')
-    .argument('<subject>', 'a key, a bucket, an object or an HSM cluster, as for the report')
+    .argument(
+      '<subject>',
+      'a key, a bucket, an object, a volume, a snapshot or an HSM cluster, as for the report',
+    )
     .description('show the path behind one answer: each step, the facts that allow it, and what they rest on')
     .requiredOption('--actor <who>', 'any name that custody ask accepts')
     .option('--question <question>', 'M or material, U or use, P or plaintext (default: the easiest)');

@@ -28,7 +28,7 @@ export function registerReport(custody: Command): void {
     .command('report')
     .argument(
       '[subject]',
-      'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), an HSM cluster (its id); without it, everything',
+      'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
     )
     .description('who can read it, and who would notice: one screen')
     .option('--details', 'also show each question separately, history, cost, declarations')

@@ -14,7 +14,7 @@ export function registerWhoCan(policy: Command): void {
     .command('who-can')
     .description('list who could do something with a key or bucket, or give themselves permission to')
     .argument('<action>', 'such as kms:Decrypt or s3:GetObject')
-    .argument('<subject>', SUBJECT_HELP)
+    .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
     .option('--who <name>', `only ${PERSON_HELP}`);
   addServerOptions(command).action(
     async (

@@ -12,7 +12,7 @@ interface Options {
 export function registerLimit(storage: Command): void {
   const command = storage
     .command('limit')
-    .description('limit how much the S3 buckets of an account may hold together')
+    .description('limit how much the buckets, volumes and snapshots of an account may hold together')
     .argument('<account>', 'twelve digits')
     .argument('<size>', 'such as 500GiB; `none` for no limit', parseLimit);
   addServerOptions(command).action(

@@ -33,6 +33,8 @@ function show({ Accounts }: StorageUsage): void {
   );
   if (buckets.length === 0) print('There are no buckets.');
   else printTable(['ACCOUNT', 'BUCKET', 'OBJECTS', 'SIZE', 'OLDER VERSIONS', 'OPEN UPLOADS'], buckets);
+  for (const { AccountId, VolumeBytes } of Accounts)
+    if (VolumeBytes) print(`Account ${AccountId} has volumes and snapshots of ${readableSize(VolumeBytes)}.`);
   for (const { AccountId, Bytes, Limit } of Accounts)
     if (Limit !== undefined)
       print(`Account ${AccountId} has stored ${readableSize(Bytes)} of the ${readableSize(Limit)} allowed.`);

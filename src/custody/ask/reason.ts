@@ -1,7 +1,7 @@
 /** Explains an answer in one short sentence. */
 
 import type { Actor } from '../actors.ts';
-import { isApprovable, OBJECT_KEY, SECRETS_COPY, SECRETS_FOLDER } from '../collect/names.ts';
+import { isApprovable, OBJECT_KEY, SECRETS_COPY, SECRETS_FOLDER, UNENCRYPTED } from '../collect/names.ts';
 import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
 import { keptSecrets } from '../former-parties.ts';
@@ -21,6 +21,8 @@ export function reasonSentence(judged: Judged, actor: Actor, access: ReadAccess)
   if (access.ability === 'no')
     return 'It has nothing that would help: neither the key, nor what opens it, nor a way to have it used.';
   const kept = access.ability === 'not known' ? keptSecrets(judged, actor, access.by) : [];
+  if (kept.includes(UNENCRYPTED))
+    return 'It could have copied the unencrypted content while it had access to the server.';
   if (kept.includes(OBJECT_KEY))
     return 'It may have an object’s own key: the object was only rewrapped, or its earlier keys are not on record.';
   if (kept.length > 0 && !kept.some((secret) => judged.materials.includes(secret)))
@@ -38,6 +40,8 @@ export function reasonSentence(judged: Judged, actor: Actor, access: ReadAccess)
 function reasonOf({ step }: Path, actor: Actor): string {
   const steps = [...allOf(step)];
   const byRule = (...rules: readonly number[]) => steps.find(({ rule }) => rules.includes(rule));
+  if (steps.some(({ facts }) => facts.some((fact) => 'secret' in fact && fact.secret === UNENCRYPTED)))
+    return 'The content is stored without encryption, in a place that it can read.';
   const choice = steps.flatMap(({ facts }) => facts).find((fact) => fact.fact === 'chooses');
   if (choice !== undefined)
     return `${actor.kind === 'authority' ? `It can order ${partyWords(choice.party)}, who` : 'It'} chooses the software that starts next, and that software has the key in memory.`;

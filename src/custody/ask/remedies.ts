@@ -48,7 +48,8 @@ const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
 
 /** Whether the owner of the account can remove the permit. A bucket's ARN has no account. */
 export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
-  kind !== 'identity policy' && (kind === 'bucket policy' || on.split(':')[4] === account);
+  kind !== 'identity policy' &&
+  (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
 
 /** Returns the remedy that removes permits of one kind from one resource. */
 export function cutRemedy(cuts: Cuts): readonly Remedy[] {
@@ -59,6 +60,16 @@ export function cutRemedy(cuts: Cuts): readonly Remedy[] {
   if (kind === 'session')
     return [{ what: trackedSecrets['session-key'].endedBy, steps: [REVOKE_SESSIONS], cuts }];
   if (kind === 'access key') return [{ what: 'deactivate its access key', steps: ids.map(deactivate), cuts }];
+  if (kind === 'sharing') {
+    const change = sh`--snapshot-id ${on.slice(on.indexOf('/') + 1)} --attribute createVolumePermission --operation-type remove --user-ids ${ids}`;
+    return [
+      {
+        what: 'stop sharing the snapshot',
+        steps: [`${sh`aws ec2 modify-snapshot-attribute --region ${region}`} ${change}`],
+        cuts,
+      },
+    ];
+  }
   if (kind === 'grant')
     return [
       {
@@ -89,6 +100,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
   };
   return [
     ...onTheMachine.slice(0, 2),
+    ...detachVolumes(situation),
     ...disconnectStores(situation),
     ...removeCopies(situation),
     ...onTheMachine.slice(2),
@@ -180,6 +192,20 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
         (fact) =>
           fact.fact === 'reader' && fact.party === 'thief-of-disk' && fact.place.startsWith(SECRETS_FOLDER),
       ),
+    },
+  ];
+}
+
+function detachVolumes({ found: { disk }, collected }: Situation): readonly Remedy[] {
+  const steps = collected.relatives
+    .filter(({ attachment, account }) => attachment && account === disk?.account)
+    .map(({ region, id }) => sh`aws ec2 detach-volume --region ${region} --volume-id ${id}`);
+  if (disk === undefined || steps.length === 0) return [];
+  return [
+    {
+      what: 'detach the volume',
+      steps,
+      changeSubject: (found) => ({ ...found, disk: { ...disk, supposed: 'detached' } }),
     },
   ];
 }
@@ -287,16 +313,24 @@ const underNewKey =
       materials: [{ id: NEW_MATERIAL, backend, storagePeriods, lineage: [], leftHsms: [] }],
     };
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
-    return { ...found, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [] };
+    const disk = found.disk && { ...found.disk, supposed: 'replaced' as const };
+    return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [] };
   };
 
-const moveData = ({ found: { kind, name }, collected }: Situation): readonly string[] => [
-  kind === 'bucket' || kind === 'object'
-    ? sh`lockholm rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
-    : 'Encrypt the data again under NEW_KEY, each bucket with lockholm rekey.',
-  ...ERASE_OBJECTS,
-  ...replaceBackups(collected),
-];
+const moveData = ({ found: { kind, name, disk }, collected }: Situation): readonly string[] =>
+  disk
+    ? [
+        'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy. Attach them only while they are needed.',
+        'Delete the earlier volumes and snapshots.',
+        ...replaceBackups(collected),
+      ]
+    : [
+        kind === 'bucket' || kind === 'object'
+          ? sh`lockholm rekey ${kind === 'object' ? [name, '--exact'] : name} --key NEW_KEY`
+          : 'Encrypt the data again under NEW_KEY, each bucket with lockholm rekey.',
+        ...ERASE_OBJECTS,
+        ...replaceBackups(collected),
+      ];
 
 export const newKeyHere = (situation: Situation): Remedy => ({
   what: trackedSecrets['key-material'].endedBy,

@@ -7,6 +7,7 @@ export interface Permit {
     | 'bucket policy'
     | 'trust policy'
     | 'identity policy'
+    | 'sharing'
     | 'grant'
     | 'session'
     | 'access key';
@@ -72,4 +73,8 @@ export function stepSentence({ from, to, action, effect, permits, conditions }: 
 }
 
 const permitWords = ({ kind, id, position, policy }: Permit): string =>
-  position === undefined ? `${kind} ${id}` : `statement ${id} of the ${policy ? `policy ${policy}` : kind}`;
+  kind === 'sharing'
+    ? `its sharing with account ${id}`
+    : position === undefined
+      ? `${kind} ${id}`
+      : `statement ${id} of the ${policy ? `policy ${policy}` : kind}`;

@@ -6,7 +6,7 @@
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis } from '../facts.ts';
 import type { KeyHistory, StoragePeriod } from './key-history.ts';
-import { backupName, COMMAND, domainKeyName, FRONT } from './names.ts';
+import { backupName, COMMAND, domainKeyName, FRONT, UNENCRYPTED } from './names.ts';
 import type { People } from './people.ts';
 import { type StoredSecret, storedIn } from './secrets.ts';
 import type { KnownBackup, Machine } from './sources.ts';
@@ -90,7 +90,10 @@ function placeFacts(
 
 function contents({ place, backups: [first], secrets }: BackupGroup): readonly Fact[] {
   const ids = first?.domainKeys ?? [];
-  const all = [...ids.map((id) => ({ kind: 'domain-key', name: domainKeyName(id) }) as const), ...secrets];
+  const all = [
+    ...ids.map((id) => ({ kind: 'domain-key', name: domainKeyName(id) }) as const),
+    ...secrets.filter(({ name }) => name !== UNENCRYPTED),
+  ];
   return withBasis(recorded('journal'), ...all.flatMap((secret) => storedIn(place, ids, secret)));
 }
 

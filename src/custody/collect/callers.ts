@@ -1,12 +1,15 @@
 /** Maps the graph of principals to parties: who can read a subject through the API, and who has done so. */
+
 import { parseAccountId } from '../../core/ids.ts';
-import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { MAX_SESSION_MS, poolTopic, UNKNOWN_HOLDER } from '../../platform/audit/views/receipts.ts';
+import { UNKNOWN_POOL } from '../../services/ec2/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { assumed, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../facts.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import type { Question } from './collector.ts';
-import { bucketGate, type Gate, keyGate } from './gates.ts';
+import { disksUnder } from './disks.ts';
+import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
 import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName, HIDDEN_ACCOUNT, sseS3Name } from './names.ts';
@@ -111,11 +114,22 @@ export class Callers {
         ? []
         : { party, origin, steps, isCertain: origin !== HIDDEN_ACCOUNT && isCertain(steps) };
     });
-    return { own: key.record === undefined || found.has(key.account), others, paths };
+    return {
+      own:
+        key.record === undefined ||
+        (question.disk !== undefined && key.record.manager === 'AWS') ||
+        found.has(key.account),
+      others,
+      paths,
+    };
   }
 
-  /** An S3 root has no policy, and that of an AWS managed key admits the whole account. There the bucket decides. */
-  async #gates({ record, nameInFacts }: KeyHistory, question: Question): Promise<readonly Gate[]> {
+  /** An S3 root has no policy, and that of an AWS managed key admits the whole account. There the bucket or volume decides. */
+  async #gates(key: KeyHistory, question: Question): Promise<readonly Gate[]> {
+    const { record, nameInFacts } = key;
+    const { disk, relatives = [] } = question;
+    if (disk && (record === undefined || record.manager === 'AWS'))
+      return relativeGates(disk, disksUnder(key, relatives));
     const { sources, policiesBindRoot } = this.#parts;
     const { subject, bucketKeys = [], earlier = [] } = question;
     const isDefault = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
@@ -151,7 +165,9 @@ export class Callers {
     others: ReadonlySet<string>,
   ): Promise<readonly Fact[]> {
     const { sources, reach } = this.#parts;
-    const { bucketKeys = [], earlierBuckets = [], caller } = question;
+    const { bucketKeys = [], earlierBuckets = [], caller, disk } = question;
+    const pools = disk ? [disk, ...disk.earlier] : [];
+    const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
     const unknownUntil = this.#unknownUntil(new Set([...keys.map(({ account }) => account), ...others]));
     // A tenant must not learn who read a bucket that may be another account's.
     const traced = earlierBuckets.flatMap(({ name, created, isVisible }) =>
@@ -159,6 +175,10 @@ export class Callers {
     );
     const topics = [
       ...traced,
+      ...pools.map(({ pool }) => ({
+        arn: poolTopic(pool),
+        created: disk?.earlier.length === 0 ? disk.created : 0,
+      })),
       ...keys.flatMap(({ name, nameInFacts: arn, record }) =>
         name ? { arn, created: record?.created ?? 0 } : [],
       ),
@@ -186,6 +206,13 @@ export class Callers {
     return withBasis(
       recorded('journal'),
       ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
+      ...doubt(formerOwners, 'has owned a snapshot that it was made from'),
+      ...doubt(
+        (sources.viewer && formerOwners.length > 0) || pools.some(({ pool }) => pool === UNKNOWN_POOL)
+          ? [ANYBODY]
+          : [],
+        'may have read it in a snapshot that this report cannot trace',
+      ),
       ...doubt(unrecorded, 'may have read it at a time that the journal no longer covers'),
       ...doubt(
         traced.length < earlierBuckets.length ? [ANYBODY] : [],
@@ -311,7 +338,9 @@ export class Callers {
 }
 
 /** An account whose key protects objects in the bucket of another is an outsider there. */
-const isOwner = ({ keys, bucketKeys = [] }: Question, origin: string): boolean =>
-  keys.some(({ account }) => account === origin) && bucketKeys.every(({ account }) => account === origin);
+const isOwner = ({ keys, bucketKeys = [], disk }: Question, origin: string): boolean =>
+  (disk === undefined || disk.account === origin) &&
+  keys.some(({ account }) => account === origin) &&
+  bucketKeys.every(({ account }) => account === origin);
 
 const isAccount = (origin: string): boolean => /^[0-9]{12}$/.test(origin);

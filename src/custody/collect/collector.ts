@@ -5,6 +5,7 @@ import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import type { Disk } from '../../services/ec2/index.ts';
 import { recorded, toIsoTime, withBasis } from '../basis.ts';
 import { type DeclaredSince, missingDeclarations } from '../declarations.ts';
 import type { Fact, Facts } from '../facts.ts';
@@ -30,6 +31,7 @@ import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
 import { disclosureFacts, hasNotices } from './disclosures.ts';
+import { type DiskSubject, Disks, diskFacts } from './disks.ts';
 import {
   type EarlierBucket,
   type EarlierMaterial,
@@ -62,10 +64,14 @@ export interface Question {
   readonly earlierBuckets?: readonly EarlierBucket[];
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
+  readonly disk?: DiskSubject | undefined;
+  /** The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key. */
+  readonly relatives?: readonly Disk[];
 }
 
 export interface Collected {
   readonly facts: Facts;
+  readonly relatives: readonly Disk[];
   /** Paragraphs about presigned reads, and about reads that contradict the paths. */
   readonly readNotes: readonly string[];
   /** How each party that can read the subject through the API would do so. */
@@ -81,6 +87,7 @@ export interface Collected {
 interface Common {
   readonly callers: Callers;
   readonly custodians: RulesRecord | undefined;
+  readonly disks: Disks;
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
@@ -151,6 +158,7 @@ export class Collector {
       history,
       silent,
       hasNotices: await hasNotices(rows),
+      disks: await Disks.open(rows),
       callers: new Callers({
         sources,
         people,
@@ -194,7 +202,8 @@ export class Collector {
   }
 
   /** With `cuts`, it returns what would be true without those permits. */
-  async collect(question: Question, cuts: Cuts = []): Promise<Collected> {
+  async collect(asked: Question, cuts: Cuts = []): Promise<Collected> {
+    const question = await this.#common.disks.widen(asked, this.backups);
     const {
       subject,
       keys: own,
@@ -250,6 +259,7 @@ export class Collector {
         ...this.#use(key, holdings, now, access.get(key.record ?? key)),
       ]),
       ...bucketKeyFacts(machine, bucketKeys, this.#sources.isBucketKeyOpen),
+      ...diskFacts(context, question, groups),
       ...backupFacts(groups, people, machine),
       ...restoringFacts(groups, keys, people, machine),
       ...holdings.flatMap((holding) =>
@@ -281,6 +291,7 @@ export class Collector {
     const found = { paths, holdings, backups: groups, keyOutputs, hsmExports, silent: this.#common.silent };
     return {
       facts: { at: toIsoTime(now), facts: distinct(all) },
+      relatives: question.relatives ?? [],
       readNotes: await callers.readNotes(question),
       ...found,
     };

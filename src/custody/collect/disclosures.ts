@@ -51,13 +51,13 @@ export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<reado
 }
 
 /** Returns the names of a key, or of the places from which stored content may have been copied. */
-function relatedNames({ subject, keys, earlierBuckets }: Question): readonly string[] {
+function relatedNames({ subject, keys, earlierBuckets, disk, relatives = [] }: Question): readonly string[] {
   if ('key' in subject)
     return keys.map(({ nameInFacts: name, account }) =>
       name === sseS3Name(account) ? serviceKeyName(account) : name,
     );
   return earlierBuckets === undefined
-    ? keys.map(({ account }) => resourcesName(account))
+    ? [...keys, ...relatives, ...(disk?.earlier ?? [])].map(({ account }) => resourcesName(account))
     : earlierBuckets.flatMap(({ name }) => (name === undefined ? [] : bucketArn(name)));
 }
 

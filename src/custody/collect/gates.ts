@@ -1,11 +1,13 @@
 /** A gate is a resource as the authorizer sees it, with the actions on it that matter to custody. */
-import type { AccountId } from '../../core/ids.ts';
+
+import { type AccountId, rootArn } from '../../core/ids.ts';
 import type { KeyUsageType } from '../../core/shapes/kms.ts';
 import { userOrRoleArn } from '../../platform/auth/caller-sets.ts';
 import type { Role, User } from '../../platform/auth/directory/entity.ts';
 import type { FixedKeys } from '../../platform/auth/policy/bounds.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { type Effect, effectsByAction } from '../../platform/service/effects.ts';
+import type { Disk } from '../../services/ec2/index.ts';
 import { services } from '../../services/index.ts';
 import { arnOf, fixedKeyValues, type GrantRecord, Grants, type KeyRecord } from '../../services/kms/index.ts';
 import { bucketArn, isBlocked, objectArn, policyReach, type StoredBucket } from '../../services/s3/index.ts';
@@ -20,13 +22,15 @@ export interface Attempt {
 }
 
 export interface Gate {
-  readonly kind: 'key' | 'bucket' | 'role' | 'user' | 'account';
+  readonly kind: 'key' | 'bucket' | 'disk' | 'role' | 'user' | 'account';
   readonly arn: string;
   readonly account: AccountId;
   readonly attempts: readonly Attempt[];
   readonly policy?: string | undefined;
   /** The keys are the account id or the unique id in the name of the grantee. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
+  /** The ARNs of the users and roles that have a volume's connection key, which no policy can take back. */
+  readonly holders?: readonly string[];
   readonly keys?: FixedKeys;
   /** Whether only callers of its own account can pass, whatever the policy says. */
   readonly isPrivate?: boolean;
@@ -107,6 +111,52 @@ export async function bucketGate(
     admitsOwner: true,
   };
 }
+
+/** Actions that are authorised against a volume or snapshot, but give no access to that kind. */
+const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
+  volume: [
+    'ec2:CreateVolume',
+    'ec2:CopySnapshot',
+    'ec2:ModifySnapshotAttribute',
+    'ebs:GetSnapshotBlock',
+    'ebs:StartSnapshot',
+  ],
+  snapshot: ['ec2:CreateSnapshot', 'ec2:AttachVolume'],
+};
+
+/** `action` replaces the actions that read. Sharing acts like a policy with one statement for each account. */
+export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, action?: string): Gate {
+  const actions = (effect: Effect) =>
+    ['ebs:', 'ec2:']
+      .flatMap((prefix) => actionsWith(effect, prefix))
+      .filter((each) => !harmlessOn[kind].includes(each));
+  const attempts = (effect: Attempt['effect'], all = actions(effect)) =>
+    all.map((each) => ({ action: each, effect, resource: arn }));
+  const Statement = sharedWith.map((id) => ({
+    Sid: id,
+    Effect: 'Allow',
+    Principal: { AWS: rootArn(id as AccountId) },
+    Action: actions('reads'),
+    Resource: arn,
+  }));
+  return {
+    kind: 'disk',
+    arn,
+    account,
+    attempts: [...attempts('reads', action ? [action] : undefined), ...attempts('resource')],
+    policy: Statement.length > 0 ? JSON.stringify({ Version: '2012-10-17', Statement }) : undefined,
+    holders:
+      (action === undefined || actions('reads').includes(action) ? attachment?.keyHolders : undefined) ?? [],
+    admitsOwner: true,
+  };
+}
+
+/** Returns the gates of the disks that may have content of `subject`. */
+export const relativeGates = (subject: Disk, relatives: readonly Disk[]): readonly Gate[] =>
+  relatives.map((each) => ({
+    ...diskGate(each),
+    ...(each.id !== subject.id && { conditions: [`if it has content of ${subject.id}`] }),
+  }));
 
 /** The ways to become a user or role. */
 export function entityGate(entity: User | Role): Gate {

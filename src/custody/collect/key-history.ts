@@ -46,7 +46,7 @@ export interface MaterialHistory {
   /** Whether the material came from outside, so that its earlier holders are unknown. */
   readonly wasOutside?: boolean;
   /** What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. */
-  readonly backend: BackendName | 'client';
+  readonly backend: BackendName | 'client' | 'volume';
   /** The material's identifiers in the HSMs that exported it, according to their receipts. */
   readonly leftHsms: readonly HsmMaterialName[];
 }

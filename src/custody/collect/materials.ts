@@ -30,6 +30,8 @@ const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFa
   engine: engineFacts,
   // These facts are collected with those of the clusters.
   hsm: () => [],
+  // disks.ts has these facts.
+  volume: () => [],
   client: ({ machine }, key, { id }) => inRequests(machine, key, id),
 };
 

@@ -2,6 +2,11 @@
 
 export const FRONT = 'front';
 export const ENGINE = 'engine';
+export const VOLUME_HOST = 'volume-host';
+/** The data key of an attached volume, which the volume host has in memory. */
+export const VOLUME_KEY = 'volume-key';
+/** The content of a volume or snapshot that has no key. */
+export const UNENCRYPTED = 'unencrypted-content';
 export const DATA_FOLDER = 'data-folder';
 export const SEAL_FILE = 'seal-file';
 export const SEAL = 'seal';

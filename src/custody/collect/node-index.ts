@@ -45,6 +45,7 @@ export class NodeIndex {
     const add = (nodes: readonly PrincipalNode[] = []): void => {
       for (const node of nodes) found.add(node);
     };
+    if (gate.holders?.length) add(this.#entities.filter(({ name }) => gate.holders?.includes(name)));
     for (const name of policy.names) add(this.#byName.get(withoutSession(name)));
     for (const id of [...(gate.grants?.keys() ?? []), ...also]) add(this.#byName.get(`AWS:${id}`));
     for (const { action, resource, isPrefix } of gate.attempts) {

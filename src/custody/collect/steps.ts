@@ -79,7 +79,7 @@ export class Steps {
         possible ??= step;
       }
     }
-    return possible;
+    return possible ?? holderStep(node, gate);
   }
 
   #evaluate(node: PrincipalNode, gate: Gate, attempt: Attempt, grant?: GrantRecord): AccessStep | undefined {
@@ -156,6 +156,12 @@ function compileGatePolicy({ kind, policy }: Gate): GatePolicy {
   };
 }
 
+function holderStep({ name }: PrincipalNode, { arn, holders }: Gate): AccessStep | undefined {
+  if (!holders?.includes(name)) return undefined;
+  const conditions = ['if it kept the connection key, until the volume is detached'];
+  return { from: name, to: arn, action: '', effect: 'reads', permits: [], conditions, isCertain: false };
+}
+
 const hasToken = ({ kind }: PrincipalNode): boolean => kind === 'issuer' || kind === 'stranger';
 const isDirect = ({ effect }: Attempt): boolean => effect === 'reads' || effect === 'becomes';
 
@@ -177,7 +183,7 @@ function grantMatch(
 const grantPermit = ({ arn }: Gate, { id }: GrantRecord): Permit => ({ kind: 'grant', on: arn, id });
 
 const resourcePermit = ({ kind, arn }: Gate, { id, position }: CompiledStatement): Permit => ({
-  kind: kind === 'key' || kind === 'role' ? policyKinds[kind] : 'bucket policy',
+  kind: kind === 'key' || kind === 'role' ? policyKinds[kind] : kind === 'disk' ? 'sharing' : 'bucket policy',
   on: arn,
   id,
   position,

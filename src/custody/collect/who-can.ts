@@ -7,7 +7,7 @@ import { findNamedKey } from '../../services/kms/index.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 import { findSubject } from '../report/subjects.ts';
 import { abbreviatedKeyId } from '../subject-name.ts';
-import { bucketGate, type Gate, keyGate } from './gates.ts';
+import { bucketGate, diskGate, type Gate, keyGate } from './gates.ts';
 import { type Path, Reach } from './reach.ts';
 import type { Sources } from './sources.ts';
 
@@ -18,7 +18,7 @@ export interface Permitted {
   readonly paths: ReadonlyMap<string, Path>;
 }
 
-/** The action's service decides whether `name` is a key or a bucket. Rejects with NotFoundException. */
+/** The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException. */
 export async function whoCan(sources: Sources, action: string, name: string): Promise<Permitted> {
   const gate = await findGate(sources.rows, action, name);
   return { arn: gate.arn, paths: await (await Reach.open(sources)).whoCan(gate) };
@@ -28,6 +28,12 @@ async function findGate(rows: Rows, action: string, name: string): Promise<Gate>
   if (action.startsWith('kms:')) {
     const { value } = await findNamedKey(await fullKeyName(rows, name), { rows });
     return keyGate(rows, value, (await openEnforcement(rows)).isOn, action);
+  }
+  if (!action.startsWith('s3:')) {
+    const { disk } = await findSubject(rows, name);
+    if (disk === undefined)
+      throw new ServiceError('NotFoundException', `${name} is not a volume or snapshot.`);
+    return diskGate(disk, action);
   }
   const [bucket = '', ...key] = name.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, '').split('/');
   const found = isBucketName(bucket) ? await getBucket(rows, bucket) : undefined;

@@ -15,6 +15,7 @@ import { custodyTable, exposuresOfSubject, type Table } from '../table.ts';
 import { verdictGroupOf } from '../verdict-group.ts';
 import { declareLaw } from './assumptions.ts';
 import { cell } from './cell.ts';
+import { diskState } from './disk-subjects.ts';
 import { exposuresOf } from './exposure.ts';
 import type { FoundSubject } from './found-subject.ts';
 import { notesOf } from './notes.ts';
@@ -53,6 +54,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     arrangements: [...new Set(found.keys.map(arrangementOf))],
     ...(key && { state: keyStateNow(key, now, collected.holdings) }),
     ...(found.cluster && { state: clusterState(found.cluster, collected.facts) }),
+    ...(found.disk && { state: diskState(found.disk, found, collected, now) }),
     notes: notesOf(found, collected),
     group: id,
     rows: withExposures(group.rows, exposed),
@@ -86,6 +88,7 @@ const lawHint = ({ parties }: Actor): string =>
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);
   if (inHsm) return name === undefined ? 'HSM cluster used directly' : 'custom key store';
+  if (materials.some(({ backend }) => backend === 'volume')) return 'not encrypted';
   if (materials.some(({ backend }) => backend === 'client')) return 'key sent by clients';
   if (name === undefined || record?.manager === 'AWS') return 'default key';
   const arrivals = materials.flatMap(({ lineage }) => lineage.flatMap(({ arrival }) => arrival ?? []));
@@ -101,7 +104,7 @@ async function lineages(
   const judged = found.materials === undefined ? undefined : new Set(found.materials);
   const wanted = found.keys.flatMap((key) =>
     key.materials
-      .filter(({ id }) => judged === undefined || judged.has(id))
+      .filter(({ id, backend }) => backend !== 'volume' && (judged === undefined || judged.has(id)))
       .map((material) => ({ key, material })),
   );
   const inUse = new Set(factsOfKind(facts.facts, 'mem').map(({ secret }) => secret));

@@ -6,7 +6,7 @@ import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
 import { namesOf } from './answer-rows.ts';
 import { joinWords, partyWords } from './party-names.ts';
 import { readAccessOf } from './read-access.ts';
-import type { SubjectReport } from './report.ts';
+import { diskStates, type SubjectReport } from './report.ts';
 import { shortName } from './words.ts';
 
 export interface Finding {
@@ -37,6 +37,21 @@ const checks: readonly Check[] = [
     title: 'Public',
     namesAll: true,
     find: ({ paths }) => paths.filter(isPublic).map((path) => `${path.party} ${reads(path)}`),
+  },
+  {
+    title: 'Not encrypted',
+    namesAll: true,
+    find: ({ arrangements }) =>
+      when(arrangements.includes('not encrypted'), 'whoever has the disk or a backup needs no key to read'),
+  },
+  {
+    title: 'Attached under an unusable key',
+    namesAll: true,
+    find: ({ state }) =>
+      when(
+        state === diskStates.outlivesKey,
+        'the KMS key cannot be used, but only detaching stops access to',
+      ),
   },
   { title: 'Shared with another jurisdiction', namesAll: true, find: (subject) => sharing(subject, true) },
   {
@@ -81,6 +96,11 @@ const checks: readonly Check[] = [
         lineage.some((each) => each.outlivedByBackup),
         'a restore brings back key material of',
       ),
+  },
+  {
+    title: 'Shared snapshot',
+    find: ({ state }) =>
+      when(state === diskStates.shared, 'other accounts have permission to create volumes from'),
   },
   { title: 'Shared', find: (subject) => sharing(subject, false) },
 ];

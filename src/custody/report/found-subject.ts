@@ -12,6 +12,8 @@ export const subjectKinds = [
   's3-root',
   'hsm-cluster',
   'hsm-key',
+  'volume',
+  'snapshot',
   'resource',
 ] as const;
 export type SubjectKind = (typeof subjectKinds)[number];

@@ -12,6 +12,7 @@ import type { MaterialHistory } from '../collect/key-history.ts';
 import { credentialName, sseS3Name } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
 import { declareSole } from './assumptions.ts';
+import { diskNotes } from './disk-subjects.ts';
 import type { FoundSubject } from './found-subject.ts';
 import { ASSUMES } from './words.ts';
 
@@ -44,6 +45,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         .map((left) => untracedExportNote(left, material)),
     ]),
   ),
+  ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
   ...unsavedSecretsNotes(collected),

@@ -64,6 +64,8 @@ async function namesOf(
   found: readonly Stored<object>[],
   after: string,
 ): Promise<readonly string[]> {
+  // A snapshot's ARN has no account, so only a scan would find it.
+  if (stage === 'snapshot') return found.map(({ id }) => id);
   const type = encryptedTypes.find(({ table }) => table.name === stage);
   if (type !== undefined) return found.map(type.nameOf).map((at) => type.arn(at, at.name));
   const ids = found.map(({ id }) => id);

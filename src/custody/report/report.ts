@@ -74,8 +74,12 @@ export const arrangements = [
   'HSM key exported to KMS',
   'HSM cluster used directly',
   'key sent by clients',
+  'not encrypted',
 ] as const;
 export type ArrangementName = (typeof arrangements)[number];
+
+/** The states of a volume or snapshot that are findings. */
+export const diskStates = { shared: 'shared', outlivesKey: 'attached under an unusable key' } as const;
 
 export interface SubjectReport {
   readonly kind: SubjectKind;

@@ -33,6 +33,7 @@ import { assumptionsOf } from './assumptions.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
 import { custodianNotes } from './custodian-notes.ts';
+import { diskNotes } from './disk-subjects.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { transferredKeySubjects } from './hsm-subjects.ts';
 import { collectWithCopies } from './made-copies.ts';
@@ -252,6 +253,7 @@ export class Reporter {
       notes: [
         ...this.#warnings(collector),
         ...collected.readNotes,
+        ...diskNotes(found, collected),
         ...answer.notes,
         ...(collector.custodianContext.custodians ? await custodianNotes(collector, this.#parts) : []),
         ...(isNegative(answer.ability) ? unsavedSecretsNotes(collected) : []),

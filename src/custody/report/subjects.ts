@@ -19,6 +19,7 @@ import { bucketName, customerKeysName, objectName } from '../collect/names.ts';
 import { contentsOf, keyNameOf, usedMaterials } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
 import { abbreviatedKeyId, normalizeSubject } from '../subject-name.ts';
+import { findDiskSubject } from './disk-subjects.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
 import { findInHsms } from './hsm-subjects.ts';
 import { suggestNames } from './name-suggestions.ts';
@@ -26,14 +27,15 @@ import { distinctKeys, findResource } from './resource-subjects.ts';
 
 /**
  * Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket name, `sse-s3:ACCOUNT`, a
- * cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix `alias/` is optional unless a bucket has the same name. Rejects
+ * volume or snapshot, a cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix `alias/` is optional unless a bucket has the same name. Rejects
  * with SubjectError.
  */
 export async function findSubject(rows: Rows, given: string): Promise<FoundSubject> {
   const text = normalizeSubject(given);
   if (text.startsWith('s3://')) return findStored(rows, text.slice('s3://'.length));
   if (text.startsWith('sse-s3:')) return findRoot(rows, text.slice('sse-s3:'.length));
-  const found = (await findResource(rows, text)) ?? (await findInHsms(rows, text));
+  const found =
+    (await findDiskSubject(rows, text)) ?? (await findResource(rows, text)) ?? (await findInHsms(rows, text));
   if (found !== undefined) return found;
   const names = await keyNames(rows, text);
   const [name, ...others] = names;

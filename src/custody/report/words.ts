@@ -24,6 +24,8 @@ const kindWords: Readonly<Record<SubjectKind, string>> = {
   key: 'key',
   bucket: 'bucket',
   object: 'object',
+  volume: 'volume',
+  snapshot: 'snapshot',
   resource: 'resource',
   's3-root': 'S3 root of the account',
   'hsm-cluster': 'HSM cluster',

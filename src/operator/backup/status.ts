@@ -5,6 +5,7 @@ import type { ValueOf } from '../../platform/service/operator/shapes.ts';
 import { count, flag, isoTime, listOf, structure, text } from '../../platform/service/operator/shapes.ts';
 import { staleClusterText } from './repository/point.ts';
 import type { Suspension } from './restore/suspension.ts';
+import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { ContinuousBackup } from './write/continuous.ts';
 import type { LoneSnapshots } from './write/lone-snapshots.ts';
 
@@ -26,6 +27,8 @@ export const backupStatusShape = structure(
     /** Why the repository is not up to date. */
     Problem: text,
     NewestPoint: text,
+    /** The time of the oldest content that a restore would give to a volume. */
+    VolumesAsOf: text,
     /** The number of points whose content is still being copied. */
     IncompletePoints: count,
     NotBackedUp: listOf(text),
@@ -33,12 +36,20 @@ export const backupStatusShape = structure(
     Drill: flag,
     SuspendedAccounts: listOf(text),
   },
-  ['Repository', 'Problem', 'NewestPoint'],
+  ['Repository', 'Problem', 'NewestPoint', 'VolumesAsOf'],
 );
 
 export type BackupStatus = ValueOf<typeof backupStatusShape>;
 
-export function backupStatus({ path, continuous, suspension }: BackupParts): BackupStatus {
+export async function backupStatus({
+  rows,
+  path,
+  continuous,
+  suspension,
+}: BackupParts): Promise<BackupStatus> {
+  // The status must also be available while rows cannot be read.
+  const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
+  const oldest = oldestVolumeCapture(disks);
   const writer = continuous?.session?.writer;
   const point = writer?.head?.summary;
   const problem = continuous?.problem;
@@ -47,10 +58,12 @@ export function backupStatus({ path, continuous, suspension }: BackupParts): Bac
     ...(path !== null && { Repository: path }),
     ...(problem !== undefined && { Problem: problem }),
     ...(point && { NewestPoint: isoTime(point.time) }),
+    ...(Number.isFinite(oldest) && { VolumesAsOf: isoTime(oldest) }),
     IncompletePoints: writer?.incomplete ?? 0,
     NotBackedUp: [
       ...(problem === undefined ? [] : [since]),
       ...(point?.staleClusters ?? []).map(staleClusterText),
+      ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',
     ],
     Drill: suspension.isDrill(),

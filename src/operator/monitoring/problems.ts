@@ -84,6 +84,30 @@ export const problemRows = {
       'Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the space, ' +
       'and `lockholm storage limit` limits them.',
   },
+  VolumesFailing: {
+    level: 'critical',
+    minutes: 1,
+    summary: 'The volume host does not answer, or cannot read or write volumes.',
+    advice:
+      '`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots; writes then resume. ' +
+      'After an I/O error, repair the disk and restart the server.',
+  },
+  VolumeNotServed: {
+    level: 'critical',
+    minutes: 5,
+    summary: 'An attached volume could not be opened again after a restart.',
+    advice:
+      'Look for `cannot be served` in the log. Usually its KMS key is disabled, its key store is disconnected or its grant was revoked. ' +
+      'The tenant corrects that or detaches the volume; the server retries every minute.',
+  },
+  VolumeBackupStale: {
+    level: 'critical',
+    minutes: 60,
+    summary: 'A volume or snapshot has not been backed up for more than a day.',
+    advice:
+      'Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change in a day. ' +
+      'The server retries every ten minutes.',
+  },
   JournalTruncated: {
     level: 'critical',
     minutes: 0,

@@ -134,7 +134,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
           ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
         },
         Accounts: accounts.length,
-        Backup: parts.backup(),
+        Backup: await parts.backup(),
         Jobs: jobs(parts.jobs.status()),
         Facts: server.facts().map(declared),
         ...hsms,

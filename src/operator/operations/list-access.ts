@@ -18,7 +18,7 @@ const output = structure({
   ),
 });
 const subject = { type: 'string', min: 1, max: 2_048 } as const;
-const action = { type: 'string', pattern: '(kms|s3):[A-Za-z0-9]+' } as const;
+const action = { type: 'string', pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' } as const;
 
 /** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
 export const listAccess = (reporter: Reporter): OperatorOperation =>

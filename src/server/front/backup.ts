@@ -5,6 +5,7 @@ import { lockholmVersion } from '../../cli/version.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
 import { dropRemovedFolder } from '../../operator/backup/legacy/removed-folder.ts';
 import type { Suspension } from '../../operator/backup/restore/suspension.ts';
+import { Captures } from '../../operator/backup/volumes/captures.ts';
 import { ContinuousBackup } from '../../operator/backup/write/continuous.ts';
 import { LoneSnapshots } from '../../operator/backup/write/lone-snapshots.ts';
 import type { BackupSource } from '../../operator/backup/write/source.ts';
@@ -14,6 +15,7 @@ import { freeSpace } from '../../platform/database/disk-space.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import { keyTable } from '../../services/kms/index.ts';
+import type { VolumeClient } from '../../volume-host/client.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
@@ -22,6 +24,7 @@ const MIN_FREE_BYTES = 2 * 1024 ** 3;
 export interface BackupSiblings {
   readonly host: ServiceHost;
   readonly clusters: ClusterImages;
+  readonly volumeHost: VolumeClient;
   readonly guard: ClockGuard;
   readonly suspension: Suspension;
 }
@@ -31,13 +34,14 @@ export async function bindBackup(
   { settings: { data, backup: path }, live, log, clock, closing }: StartContext,
   { store, commits, node, audit: { journal }, events }: StoreAndJournal,
   { domain, rows, authenticator }: Unsealed,
-  { host, clusters, guard, suspension }: BackupSiblings,
+  { host, clusters, volumeHost, guard, suspension }: BackupSiblings,
 ) {
   if (path !== null && relative(data, path).split(sep)[0] !== '..')
     throw new BackupError(
       'target',
       `the repository ${path} is in the data folder: choose a place on another disk`,
     );
+  const stopping = new AbortController();
   const source: BackupSource = {
     data,
     node,
@@ -48,6 +52,8 @@ export async function bindBackup(
     authenticator,
     domain,
     clusters: { take: (known, renew, save) => clusters.take(known, renew, save, commits.hasUnsavedHsmKeys) },
+    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    isContinuous: path !== null,
     tableNamed,
     lockholm: lockholmVersion(),
     passwordChanges: () => commits.passwordChanges,
@@ -64,7 +70,6 @@ export async function bindBackup(
     return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
   };
   const lone = closing.adopt(new LoneSnapshots(source, events, log), (open) => open.stop());
-  await lone.recover();
   let isStarted = false;
   let refusal: BackupError | undefined;
   const continuous =
@@ -90,6 +95,14 @@ export async function bindBackup(
         });
   commits.backup = continuous;
   closing.defer(() => continuous?.stop());
+  closing.defer(() => stopping.abort(new Error('the server stopped')));
+
+  await lone.recover();
+
+  async function mayRemove(): Promise<boolean> {
+    await lone.copied(isDiskNearlyFull);
+    return (await continuous?.mayRemove()) ?? true;
+  }
 
   async function dropRemoved(): Promise<void> {
     const now = clock.now();
@@ -118,9 +131,6 @@ export async function bindBackup(
           advice: 'run lockholm backup init FOLDER, and start with --backup FOLDER',
         });
     },
-    async mayRemove(): Promise<boolean> {
-      await lone.copied(isDiskNearlyFull);
-      return (await continuous?.mayRemove()) ?? true;
-    },
+    mayRemove,
   };
 }

@@ -1,8 +1,10 @@
 /** The Prometheus metrics (docs/operate/monitoring.md). Label values MUST come from fixed sets, never from a tenant's input. */
+
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { lockholmVersion } from '../../cli/version.ts';
 import { lanes } from '../../engine/protocol/ipc.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
+import { oldestVolumeCapture } from '../../operator/backup/volumes/captures.ts';
 import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
@@ -26,6 +28,9 @@ const single = (help: string, read: (source: Source) => number): Row => ({
 });
 const countStates = (states: readonly string[], all?: readonly { readonly state: string }[]): Samples =>
   all === undefined ? [] : states.map((each) => [each, all.filter(({ state }) => state === each).length]);
+/** A counter that cannot be read is omitted, because a zero would look like a restart. */
+const known = (values: Readonly<Record<string, number | undefined>>): Samples =>
+  Object.entries(values).flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));
 
 const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
@@ -67,6 +72,35 @@ const rows: Readonly<Record<string, Row>> = {
   ),
   key_stores: by('state', 'Custom key stores of all accounts.', ({ state }) =>
     countStates(STORE_STATES, state?.keyStores),
+  ),
+  volume_size_bytes: by(
+    'kind',
+    'Provisioned size of the volumes and snapshots of all accounts.',
+    ({ state }) =>
+      ['volume', 'snapshot'].map((each) => [
+        each,
+        (state?.volumes ?? []).reduce((sum, { kind, size }) => sum + (kind === each ? size : 0), 0),
+      ]),
+  ),
+  volume_attachments: single(
+    'Volumes that are being served.',
+    ({ state }) => state?.volumeHost?.attachments?.length ?? 0,
+  ),
+  volume_io_bytes_total: by('direction', 'Bytes that NBD clients have read and written.', ({ state }) =>
+    known({ read: state?.volumeHost?.bytesRead, write: state?.volumeHost?.bytesWritten }),
+  ),
+  volume_errors_total: by(
+    'kind',
+    'NBD requests that failed, and connections that were refused.',
+    ({ state }) =>
+      known({
+        request: state?.volumeHost?.failedRequests,
+        connection: state?.volumeHost?.refusedConnections,
+      }),
+  ),
+  volume_backup_age_seconds: single(
+    'Age of the oldest content that a restore would give to a volume.',
+    ({ state, clock }) => Math.max(0, clock.now() - oldestVolumeCapture(state?.volumes ?? [])) / 1000,
   ),
   start_time_seconds: single('When the front started.', ({ started }) => started / 1000),
   resident_memory_bytes: single('Memory of the front.', () => process.memoryUsage.rss()),

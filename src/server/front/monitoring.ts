@@ -1,12 +1,15 @@
 /** Connects each kind of problem (operator/monitoring/problems.ts) to the part of the server that detects it. */
+import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../core/clock.ts';
 import { listBackups } from '../../operator/backup/record.ts';
+import { type CapturedDisk, capturedTimes } from '../../operator/backup/volumes/captures.ts';
 import { journalPath, objectsPath } from '../../operator/data-files.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
 import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
 import { isReviewOverdue, listActions } from '../../platform/service/custodians/actions.ts';
 import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';
+import type { VolumeReply } from '../../volume-host/messages.ts';
 import type { Tls } from '../tls/tls.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
@@ -26,11 +29,15 @@ export interface StoredState extends HsmInventory {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
   readonly backedUp: number;
   readonly overdueReviews: number;
+  readonly volumes: readonly CapturedDisk[];
+  /** Undefined if no volume has needed the host yet. */
+  readonly volumeHost: Partial<VolumeReply<'status'>> | undefined;
 }
 
 const LOW_BYTES = 50 * 1024 ** 3;
 /** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
 const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
+const HOST_WAIT_MS = 1000;
 const CLUSTER_NOTICE_MS = 90 * DAY_MS;
 
 /** Starts watching for problems. It runs with or without `--admin-listen`. */
@@ -75,6 +82,17 @@ function detectorsOf(
     CertificateUnusable: () => tls?.validity.problem(clock.now()),
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
     UploadsRefused: () => services.s3.disk.problem,
+    VolumesFailing: (stored) => listed(stored?.volumeHost?.problems ?? []),
+    VolumeNotServed: () => listed([...services.ec2.attachments.failures.keys()]),
+    VolumeBackupStale: (stored) =>
+      backups.path === null || backups.suspension.isDrill()
+        ? undefined
+        : idsWhere(
+            stored?.volumes,
+            ({ kind, captured, created }) =>
+              (kind === 'volume' || captured === undefined) &&
+              (captured ?? created) < clock.now() - STALE_MS.snapshot,
+          ),
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     BackupStale: (stored) =>
       settings.dev || backups.suspension.isDrill()
@@ -116,11 +134,22 @@ async function readState({ clock, unsealed, services }: Monitored): Promise<Stor
     ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
     overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
       .length,
+    volumes: await capturedTimes(unsealed.rows),
+    volumeHost: await volumeHostStatus(services),
     backedUp: Math.max(
       newest?.value.created ?? 0,
       services.backups.continuous?.session?.writer.head?.summary.time ?? 0,
     ),
   };
+}
+
+async function volumeHostStatus({ volumeHost }: Services): Promise<StoredState['volumeHost']> {
+  if (volumeHost.state === 'unused') return undefined;
+  const silent = { problems: ['the volume host does not answer'] };
+  return Promise.race([
+    volumeHost.call('status', {}).catch(() => silent),
+    delay(HOST_WAIT_MS, silent, { ref: false }),
+  ]);
 }
 
 function staleBackup({ backedUp }: StoredState, oldest: number): string | undefined {

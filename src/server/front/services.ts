@@ -20,6 +20,7 @@ import { JobRunner } from '../../platform/database/job-runner.ts';
 import { ServiceHost } from '../../platform/service/host.ts';
 import type { SharedPlatform } from '../../platform/service/platform.ts';
 import { cloudHsmService } from '../../services/cloudhsm/index.ts';
+import { ec2Service } from '../../services/ec2/index.ts';
 import { services } from '../../services/index.ts';
 import { kmsService, OrderKeys } from '../../services/kms/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
@@ -111,7 +112,14 @@ export async function startServices(
   if (restore !== undefined) {
     await restoreAuthority(data, rows, authenticator);
     const domainKeys = domain.inForce.keys.map(({ id }) => id);
-    await finishRestore(restore, { ...events, rows, data, clusters: cloudHsm.images, domainKeys });
+    await finishRestore(restore, {
+      ...events,
+      rows,
+      data,
+      clusters: cloudHsm.images,
+      volumeHost,
+      domainKeys,
+    });
   }
   await suspension.load();
   // If the start fails, the removals that wait must end before their services can close.
@@ -122,6 +130,7 @@ export async function startServices(
   const backup = await bindBackup(opening, storage, unsealed, {
     host,
     clusters: cloudHsm.images,
+    volumeHost,
     guard,
     suspension,
   });
@@ -180,6 +189,8 @@ export async function startServices(
     budget,
     kms,
     cloudHsm,
+    volumeHost,
+    ec2: await host.use(ec2Service),
     s3,
     questions,
     backups,

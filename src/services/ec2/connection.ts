@@ -1,4 +1,5 @@
 /** GetVolumeConnection, an operation of the `lockholm` service. */
+
 import { ServiceError } from '../../core/errors.ts';
 import type * as model from '../../core/shapes/lockholm.ts';
 import { principalArnOf } from '../../platform/auth/principal-of.ts';
@@ -7,6 +8,7 @@ import { operationsOf } from '../../platform/service/operation.ts';
 import type { Ec2 } from './ec2.ts';
 import { incorrectState, rethrowForClient } from './errors.ts';
 import { openKey, requireRightToGrant } from './keys.ts';
+import { recordRead } from './provenance.ts';
 import { arnOf } from './resources.ts';
 import { onAttachment } from './rules/targets.ts';
 import { type VolumeRecord, volumeTable } from './tables.ts';
@@ -38,6 +40,7 @@ export const getVolumeConnection = operationsOf<typeof model, { readonly ec2: Ec
       const { host, port, psk } = await ec2.attachments
         .serve(id, attachment, key.bytes)
         .catch(rethrowForClient);
+      recordRead(call, found.value);
       await call.commit(
         volumeTable.update(found, { ...found.value, attachment: { ...attachment, keyHolders } }),
       );

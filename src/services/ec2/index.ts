@@ -1,4 +1,5 @@
 /** The volumes and snapshots of Amazon EC2. */
+
 import * as model from '../../core/shapes/ec2.ts';
 import { ec2Query } from '../../platform/api/aws-query/ec2.ts';
 import { defineService } from '../../platform/service/definition.ts';
@@ -11,6 +12,7 @@ import { unsupported } from './errors.ts';
 import { volumeJobs } from './jobs.ts';
 import * as operations from './operations/index.ts';
 import { snapshotResource, volumeResource } from './resources.ts';
+import { joinStorageLimits } from './storage-limit.ts';
 import {
   defaultsTable,
   deviceTable,
@@ -21,7 +23,8 @@ import {
   volumeTable,
 } from './tables.ts';
 
-function start(platform: Platform): Ec2 {
+async function start(platform: Platform): Promise<Ec2> {
+  await joinStorageLimits(platform);
   const attachments = new Attachments(platform);
   platform.onReady(() => attachments.start());
   platform.closing.defer(() => attachments.stop());
@@ -56,5 +59,22 @@ export const ec2Service = defineService({
 
 // What other folders may use.
 
+export { release, scheduleFor, Undo } from './cleanup.ts';
 export { getVolumeConnection } from './connection.ts';
+export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
+export { chooseKey, contextOf, resolveKey } from './keys.ts';
+export { newImage } from './new-image.ts';
+export { recordRead, UNKNOWN_POOL } from './provenance.ts';
+export { findSnapshot, newId, rowId, snapshotResource } from './resources.ts';
+export { validTags, validText } from './rules/tags.ts';
+export { snapshotTarget, withTagging } from './rules/targets.ts';
+export { reserveStorage } from './storage-limit.ts';
+export {
+  backedUpPoolTable,
+  GIB,
+  type Provenance,
+  requestTable,
+  type SnapshotRecord,
+  snapshotTable,
+} from './tables.ts';

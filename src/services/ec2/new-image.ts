@@ -1,4 +1,5 @@
 /** Creates the content of a new volume, or of a snapshot's copy. */
+
 import { ServiceError } from '../../core/errors.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -7,6 +8,7 @@ import { scheduleFor, sourceImageOf, type Undo } from './cleanup.ts';
 import type { Ec2 } from './ec2.ts';
 import { incorrectState } from './errors.ts';
 import { inheritKey, newImageKey } from './keys.ts';
+import { descentFrom, recordRead } from './provenance.ts';
 import { resourceOf, rowId } from './resources.ts';
 import { GIB, type ImageRecord, type SnapshotRecord, snapshotTable } from './tables.ts';
 
@@ -15,6 +17,8 @@ const MAX_IMAGES = 10_000;
 
 interface ImageRequest extends Pick<ImageRecord, 'id' | 'size' | 'tags'> {
   readonly keyArn: string | undefined;
+  /** Whether a snapshot stays writable, for PutSnapshotBlock. */
+  readonly isUpload?: boolean;
   readonly source: Stored<SnapshotRecord> | undefined;
 }
 
@@ -49,6 +53,7 @@ export async function newImage(
   if (source) requireReady(source.value);
   await requireQuota(ec2, call, id);
   const content = await createContent(ec2, call, undo, request);
+  if (source) recordRead(call, source.value);
   const image = {
     account: call.account,
     region: call.region,
@@ -56,6 +61,7 @@ export async function newImage(
     size,
     tags,
     created: call.time,
+    earlier: source ? descentFrom(source.value) : [],
     ...content,
   };
   return {
@@ -73,7 +79,7 @@ async function createContent(
   ec2: Ec2,
   call: ServiceCall,
   undo: Undo,
-  { id, size, keyArn, source: stored }: ImageRequest,
+  { id, size, keyArn, source: stored, isUpload }: ImageRequest,
 ): Promise<Pick<ImageRecord, 'pool' | 'state' | 'dataKey' | 'copy'>> {
   const { volumeHost } = ec2;
   const source = stored?.value;
@@ -84,7 +90,7 @@ async function createContent(
     await volumeHost.call('clone', {
       id,
       source: source.id,
-      frozen: id.startsWith('snap-'),
+      frozen: id.startsWith('snap-') && !isUpload,
       size: size * GIB,
     });
     return { pool: source.pool, state: 'ready', ...(dataKey && { dataKey }) };

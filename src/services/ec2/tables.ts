@@ -25,6 +25,13 @@ export interface Grant {
   readonly grantId: string;
 }
 
+/** Where content is or was stored, and under which key. */
+export interface Provenance {
+  readonly pool: string;
+  readonly account: AccountRegion['account'];
+  readonly dataKey?: Pick<ImageKey, 'keyArn' | 'materialId'>;
+}
+
 /** The members that volumes and snapshots share. */
 export interface ImageRecord extends AccountRegion {
   readonly id: string;
@@ -37,6 +44,8 @@ export interface ImageRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   /** It is absent if the image is not encrypted. */
   readonly dataKey?: ImageKey;
+  /** The sources of its content, oldest first, for the custody report. */
+  readonly earlier: readonly Provenance[];
   /** A `pending` image is incomplete, and one in `error` can only be deleted. */
   readonly state: 'pending' | 'ready' | 'error';
   readonly stateMessage?: string;
@@ -83,6 +92,8 @@ export interface SnapshotRecord extends ImageRecord {
   readonly description: string;
   /** The ids of the other accounts that may read the snapshot. */
   readonly sharedWith: readonly string[];
+  /** It is present if StartSnapshot made the snapshot. */
+  readonly upload?: { readonly timeoutMs: number };
 }
 
 const common = {
@@ -111,10 +122,18 @@ export const shareTable = defineIndex<{ readonly owner: AccountRegion['account']
 /** The devices that are in use. Ids are `<account>/<region>/<instance id>/<device>`. */
 export const deviceTable = defineTable<{ readonly volumeId: string }>({ ...common, name: 'volume-device' });
 
-/** Recent calls of CreateVolume. Ids are `<account>/<region>/<hash of the ClientToken>`. */
+/** Recent calls of CreateVolume and StartSnapshot. Ids are `<account>/<region>/<hash of the ClientToken>`. */
 export const requestTable = defineTable<{ readonly volumeId: string; readonly inputHash: string }>({
   ...common,
   name: 'volume-request',
+});
+
+/** The time until which backups received a pool's blocks, or null while they do. Ids are those of pools. */
+export const backedUpPoolTable = defineTable<{ readonly until: number | null }>({
+  ...common,
+  name: 'backed-up-pool',
+  backup: 'async',
+  onReset: 'keep',
 });
 
 export interface EncryptionDefaults {

@@ -46,8 +46,8 @@ export const s3Service = defineService({
   content,
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),
-  operatorOperations: ({ s3: { rows }, check }) => [
-    getStorageUsage(rows),
+  operatorOperations: ({ s3: { rows, limits }, check }) => [
+    getStorageUsage(rows, limits),
     setStorageLimit(rows),
     startStorageCheck(check),
     describeStorageCheck(check),
@@ -75,6 +75,7 @@ export {
   type ObjectRow,
   type StoredBucket,
 } from './model/rows.ts';
+export { elsewhere } from './model/storage/usage.ts';
 export {
   contentTables,
   isMarker,

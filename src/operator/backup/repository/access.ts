@@ -2,11 +2,12 @@
 
 import { programFile } from '../../../core/program-file.ts';
 import { CallProcess } from '../../../platform/processes/call-process.ts';
+import type { CopySource } from './copies.ts';
 import type { Repository } from './repository.ts';
 
 export interface RepositoryAccess extends Repository {
   /** See `writeCopy`. */
-  copy(name: string, path: string): Promise<boolean>;
+  copy(name: string, source: CopySource): Promise<boolean>;
   isOnDiskOf(path: string): Promise<boolean>;
 }
 

@@ -15,21 +15,28 @@ export function ignoreLost(error: NodeJS.ErrnoException): undefined {
   if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
 }
 
-/** Copies a local file, unless the repository has it. Returns false if neither has it. */
+/** The path of a local file, or the content itself. With null, only an existing copy will do. */
+export type CopySource = string | Uint8Array | null;
+
+/** Copies content, unless the repository has it. Returns false if neither has it. */
 export async function writeCopy(
   repository: Repository,
   name: string,
-  path: string,
+  source: CopySource,
   progress: () => void,
 ): Promise<boolean> {
   if ((await repository.size(name)) !== undefined) return true;
-  await using file = await open(path, 'r').catch(ignoreLost);
-  if (file === undefined) return false;
+  if (source === null) return false;
+  await using file = typeof source === 'string' ? await open(source, 'r').catch(ignoreLost) : undefined;
+  const read = async (at: number) =>
+    source instanceof Uint8Array
+      ? Buffer.from(source.subarray(at, at + COPY_CHUNK))
+      : file && readUpTo(file, at, COPY_CHUNK);
   const upload = newUploadName();
   const digest = createHash('sha256').update(name);
   try {
     for (let at = 0; ; at += COPY_CHUNK) {
-      const chunk = await readUpTo(file, at, COPY_CHUNK).catch(ignoreLost);
+      const chunk = await read(at).catch(ignoreLost);
       if (chunk === undefined) return false;
       digest.update(chunk);
       const isLast = chunk.length < COPY_CHUNK;

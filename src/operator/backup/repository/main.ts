@@ -15,7 +15,7 @@ serveCalls(
   (progress): RepositoryAccess => ({
     ...folder,
     // Two points can name the same file. The second must not count on a copy that is not durable yet.
-    copy: (name, path) => copies.run(() => writeCopy(folder, name, path, progress), name),
+    copy: (name, source) => copies.run(() => writeCopy(folder, name, source, progress), name),
     isOnDiskOf: async (path) => (await stat(root)).dev === (await stat(path)).dev,
   }),
 );

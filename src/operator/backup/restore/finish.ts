@@ -11,11 +11,13 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { recipientAt, recipientTable } from '../../../platform/service/custodians/recipients.ts';
 import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
+import type { VolumeClient } from '../../../volume-host/client.ts';
 import { restoreMarkPath } from '../../data-files.ts';
 import { beginNewLog } from '../../identity.ts';
 import type { EventParts } from '../../server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../server-event.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
+import { settleVolumes } from '../volumes/restore.ts';
 import type { RestoreMark } from './mark.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
@@ -23,6 +25,7 @@ export interface FinishParts extends EventParts {
   readonly rows: Rows;
   readonly data: string;
   readonly clusters: Pick<ClusterImages, 'restore'>;
+  readonly volumeHost: VolumeClient;
   readonly domainKeys: readonly number[];
 }
 
@@ -57,6 +60,7 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
       clusters.change,
       await beginNewLog(rows),
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
+      await settleVolumes(rows, parts.volumeHost, started),
     );
     const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
     const own = encodeServerEvent(parts, 'RestoreCompleted', {

@@ -35,6 +35,7 @@ import { rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { copyName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
+import { type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
 import type { WantedContent, WantedRef } from './content.ts';
 import { findWanted, restoreContent } from './content.ts';
 import { toLaterCall } from './later-calls.ts';
@@ -62,6 +63,7 @@ export interface RestoreOptions {
 export interface Restored {
   readonly mark: RestoreMark;
   readonly losses: readonly string[];
+  readonly volumeTimes?: RestoredVolumes['volumeTimes'];
   /** If content is missing, the time of the last point that has all of its content. */
   readonly lastComplete?: number | undefined;
 }
@@ -142,6 +144,7 @@ async function restorePoint(
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
   await findWanted(wanted, files.folder, tables);
   await restoreContent(repository, point.number, wanted, files);
+  const volumes = await restoreVolumes(repository, files.folder);
   const clusters: ClusterImage[] = [];
   for (const image of point.clusters) {
     const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
@@ -165,7 +168,8 @@ async function restorePoint(
       clusters,
       proofs,
     },
-    losses,
+    losses: [...losses, ...volumes.losses],
+    volumeTimes: volumes.volumeTimes,
     lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
   };
 }

@@ -13,6 +13,7 @@ import { pathWithin, readUpTo } from '../repository/folder.ts';
 import type { ContentSummary } from '../repository/point.ts';
 import { isHole, offsetOf } from '../repository/point.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
+import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import type { BackupSource } from './source.ts';
 
 /** This many references are sorted together, so that neighbouring ranges share a read. */
@@ -36,6 +37,7 @@ export class ContentWriter {
   readonly #archive: ArchiveWriter;
   readonly #files: Named[] = [];
   readonly #ranges: NamedRange[] = [];
+  readonly #captures: Capture[] = [];
   #lost = 0;
 
   constructor(repository: RepositoryAccess, source: BackupSource) {
@@ -59,6 +61,7 @@ export class ContentWriter {
     await this.#archive.publish(rangesName(name), {}, authenticator);
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
+    for (const capture of this.#captures) await this.#copyBlocks(capture);
     return (await this.#index.publish(name, { lost: this.#lost }, authenticator)).summary;
   }
 
@@ -67,6 +70,7 @@ export class ContentWriter {
     if (table.files === 'none') return;
     const stored = decodeRow<object>(raw);
     const row = `${raw.table} ${raw.id}`;
+    if (table.name === captureTable.name) this.#captures.push(stored.value as Capture);
     for (const ref of table.files.of(stored.value)) {
       this.#addRef(ref, row);
       if (!ref.isList) continue;
@@ -108,6 +112,21 @@ export class ContentWriter {
       );
       for (const [i, file] of files.entries())
         await (copied[i] ? this.#index.add(['file', file.path]) : this.#addLost(file));
+    }
+  }
+
+  /** Blocks are named by their hashes, so each is copied once, however many captures have it. */
+  async #copyBlocks(capture: Capture): Promise<void> {
+    const { data, captures } = this.#source;
+    const row = capture.disk;
+    const manifest = await Manifest.read(data, capture);
+    if (manifest === undefined) return this.#addLost({ path: manifestPath(capture.id), row });
+    for (const entry of manifest) {
+      const path = blockPath(entry[1]);
+      const isCopied =
+        (await this.#repository.copy(copyName(path), null)) ||
+        (await this.#repository.copy(copyName(path), (await captures.readBlock(capture, entry)) ?? null));
+      await (isCopied ? this.#index.add(['file', path]) : this.#addLost({ path, row }));
     }
   }
 

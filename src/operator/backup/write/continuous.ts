@@ -123,8 +123,8 @@ export class ContinuousBackup {
     return this.#maintenance.run(async () => {
       try {
         await this.#writePoint();
-        await (await this.#open()).maintain(() => {
-          this.#wantsSnapshot = true;
+        await (await this.#open()).maintain((withSnapshot) => {
+          this.#wantsSnapshot ||= withSnapshot;
           return this.#writePoint();
         }, now);
         this.#maintenanceFailure = undefined;

@@ -87,6 +87,14 @@ export class LoneSnapshots {
     for (const { value } of await listBackups(this.#source.rows))
       if (value.status === 'Running')
         await this.#settle(value, 'the server was stopped while it was written');
+    await this.#dropCaptures();
+  }
+
+  async #dropCaptures(): Promise<void> {
+    if (this.#source.isContinuous) return;
+    await this.#source.captures
+      .drop()
+      .catch((error: unknown) => this.#log.warn('captures were not dropped', { error }));
   }
 
   async stop(): Promise<void> {
@@ -98,6 +106,7 @@ export class LoneSnapshots {
   async #run(record: BackupRecord, child: CallProcess): Promise<void> {
     const failure = await this.#write(record, child).then(() => '', messageOf);
     child.kill();
+    await this.#dropCaptures();
     // If this fails, the next start repairs the record.
     await this.#settle(record, failure).catch((error: unknown) =>
       this.#log.error('a backup was not recorded', { error }),
@@ -110,7 +119,10 @@ export class LoneSnapshots {
     const { id, path } = record;
     await initRepository(partialPath(record), id);
     const access = accessThrough(child, this.#abort.signal);
-    const losses: string[] = [];
+    const { failed } = await source.captures.take(true);
+    const losses = failed.map(
+      (disk) => `the content of ${disk} could not be read: the server's log has the reason`,
+    );
     const point = await new PointWriter({
       source,
       id,

@@ -65,10 +65,10 @@ export class Pruner {
   constructor(repository: RepositoryAccess) {
     this.repository = {
       ...repository,
-      copy: async (name, path) => {
+      copy: async (name, source) => {
         this.#used?.add(fingerprintOf(name));
         await this.#removal;
-        return repository.copy(name, path);
+        return repository.copy(name, source);
       },
     };
   }

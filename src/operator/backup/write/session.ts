@@ -121,15 +121,23 @@ export async function openSession(
     },
 
     /** Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. */
-    async maintain(takeSnapshot: () => Promise<void>, now: boolean): Promise<void> {
+    async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {
       await writer.copied();
       snapshots = await listSnapshots(repository, source);
       const time = source.clock.now();
       const last = snapshots.at(-1);
       const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;
-      if (now || last === undefined || (await hasGapAfter(last)) || Math.abs(time - last.time) >= interval) {
+      const isDue =
+        now || last === undefined || (await hasGapAfter(last)) || Math.abs(time - last.time) >= interval;
+      const { obsolete, failed: unread } = await source.captures.take(isDue);
+      if (obsolete.length > 0) {
+        await writePoint(false);
+        await writer.copied();
+      }
+      await source.captures.drop(obsolete);
+      if (isDue) {
         hasLostContent = false;
-        await takeSnapshot();
+        await writePoint(true);
         await writer.copied();
         snapshots = await listSnapshots(repository, source);
       }
@@ -139,6 +147,11 @@ export async function openSession(
           'damaged',
           'the newest snapshot lacks content that the server has lost, so nothing is pruned: ' +
             'lockholm backup verify names it; restore or delete it',
+        );
+      if (now && unread.length > 0)
+        throw new BackupError(
+          'damaged',
+          `${unread.join(', ')} could not be read, so nothing is pruned: see the server's log`,
         );
       if (now) return prune(newest);
       if ((await guard.check(time)) !== undefined) return;

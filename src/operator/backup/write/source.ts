@@ -17,6 +17,7 @@ import { BackupError } from '../errors.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import { COPY_CHUNK } from '../repository/copies.ts';
 import { readUpTo } from '../repository/folder.ts';
+import type { Captures } from '../volumes/captures.ts';
 
 export interface BackupSource {
   readonly data: string;
@@ -29,6 +30,9 @@ export interface BackupSource {
   readonly authenticator: RowAuthenticator;
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take'>;
+  readonly captures: Pick<Captures, 'take' | 'drop' | 'readBlock'>;
+  /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */
+  readonly isContinuous: boolean;
   readonly tableNamed: (name: string) => Table<object>;
   /** See `ServiceContent.listedFiles`. */
   readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;

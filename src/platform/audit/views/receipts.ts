@@ -28,12 +28,14 @@ export const ISSUED = 'issued';
 export const copiesTopic = (arn: string): string => `copies/${arn}`;
 /** The topic of the materials that a bucket's objects were stored under. Their `holder` names the material. */
 export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
+/** Returns the topic of the volumes and snapshots that share blocks. It outlives each of them. */
+export const poolTopic = (pool: string): string => `pool:${pool}`;
 export const ANONYMOUS_HOLDER = 'anybody';
 /** The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were read. */
 export const UNKNOWN_HOLDER = 'unknown';
 
 /** Where an operation's event names what the caller received. */
-const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
+const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool'> = new Map([
   ['AssumeRole', 'credentials'],
   ['AssumeRoleWithWebIdentity', 'credentials'],
   ['GetFederationToken', 'credentials'],
@@ -49,6 +51,11 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket'> = new Map([
   ['GetObject', 'bucket'],
   ['CopyObject', 'bucket'],
   ['UploadPartCopy', 'bucket'],
+  ['GetVolumeConnection', 'pool'],
+  ['GetSnapshotBlock', 'pool'],
+  ['CreateVolume', 'pool'],
+  ['CopySnapshot', 'pool'],
+  ['StartSnapshot', 'pool'],
 ]);
 
 const WRITES: ReadonlySet<string> = new Set([
@@ -114,6 +121,7 @@ export class ReceiptsView {
       lastPresigned,
     };
     if (kind === 'credentials') this.#recordIssued(receipt, parseBody(entry), facts);
+    else if (kind === 'pool') this.#recordPool(receipt, (body ?? facts).additionalEventData?.sourcePool);
     // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
     else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
     else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, receipt);
@@ -175,6 +183,12 @@ export class ReceiptsView {
     if (from === undefined || to === undefined || from === to) return;
     const placeOf = (arn: string) => (isKey ? arn : (arn.split('/', 1)[0] ?? arn));
     this.#record(copiesTopic(placeOf(from)), { holder: placeOf(to), of: 'copy', first: time, last: time });
+  }
+
+  /** An erased body does not name its pool, and so counts as a gap. */
+  #recordPool(receipt: Receipt, pool: unknown): void {
+    if (typeof pool === 'string') this.#record(poolTopic(pool), receipt);
+    else if (receipt.holder === UNKNOWN_HOLDER) this.recordGap(receipt.last);
   }
 
   #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {

@@ -5,10 +5,12 @@ import { Undo } from '../cleanup.ts';
 import { type Ec2, operation } from '../ec2.ts';
 import { unsupported } from '../errors.ts';
 import { requireQuota, requireReady } from '../new-image.ts';
+import { descentFrom } from '../provenance.ts';
 import { findVolume, newId, rowId, volumeResource } from '../resources.ts';
 import { snapshotOf } from '../responses.ts';
 import { specifiedTags, validText } from '../rules/tags.ts';
 import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
+import { reserveStorage } from '../storage-limit.ts';
 import { GIB, type SnapshotRecord, snapshotTable, volumeTable } from '../tables.ts';
 
 /** EC2 API reference, "CreateSnapshot". The snapshot has every write that was acknowledged before the call. */
@@ -23,6 +25,7 @@ export const createSnapshot = operation('CreateSnapshot', {
     const description = validText('The description', Description, 255);
     requireReady(volume.value);
     await requireQuota(ec2, call, id);
+    using _ = await reserveStorage(ec2, call, volume.value.size);
     await using undo = new Undo(ec2, call);
     await undo.addImages(id);
     await ec2.volumeHost.call('clone', { id, source: volumeId, frozen: true, size: undefined });
@@ -35,6 +38,7 @@ export const createSnapshot = operation('CreateSnapshot', {
       pool,
       size,
       created: call.time,
+      earlier: descentFrom(volume.value),
       tags,
       ...(dataKey && { dataKey }),
       state: 'ready',

@@ -15,6 +15,7 @@ import { specifiedTags } from '../rules/tags.ts';
 import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
 import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
 import { zoneIdOf, zonesOf } from '../rules/zones.ts';
+import { reserveStorage } from '../storage-limit.ts';
 import { requestTable, volumeTable } from '../tables.ts';
 
 const members = [
@@ -49,6 +50,7 @@ export const createVolume = operation('CreateVolume', {
     if (source && size < source.value.size)
       throw invalidValue(`The volume must be at least as large as its snapshot, ${source.value.size} GiB.`);
     requireValidVolume(input, size, performance);
+    using _ = await reserveStorage(ec2, call, size);
     await using undo = new Undo(ec2, call);
     const { image, change } = await newImage(ec2, call, undo, {
       ...planned,

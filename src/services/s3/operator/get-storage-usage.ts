@@ -11,7 +11,7 @@ import {
   text,
   type ValueOf,
 } from '../../../platform/service/operator/shapes.ts';
-import { bucketsOf, bytesOf, measureBucket, type Usage } from '../model/storage/usage.ts';
+import { bucketsOf, bytesOf, measureBucket, type StorageLimits, type Usage } from '../model/storage/usage.ts';
 
 export type StorageUsage = ValueOf<typeof output>;
 
@@ -22,8 +22,10 @@ const output = structure({
     structure(
       {
         AccountId: accountId,
-        /** Bytes in all buckets of the account. */
+        /** The bytes that count towards the limit. */
         Bytes: count,
+        /** The provisioned size of its volumes and snapshots, if it has any. */
+        VolumeBytes: count,
         /** Absent: no limit. */
         Limit: count,
         Buckets: listOf(
@@ -37,13 +39,13 @@ const output = structure({
           }),
         ),
       },
-      ['Limit'],
+      ['Limit', 'VolumeBytes'],
     ),
   ),
 });
 
 /** Measures the buckets of S3. */
-export const getStorageUsage = (rows: Rows): OperatorOperation =>
+export const getStorageUsage = (rows: Rows, limits: StorageLimits): OperatorOperation =>
   operatorOperation({
     name: 'GetStorageUsage',
     /** Default: all accounts. */
@@ -59,7 +61,8 @@ export const getStorageUsage = (rows: Rows): OperatorOperation =>
       const Accounts: StorageUsage['Accounts'][number][] = [];
       for (const { id, storageLimit } of wanted) {
         const Buckets: StorageUsage['Accounts'][number]['Buckets'][number][] = [];
-        let Bytes = 0;
+        const VolumeBytes = await limits.measureElsewhere(id);
+        let Bytes = VolumeBytes;
         for await (const Name of bucketsOf(rows, id)) {
           const found = await measureBucket(rows, Name);
           const { current, older, parts } = found;
@@ -69,6 +72,7 @@ export const getStorageUsage = (rows: Rows): OperatorOperation =>
         Accounts.push({
           AccountId: id,
           Bytes,
+          ...(VolumeBytes > 0 && { VolumeBytes }),
           ...(storageLimit !== undefined && { Limit: storageLimit }),
           Buckets,
         });

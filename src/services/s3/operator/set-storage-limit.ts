@@ -5,7 +5,7 @@ import { noSuchAccount } from '../../../platform/service/operator/not-found.ts';
 import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { accountId, count, structure } from '../../../platform/service/operator/shapes.ts';
 
-/** Sets the maximum total size of an account's S3 buckets, in bytes. */
+/** Sets the maximum total size of an account's buckets, volumes and snapshots, in bytes. */
 export const setStorageLimit = (rows: Rows): OperatorOperation =>
   operatorOperation({
     name: 'SetStorageLimit',

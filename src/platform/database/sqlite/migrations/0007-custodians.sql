@@ -13,3 +13,6 @@ SELECT 1;
 -- volume-device
 -- volume-request
 -- volume-defaults
+-- volume-capture
+-- backed-up-pool
+-- snapshot-block

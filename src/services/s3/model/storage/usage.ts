@@ -7,7 +7,7 @@ import { scanAll } from '../../../../platform/database/scan-all.ts';
 import type { Reservation } from '../../content/disk-reserve.ts';
 import { quotaExceeded } from '../../errors.ts';
 import { partTable, type StoredPart } from '../multipart/uploads.ts';
-import { bucketsByAccount, objectTable, type StoredBucket } from '../rows.ts';
+import { bucketsByAccount, objectTable } from '../rows.ts';
 import { type StoredVersion, versionTable } from '../versions/version-rows.ts';
 
 export interface Usage {
@@ -53,6 +53,9 @@ export async function* bucketsOf(rows: Rows, account: AccountId): AsyncGenerator
     yield id.slice(account.length + 1);
 }
 
+/** Returns a name that no bucket can have. */
+export const elsewhere = (account: string): string => `:${account}`;
+
 const UNLIMITED: Reservation = { grow: () => undefined, [Symbol.dispose]: () => undefined };
 
 /** The state that the uploads of one account share. */
@@ -87,6 +90,9 @@ export class StorageLimits {
   readonly #buckets = new Map<string, Measured>();
   readonly #accounts = new Map<AccountId, AccountTally>();
 
+  /** Returns the bytes that an account has outside S3. They count like a bucket with the name `elsewhere(account)`. */
+  measureElsewhere = async (_account: string): Promise<number> => 0;
+
   constructor(rows: Rows) {
     this.#rows = rows;
   }
@@ -95,7 +101,10 @@ export class StorageLimits {
    * Returns an empty reservation, whose bytes count as stored until it is disposed of. Rejects with QuotaExceeded if
    * the declared `length` does not fit now.
    */
-  async reserve({ value: { account } }: Pick<StoredBucket, 'value'>, length: number): Promise<Reservation> {
+  async reserve(
+    { value: { account } }: { readonly value: { readonly account: AccountId } },
+    length: number,
+  ): Promise<Reservation> {
     const limit = await this.#limitOf(account);
     if (limit === undefined) return UNLIMITED;
     const tally = this.#accounts.get(account) ?? { buckets: new Set(), reserved: 0 };
@@ -146,7 +155,7 @@ export class StorageLimits {
   /** Updates the account's buckets. It keeps those that a concurrent call adds, because they may be newer than the scan. */
   async #measureAll(account: AccountId, { buckets }: AccountTally, refresh: boolean): Promise<void> {
     const known = [...buckets];
-    const found = new Set(await Array.fromAsync(bucketsOf(this.#rows, account)));
+    const found = new Set(await Array.fromAsync(bucketsOf(this.#rows, account))).add(elsewhere(account));
     for (const bucket of known) if (!found.has(bucket)) buckets.delete(bucket);
     for (const bucket of found) {
       await this.#measure(bucket, refresh);
@@ -169,15 +178,19 @@ export class StorageLimits {
   /** Objects that are deleted meanwhile may be counted, but none is missed. */
   async #count(bucket: string, measured: Measured): Promise<void> {
     const begun = performance.now();
+    const isBucket = !bucket.startsWith(elsewhere(''));
     measured.added = 0;
     try {
-      const bytes = bytesOf(await measureBucket(this.#rows, bucket));
+      const bytes = isBucket
+        ? bytesOf(await measureBucket(this.#rows, bucket))
+        : await this.measureElsewhere(bucket.slice(1));
       measured.bytes = bytes + measured.added;
     } catch (error) {
       this.#buckets.delete(bucket);
       throw error;
     }
     const ended = performance.now();
-    measured.refreshAt = ended + Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (ended - begun));
+    // Deletions elsewhere are not reported, so that usage is measured again before every refusal.
+    if (isBucket) measured.refreshAt = ended + Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (ended - begun));
   }
 }

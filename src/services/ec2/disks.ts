@@ -1,0 +1,86 @@
+/** One view of volumes and snapshots, for the custody report, backups and monitoring. */
+import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
+import { parseResourceArn } from '../../platform/service/resource.ts';
+import { holdingsOf, release, scheduleFor } from './cleanup.ts';
+import { arnOf, isWellFormed, resourceOf, rowId, volumeResource } from './resources.ts';
+import {
+  type Attachment,
+  GIB,
+  type ImageRecord,
+  type SnapshotRecord,
+  snapshotTable,
+  type VolumeRecord,
+  volumeTable,
+} from './tables.ts';
+
+export interface Disk
+  extends Pick<ImageRecord, 'id' | 'account' | 'region' | 'pool' | 'created' | 'dataKey' | 'earlier'> {
+  readonly kind: 'volume' | 'snapshot';
+  readonly arn: string;
+  /** In bytes. */
+  readonly size: number;
+  readonly hasContent: boolean;
+  readonly isPending: boolean;
+  readonly sharedWith: readonly string[];
+  readonly attachment?: Attachment | undefined;
+}
+
+type Either = ImageRecord & Partial<VolumeRecord & SnapshotRecord>;
+const tables = [volumeTable.as<Either>(), snapshotTable.as<Either>()];
+
+const diskOf = ({ tags: _, ...row }: Either): Disk => ({
+  sharedWith: [],
+  ...row,
+  kind: row.id.startsWith('snap-') ? 'snapshot' : 'volume',
+  arn: arnOf(row),
+  size: row.size * GIB,
+  hasContent: row.state === 'ready',
+  isPending: row.state === 'pending',
+});
+
+/** Returns the volumes and snapshots whose row ids begin with `prefix`. */
+export async function listDisks(rows: Pick<Rows, 'scan'>, prefix = ''): Promise<readonly Disk[]> {
+  const found: Disk[] = [];
+  for (const table of tables)
+    for await (const { value } of scanAll(rows, table, prefix)) found.push(diskOf(value));
+  return found;
+}
+
+/** Finds a volume or snapshot by its id, its ARN or `ACCOUNT/REGION/ID`. A name without an account needs a scan. */
+export async function findDisk(rows: Rows, name: string): Promise<Disk | undefined> {
+  const id = name.slice(name.lastIndexOf('/') + 1);
+  if (!isWellFormed('vol', id) && !isWellFormed('snap', id)) return undefined;
+  const at = parseResourceArn(volumeResource, name);
+  if (at === undefined && !/^[0-9]/.test(name))
+    return (await listDisks(rows)).find((disk) => disk.id === name || disk.arn === name);
+  const found = await rows.get(resourceOf(id).table, at ? rowId(at, id) : name);
+  return found && diskOf(found.value);
+}
+
+/**
+ * Yields the changes after a restore. Rows without an image fail. Volumes are detached, because a client that
+ * reconnected would write to an older file system.
+ */
+export async function* settleRestoredDisks(
+  rows: Rows,
+  hasImage: (id: string) => Promise<boolean>,
+  now: number,
+): AsyncGenerator<RowsChange> {
+  for (const table of tables)
+    for await (const row of scanAll(rows, table, '')) {
+      const { copy: _, attachment, ...image } = row.value;
+      const isLost = image.state !== 'error' && !(await hasImage(image.id));
+      if (!isLost && attachment === undefined) continue;
+      yield table.update(row, {
+        ...image,
+        ...(isLost && {
+          state: 'error',
+          stateMessage: 'The server was restored from a backup that lacks this content.',
+        }),
+        ...(attachment && { attachment: { ...attachment, state: 'detaching' } }),
+      });
+      if (isLost) yield release(image, holdingsOf(row.value), now);
+      if (attachment) yield scheduleFor('settle-volume', image, now);
+    }
+}

@@ -1,0 +1,170 @@
+import assert from 'node:assert/strict';
+import { existsSync, openAsBlob } from 'node:fs';
+import { after, test } from 'node:test';
+import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
+import { orderArchivePath } from '../../src/operator/data-files.ts';
+import { until } from '../backup/site.ts';
+import { element, succeeded } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { ebsClient } from '../support/ebs.ts';
+import { killProcesses } from '../support/processes.ts';
+import { OTHER, startVolumeSite } from './site.ts';
+
+const site = await startVolumeSite(['--admin-listen=127.0.0.1:0']);
+after(() => site[Symbol.asyncDispose]());
+const { ebs, ec2 } = site;
+const ask = (Who: string, Subject: string) =>
+  site.operator<Record<'Ability' | 'Answer' | 'Because', string> & Record<'Steps' | 'Notes', string[]>>(
+    'AskCustody',
+    { Who, Subject },
+  );
+const ability = async (who: string, subject: string) => (await ask(who, subject)).Ability;
+const THIEF = 'thief-of-backup';
+
+test('a thief of the backup reads an unencrypted volume, but needs the seal for an encrypted one', async () => {
+  const Subject = await site.newVolume();
+  const { Ability, Because } = await ask(THIEF, Subject);
+  assert.equal(Ability, 'yes');
+  assert.match(Because, /without encryption/);
+  assert.match(
+    JSON.stringify(await site.operator('ExplainCustody', { Subject, Actor: THIEF })),
+    /unencrypted/,
+  );
+  const encrypted = await site.newVolume({ Encrypted: true });
+  assert.deepEqual(
+    [await ability(THIEF, encrypted), await ability('operator', encrypted), await ability(OTHER, encrypted)],
+    ['with others', 'yes', 'no'],
+  );
+});
+
+test('an encrypted copy counts as unencrypted until its source has left the server and the backup', async () => {
+  const SnapshotId = await ebs.upload({ 0: 'open' });
+  await site.operator('PruneBackup');
+  const copy = await site.settled(
+    element(
+      await ec2('CopySnapshot', { SourceSnapshotId: SnapshotId, SourceRegion: 'us-east-1', Encrypted: true }),
+      'snapshotId',
+    ),
+  );
+  assert.equal(await ability(THIEF, copy), 'yes');
+  await ec2('DeleteSnapshot', { SnapshotId });
+  assert.equal(await ability(THIEF, copy), 'yes');
+  await site.operator('PruneBackup');
+  assert.equal(await ability(THIEF, copy), 'with others');
+});
+
+test('sharing a snapshot exposes its volume, and a read counts after the snapshot is deleted', async () => {
+  const volume = await site.newVolume({ SnapshotId: await ebs.upload({ 0: 'open' }) });
+  const SnapshotId = await site.snapshotOf(volume);
+  await site.share(SnapshotId);
+  const { Answer, Steps } = await ask(OTHER, SnapshotId);
+  assert.match(Answer, /^Yes/);
+  assert.match(Steps.join(), new RegExp(`modify-snapshot-attribute .*remove --user-ids ${OTHER}`));
+  assert.match((await ask(OTHER, volume)).Answer, /^Possibly/);
+  await site.share(SnapshotId, 'remove');
+  assert.equal(await ability(OTHER, volume), 'no');
+  await site.share(SnapshotId);
+  await ebsClient(site.s3, site.other).read(SnapshotId);
+  await ec2('DeleteSnapshot', { SnapshotId });
+  assert.equal(await ability(OTHER, volume), 'not known');
+});
+
+test('a tenant asks only about its own volumes, and gets no "No" about content from another account', async () => {
+  const SnapshotId = await ebs.upload({});
+  const asked = async (Subject: string, as = {}) =>
+    JSON.parse(succeeded(await site.call('lockholm:AskCustody', { Who: 'anybody', Subject }, as))).Ability;
+  assert.equal(await asked(SnapshotId), 'no');
+  await site.share(SnapshotId);
+  await assert.rejects(asked(SnapshotId, site.other), /no volume or snapshot/);
+  const theirs = element(
+    await ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', SnapshotId }, site.other),
+    'volumeId',
+  );
+  assert.equal(await asked(theirs, site.other), 'not known');
+  await site.share(SnapshotId, 'remove');
+  assert.equal(await ability(OTHER, SnapshotId), 'yes');
+});
+
+test('the holder of a connection key reads on without permissions and under a disabled key, and the report says so', async () => {
+  const KeyId = await site.newKey();
+  const VolumeId = await site.newVolume({ Encrypted: true, KmsKeyId: KeyId });
+  await site.share(await site.snapshotOf(VolumeId));
+  using disk = await site.attach(VolumeId, await site.newUser('holder'));
+  succeeded(await site.call('iam:DeleteUserPolicy', { UserName: 'holder', PolicyName: 'all' }));
+  await site.kms('DisableKey', { KeyId });
+  await disk.read(0, 4096);
+  const holder = 'arn:aws:iam::000000000000:user/holder';
+  const { Answer, Notes } = await ask(holder, VolumeId);
+  assert.match(Answer, /^Possibly/);
+  assert.match(Notes.join(), /does not stop an attached volume.*user\/holder.*shares its data key/);
+  assert.match((await ask('operator', KeyId)).Notes.join(), new RegExp(VolumeId));
+  assert.match(
+    JSON.stringify(await site.operator('ListAccess', { Action: 'ec2:AttachVolume', Subject: VolumeId })),
+    /holder.*connection key/,
+  );
+  const { stdout, stderr } = await lockholm(['custody', 'report', '--data', site.server().data]);
+  for (const finding of [/Not encrypted/i, /Attached under an unusable key/i, /Shared snapshot/i])
+    assert.match(stdout + stderr, finding);
+  await ec2('DetachVolume', { VolumeId });
+  await site.settled(VolumeId);
+  assert.equal(await ability(holder, VolumeId), 'not known');
+});
+
+test('the metrics count attachments and their traffic, and report a volume that a disabled key keeps closed', async () => {
+  const metrics = async () =>
+    (
+      await fetch(`${(await site.operator<{ AdminEndpoint: string }>('GetStatus')).AdminEndpoint}/metrics`)
+    ).text();
+  const KeyId = await site.newKey();
+  using disk = await site.attach(await site.newVolume({ Encrypted: true, KmsKeyId: KeyId }));
+  await disk.write(0, Buffer.alloc(4096, 1));
+  assert.match(await metrics(), /^lockholm_volume_attachments 1$.*direction="write"} 4096$/ms);
+  await site.kms('DisableKey', { KeyId });
+  killProcesses(site.server().pid, 'volume-host');
+  await until(async () => (await metrics()).includes('kind="VolumeNotServed"} 1'));
+});
+
+test('a legal order lists volumes and snapshots', async (t) => {
+  const snapshot = await ebs.upload({ 0: 'data' }, { Encrypted: true });
+  const volume = await site.newVolume();
+  const { data } = site.server();
+  await establishCustodians(data);
+  const identity = await generateIdentity();
+  const { OrderId } = await site.operator<{ OrderId: string }>('OpenOrder', {
+    ...{
+      AccountId: '000000000000',
+      Authority: 'Example Court',
+      Law: 'US',
+      Basis: 'a warrant',
+      DocumentHash: '0'.repeat(64),
+    },
+    Recipient: await identityToRecipient(identity),
+    Scope: [
+      `arn:aws:ec2:us-east-1::snapshot/${snapshot}`,
+      `arn:aws:ec2:us-east-1:000000000000:volume/${volume}`,
+    ],
+  });
+  const listed = JSON.stringify(await site.operator('ListOrderItems', { OrderId }));
+  for (const part of [snapshot, volume]) assert.ok(listed.includes(part), listed);
+
+  await t.test(
+    'and produces the image of 1 GiB',
+    { skip: !process.env.LOCKHOLM_SOAK && 'set LOCKHOLM_SOAK=1' },
+    async () => {
+      await ec2('DeleteVolume', { VolumeId: volume });
+      await runApproved(data, 'ProduceOrder', { OrderId });
+      await until(async () => existsSync(orderArchivePath(data, OrderId)));
+      const decrypter = new Decrypter();
+      decrypter.addIdentity(identity);
+      let start = '';
+      for await (const chunk of await decrypter.decrypt(
+        (await openAsBlob(orderArchivePath(data, OrderId))).stream(),
+      )) {
+        start += Buffer.from(chunk).toString('latin1');
+        if (start.length > 2 ** 20) break;
+      }
+      assert.ok(start.includes('data'.repeat(131_072)));
+    },
+  );
+});
