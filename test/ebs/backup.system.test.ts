@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
+import { backupFiles, dataFolderFiles } from '../../src/custody/inventory.ts';
 import { folderRepository } from '../../src/operator/backup/repository/folder.ts';
 import { copyName } from '../../src/operator/backup/repository/repository.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
@@ -26,6 +27,12 @@ test('shared blocks are copied once, as ciphertext, and the status shows their a
   await site.operator('PruneBackup');
   assert.equal((await blocksIn('repo')).length, 2);
   for (const [name, text] of await filesIn(path('repo'))) assert.ok(!text.includes('zerozero'), name);
+  for (const [folder, known] of Object.entries({ repo: backupFiles, data: dataFolderFiles }))
+    for (const name of (await filesIn(path(folder))).keys())
+      assert.ok(
+        known.some(([pattern]) => pattern.test(name)),
+        `the custody inventory lacks ${name}`,
+      );
   assert.match((await lockholm(['status', '--data', path('data')])).stdout, /volumes as of .* ago/);
 });
 
@@ -51,6 +58,7 @@ test('after a disaster, a volume returns detached and as it was at one instant o
   assert.deepEqual(Object.keys(volumeTimes), [volume]);
   await site.use('data');
   await site.operator('PromoteServer', { UpToDate: true });
+  assert.match((await site.call('lockholm:GetVolumeConnection', { VolumeId: volume })).text, /not attached/);
   assert.equal(await site.stateOf(await site.settled(volume)), 'available');
   assert.equal(await site.stateOf(unfinished), 'error');
   assert.deepEqual(await ebs.read(snapshot), { 0: 'zero', 1: 'once' });

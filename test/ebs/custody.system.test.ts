@@ -121,7 +121,7 @@ test('the metrics count attachments and their traffic, and report a volume that 
   await disk.write(0, Buffer.alloc(4096, 1));
   assert.match(await metrics(), /^lockholm_volume_attachments 1$.*direction="write"} 4096$/ms);
   await site.kms('DisableKey', { KeyId });
-  killProcesses(site.server().pid, 'volume-host');
+  killProcesses(site.server().pid, 'volume-host/main');
   await until(async () => (await metrics()).includes('kind="VolumeNotServed"} 1'));
 });
 

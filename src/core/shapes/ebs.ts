@@ -289,7 +289,7 @@ const kmsKeyArn: Shape = {
   type: 'string',
   min: 1,
   max: 2048,
-  pattern: 'arn:aws[a-z\\-]*:kms:.*:[0-9]{12}:key/.*',
+  pattern: 'arn:aws[a-z\\-]*:kms:[a-z0-9-]*:[0-9]{12}:key/.*',
   sensitive: true,
 };
 
