@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../core/json.ts';
 import type { ReplyStream } from '../../platform/api/protocol.ts';
 import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
-import type { effects, S3Action } from './effects.ts';
+import type { effects, S3Action } from './model/effects.ts';
 import type { ObjectLock } from './model/lock.ts';
 import type { S3, S3Call, S3Target, SupportedHeaders } from './model/s3.ts';
 import type { ObjectName } from './model/stored-object.ts';

@@ -1,8 +1,8 @@
 /** Conditional requests (RFC 9110, section 13), in the order of its section 13.2.2. */
 
 import type { HttpHead } from '../../../core/http-head.ts';
-import type { S3Action } from '../effects.ts';
 import { invalidArgument, notImplemented, preconditionFailed } from '../errors.ts';
+import type { S3Action } from './effects.ts';
 
 interface State {
   readonly etag: string;

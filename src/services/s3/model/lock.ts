@@ -7,9 +7,9 @@ import { parseIsoDate } from '../../../core/clock.ts';
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { malformedXml } from '../../../platform/api/rest-xml/xml.ts';
-import type { S3Action } from '../effects.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
 import type { BodyChecks } from './checks.ts';
+import type { S3Action } from './effects.ts';
 import type { S3, S3Target, SupportedHeaders } from './s3.ts';
 
 /** `COMPLIANCE` retention cannot be ended early. `GOVERNANCE` can, by a permitted caller who requests a bypass. */

@@ -3,8 +3,8 @@
 import { isReservedTagKey, isTagText } from '../../../core/tags.ts';
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
-import type { S3Action } from '../effects.ts';
 import { badRequest, invalidArgument, invalidTag } from '../errors.ts';
+import type { S3Action } from './effects.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 

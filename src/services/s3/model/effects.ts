@@ -1,4 +1,4 @@
-import type { Effects } from '../../platform/service/effects.ts';
+import type { Effects } from '../../../platform/service/effects.ts';
 
 /** Conditions on tags count as met, so changing tags adds nothing. ACLs never grant access here. */
 export const effects = {
