@@ -6,6 +6,7 @@ import { services } from '../../src/services/index.ts';
 /** A folder of src/ imports only itself and those before it. */
 export const order = [
   'core',
+  'pkcs11',
   'engine',
   'hsm',
   'platform/database',

@@ -1,0 +1,81 @@
+/** The numbers of PKCS #11 v2.40 (pkcs11t.h) that Lockholm uses, without their prefixes. */
+
+export const CKA = {
+  CLASS: 0x0,
+  TOKEN: 0x1,
+  PRIVATE: 0x2,
+  LABEL: 0x3,
+  KEY_TYPE: 0x100,
+  ID: 0x102,
+  SENSITIVE: 0x103,
+  ENCRYPT: 0x104,
+  DECRYPT: 0x105,
+  WRAP: 0x106,
+  UNWRAP: 0x107,
+  SIGN: 0x108,
+  VERIFY: 0x10a,
+  DERIVE: 0x10c,
+  VALUE_LEN: 0x161,
+  EXTRACTABLE: 0x162,
+  NEVER_EXTRACTABLE: 0x164,
+} as const;
+
+export const CKF = {
+  OS_LOCKING_OK: 0x2,
+  RW_SESSION: 0x2,
+  SERIAL_SESSION: 0x4,
+  USER_PIN_FINAL_TRY: 0x2_0000,
+  USER_PIN_LOCKED: 0x4_0000,
+} as const;
+
+export const CKM = { AES_KEY_GEN: 0x1080, AES_GCM: 0x1087 } as const;
+export const CKO_SECRET_KEY = 0x4;
+export const CKK_AES = 0x1f;
+export const CKU_USER = 1;
+
+const results = {
+  CKR_HOST_MEMORY: 0x2,
+  CKR_SLOT_ID_INVALID: 0x3,
+  CKR_GENERAL_ERROR: 0x5,
+  CKR_FUNCTION_FAILED: 0x6,
+  CKR_ARGUMENTS_BAD: 0x7,
+  CKR_ATTRIBUTE_TYPE_INVALID: 0x12,
+  CKR_ATTRIBUTE_VALUE_INVALID: 0x13,
+  CKR_DATA_LEN_RANGE: 0x21,
+  CKR_DEVICE_ERROR: 0x30,
+  CKR_DEVICE_MEMORY: 0x31,
+  CKR_DEVICE_REMOVED: 0x32,
+  CKR_AEAD_DECRYPT_FAILED: 0x35,
+  CKR_ENCRYPTED_DATA_INVALID: 0x40,
+  CKR_ENCRYPTED_DATA_LEN_RANGE: 0x41,
+  CKR_FUNCTION_NOT_SUPPORTED: 0x54,
+  CKR_KEY_HANDLE_INVALID: 0x60,
+  CKR_KEY_FUNCTION_NOT_PERMITTED: 0x68,
+  CKR_MECHANISM_INVALID: 0x70,
+  CKR_MECHANISM_PARAM_INVALID: 0x71,
+  CKR_OBJECT_HANDLE_INVALID: 0x82,
+  CKR_OPERATION_ACTIVE: 0x90,
+  CKR_PIN_INCORRECT: 0xa0,
+  CKR_PIN_INVALID: 0xa1,
+  CKR_PIN_LEN_RANGE: 0xa2,
+  CKR_PIN_EXPIRED: 0xa3,
+  CKR_PIN_LOCKED: 0xa4,
+  CKR_SESSION_CLOSED: 0xb0,
+  CKR_SESSION_HANDLE_INVALID: 0xb3,
+  CKR_TEMPLATE_INCOMPLETE: 0xd0,
+  CKR_TEMPLATE_INCONSISTENT: 0xd1,
+  CKR_TOKEN_NOT_PRESENT: 0xe0,
+  CKR_TOKEN_NOT_RECOGNIZED: 0xe1,
+  CKR_TOKEN_WRITE_PROTECTED: 0xe2,
+  CKR_USER_ALREADY_LOGGED_IN: 0x100,
+  CKR_USER_NOT_LOGGED_IN: 0x101,
+  CKR_USER_PIN_NOT_INITIALIZED: 0x102,
+  CKR_BUFFER_TOO_SMALL: 0x150,
+  CKR_CRYPTOKI_ALREADY_INITIALIZED: 0x191,
+} as const;
+
+/** The name of a return value other than CKR_OK, or its number in hexadecimal. */
+export type Result = keyof typeof results | `0x${string}`;
+
+const resultNames = new Map(Object.entries(results).map(([name, value]) => [BigInt(value), name as Result]));
+export const resultName = (value: bigint): Result => resultNames.get(value) ?? `0x${value.toString(16)}`;

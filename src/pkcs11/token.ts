@@ -1,0 +1,138 @@
+/** Finds a token of a PKCS #11 module, and logs in to it. See module.ts for which processes may do this. */
+import { CKF, CKM, CKU_USER, type Result } from './constants.ts';
+import { Pkcs11Error } from './errors.ts';
+import { loadModule, type Module, WORD, wordAt, words } from './module.ts';
+import { TokenSession } from './session.ts';
+
+/** Where a token is. This comes from the operator's settings, and MUST NOT come from an API call. */
+export interface TokenSettings {
+  /** The path of the module. */
+  readonly module: string;
+  /** The token's label. */
+  readonly token: string;
+  /** A string for C_Initialize, which only NSS needs. */
+  readonly parameters?: string | undefined;
+  /** Variables that the module reads, such as SOFTHSM2_CONF. They are added to this process's environment. */
+  readonly environment?: Readonly<Record<string, string>> | undefined;
+  /** Whether the device chooses the IVs of AES-GCM, and writes them over the zeros that it is given. */
+  readonly generatesIv?: boolean | undefined;
+}
+
+/** What a token reports about itself. Software can report anything here. */
+export interface TokenInfo {
+  readonly label: string;
+  readonly manufacturer: string;
+  readonly model: string;
+  readonly serial: string;
+}
+
+/** CK_TOKEN_INFO has 208 bytes. */
+const TOKEN_INFO_SIZE = 256;
+const TOKEN_FLAGS = 12;
+const refusedPin: readonly (Result | undefined)[] = [
+  'CKR_PIN_INCORRECT',
+  'CKR_PIN_INVALID',
+  'CKR_PIN_LEN_RANGE',
+  'CKR_PIN_EXPIRED',
+  'CKR_PIN_LOCKED',
+];
+
+/** A token that is present. A process opens one at a time. All methods throw Pkcs11Error. */
+export class Pkcs11Token {
+  readonly info: TokenInfo;
+  readonly #module: Module;
+  readonly #slot: bigint;
+  readonly #generatesIv: boolean;
+
+  /** Loads the module and finds the token. Throws `module`, `no-token`. */
+  constructor({ module, token, parameters, environment, generatesIv = false }: TokenSettings) {
+    Object.assign(process.env, environment);
+    this.#module = loadModule(module, parameters);
+    this.#generatesIv = generatesIv;
+    try {
+      this.#slot = this.#findSlot(token);
+      this.info = this.#describe(this.#slot).info;
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  /** Returns the names of the mechanisms that Lockholm needs and the token lacks. Needs no login. */
+  missingMechanisms(): readonly string[] {
+    const offered = listOf((out, count) => this.#module.C_GetMechanismList(this.#slot, out, count));
+    return Object.entries(CKM)
+      .filter(([, number]) => !offered.includes(BigInt(number)))
+      .map(([name]) => `CKM_${name}`);
+  }
+
+  /** Tries the PIN once, and not at all if a wrong one would lock the token. Throws `wrong-pin`, `pin-locked`. */
+  login(pin: Uint8Array): TokenSession {
+    const { flags } = this.#describe(this.#slot);
+    if ((flags & (CKF.USER_PIN_LOCKED | CKF.USER_PIN_FINAL_TRY)) !== 0)
+      throw new Pkcs11Error(
+        'pin-locked',
+        `the token ${this.info.label} is locked, or one wrong PIN from it: log in with the tools of its maker`,
+      );
+    const session = words(0);
+    this.#module.C_OpenSession(this.#slot, BigInt(CKF.SERIAL_SESSION | CKF.RW_SESSION), null, null, session);
+    try {
+      this.#module.C_Login(wordAt(session), BigInt(CKU_USER), pin, BigInt(pin.length));
+    } catch (error) {
+      if (!(error instanceof Pkcs11Error && refusedPin.includes(error.result))) throw error;
+      const message = `the token ${this.info.label} refused the PIN (${error.result})`;
+      throw new Pkcs11Error('wrong-pin', message, error.result);
+    }
+    return new TokenSession(this.#module, wordAt(session), this.#generatesIv);
+  }
+
+  /** Ends all sessions. Never throws. */
+  close(): void {
+    try {
+      this.#module.C_Finalize(null);
+    } catch {
+      // A module whose device is gone may fail here too.
+    }
+  }
+
+  #findSlot(label: string): bigint {
+    const slots = listOf((out, count) => this.#module.C_GetSlotList(1n, out, count));
+    const labels = slots.map((slot) => this.#labelIn(slot));
+    const [slot, another] = slots.filter((_, index) => labels[index] === label);
+    if (another !== undefined) throw new Pkcs11Error('no-token', `several tokens have the label ${label}`);
+    if (slot === undefined) throw new Pkcs11Error('no-token', `no token with the label ${label} is present`);
+    return slot;
+  }
+
+  /** A broken token in another slot must not hide the right one. */
+  #labelIn(slot: bigint): string | undefined {
+    try {
+      return this.#describe(slot).info.label;
+    } catch {
+      return undefined;
+    }
+  }
+
+  #describe(slot: bigint): { readonly info: TokenInfo; readonly flags: number } {
+    const raw = Buffer.alloc(TOKEN_INFO_SIZE);
+    this.#module.C_GetTokenInfo(slot, raw);
+    const text = (from: number, to: number) => raw.toString('utf8', from, to).replaceAll('\0', ' ').trim();
+    const info = {
+      label: text(0, 32),
+      manufacturer: text(32, 64),
+      model: text(64, 80),
+      serial: text(80, 96),
+    };
+    return { info, flags: raw.readUInt32LE(TOKEN_FLAGS * WORD) };
+  }
+}
+
+/** Calls a function twice: for the length of a list, then for its words (PKCS #11 v2.40, section 5.2). */
+function listOf(fill: (out: Buffer | null, count: Buffer) => void): readonly bigint[] {
+  const count = words(0);
+  fill(null, count);
+  if (wordAt(count) === 0n) return [];
+  const out = Buffer.alloc(Number(wordAt(count)) * WORD);
+  fill(out, count);
+  return Array.from({ length: Number(wordAt(count)) }, (_, index) => wordAt(out, index));
+}
