@@ -2,10 +2,9 @@
  * Makes the volume host agree with the rows. An attachment is committed before it is exported, and leaves its row only
  * after its export has ended.
  */
-import { createSecretKey } from 'node:crypto';
 import { messageOf } from '../../core/errors.ts';
 import type { AccountRegion } from '../../core/ids.ts';
-import { derive, kdfLabel } from '../../core/kdf.ts';
+import { deriveBlocks } from '../../core/kdf.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
@@ -19,7 +18,6 @@ import { arnOf, findVolume, rowId } from './resources.ts';
 import { type Attachment, deviceTable, GIB, type VolumeRecord, volumeTable } from './tables.ts';
 
 export const SALT_SIZE = 32;
-const LABEL = kdfLabel('lockholm/volume-attachment/1', SALT_SIZE);
 const RETRY_MS = { first: 1000, max: 60_000 } as const;
 
 export const deviceRowId = (
@@ -57,7 +55,7 @@ export class Attachments {
   /** Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. */
   async serve(id: string, attachment: Attachment, key: Uint8Array | undefined) {
     const salt = Buffer.from(attachment.salt, 'base64');
-    const psk = derive(createSecretKey(key ?? salt), LABEL, salt);
+    const psk = deriveBlocks(key ?? salt, 'lockholm/volume-attachment/1', salt, 1);
     const address = await this.#platform.volumeHost.call('attach', {
       id,
       attachment: attachment.id,
@@ -118,7 +116,7 @@ export class Attachments {
   async #compare(): Promise<boolean> {
     const { rows, volumeHost } = this.#platform;
     if (volumeHost.state === 'unused' && (await rows.count(deviceTable, '')) === 0) return true;
-    // The host is asked before the rows are read, so that a concurrent AttachVolume is not taken for a stale export.
+    // The host is asked before the rows are read, so that a concurrent AttachVolume does not look like a stale export.
     const unclaimed = new Set(
       (await volumeHost.call('status', {})).attachments.map(({ attachment }) => attachment),
     );
