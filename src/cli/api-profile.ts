@@ -45,6 +45,8 @@ export async function loadProfile(options: ProfileOptions, env: Settings = proce
   const settings = await selectProfile(options, env);
   const { url, ca, local } = await findServer(options, env, settings);
   const endpoint = URL.parse(url ?? '');
+  if (url === undefined && options.profile !== undefined && Object.keys(settings).length === 0)
+    throw new Failure(`There is no profile ${options.profile}. To list them: aws configure list-profiles`);
   if (endpoint === null || !['http:', 'https:'].includes(endpoint.protocol)) {
     throw new Failure(
       "The server's address is missing or is not an HTTP URL. Set endpoint_url in the profile, or use --endpoint-url.",

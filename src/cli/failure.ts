@@ -1,5 +1,5 @@
 /** Errors of commands: a message that says what to do next, and an exit code. */
-import { inspect } from 'node:util';
+import { getSystemErrorMessage, inspect } from 'node:util';
 import { messageOf } from '../core/errors.ts';
 import { printableLines } from '../core/printable.ts';
 
@@ -20,6 +20,13 @@ export class Failure extends Error {
 
 /** Prints an error to standard error. `debug` (LOCKHOLM_DEBUG=1) adds its stack and causes. */
 export function report(error: unknown, debug: boolean): void {
-  const text = debug ? inspect(error) : `lockholm: ${messageOf(error)}`;
+  const text = debug ? inspect(error) : `lockholm: ${describeFileError(error) ?? messageOf(error)}`;
   console.error(printableLines(text));
+}
+
+/** Words an error of the file system as Unix commands do, without Node's code and system call. */
+function describeFileError(error: unknown): string | undefined {
+  if (!(error instanceof Error) || 'dest' in error) return undefined;
+  const { path, errno } = error as NodeJS.ErrnoException;
+  return path === undefined || errno === undefined ? undefined : `${path}: ${getSystemErrorMessage(errno)}`;
 }

@@ -13,8 +13,13 @@ export function newProgram(): Command {
     .description('Run and administer a server with the APIs of AWS KMS, CloudHSM, S3, IAM and STS.')
     .helpCommand('help [command]', 'show the help of Lockholm or of a command')
     .showHelpAfterError('(--help lists them)')
+    .configureOutput({ outputError: (text, write) => write(NO_PROFILE.test(text) ? NOT_FOR_TENANTS : text) })
     .exitOverride();
 }
+
+const NO_PROFILE = /^error: unknown option '--profile[=']/;
+const NOT_FOR_TENANTS =
+  "error: unknown option '--profile'. This command uses no access key. If it needs the server, ask the operator to run it.\n";
 
 /** Finds the data folder by the server's own settings. Throws an error that says what is wrong with them. */
 export type FindData = (flags: Flags) => string;

@@ -67,8 +67,14 @@ async function rekey(objects: string, options: Options): Promise<void> {
   if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
     process.exitCode = EXIT_INCOMPLETE;
   if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, IsDefaultKey, Backups });
+  const counts = `Re-encrypted under ${plan.keyArn}: ${done.Copied}. Already under it: ${done.Unchanged}.`;
+  if (
+    path.join('') !== '' &&
+    done.Copied + done.Unchanged + done.Problems.length + done.Remaining.length === 0
+  )
+    return printLines([counts, `No object matches ${objects}. Check the name.`]);
   printLines([
-    `Re-encrypted under ${plan.keyArn}: ${done.Copied}. Already under it: ${done.Unchanged}.`,
+    counts,
     ...done.Problems.map(({ Key, Problem }) => `Not done: ${Key}. ${Problem}`),
     ...done.Remaining.flatMap(remainingLines),
     ...[

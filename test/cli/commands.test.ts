@@ -77,6 +77,15 @@ test('help exits with 0, and an invalid command line with 2', async () => {
   await fails(2, /Usage: lockholm account/, 'account');
 });
 
+test('common mistakes get an error that says what to do', async () => {
+  await fails(2, /twelve digits.*lockholm account list/, 'account', 'create-access-key', 'shop');
+  await fails(2, /lockholm orders list/, 'orders', 'show', '1234');
+  await fails(2, /such as kms:Decrypt/, 'policy', 'who-can', 'decrypt', 'payroll');
+  await fails(2, /ask the operator/, 'storage', 'erase', '--profile', 'acme');
+  await fails(1, /^lockholm: none.json: no such file or directory$/m, 'run', 'none.json');
+  await fails(1, /There is no profile acm\./, 'custody', 'report', '--profile', 'acm', '--data', '/nowhere');
+});
+
 test('an empty path, as from an unset variable, is refused instead of meaning the current folder', async () => {
   const empty = /is invalid.*It is empty: name a path, or \. for this folder/;
   await fails(2, empty, 'backup', 'create', '');

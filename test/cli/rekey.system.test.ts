@@ -39,7 +39,10 @@ test('a prefix is re-encrypted once, with its metadata, tags and locks, and what
   } as const;
   await s3.putObject({ ...object, ...kept, Body: 'text', Tagging: 'team=a' });
   for (const Key of ['in/plain', 'out']) await s3.putObject({ Bucket, Key, Body: 'text' });
-  assert.match((await rekey('locked/in/pl', '--exact')).stdout, /: 0\. Already under it: 0\./);
+  assert.match(
+    (await rekey('locked/in/pl', '--exact')).stdout,
+    /: 0\. Already under it: 0\.\nNo object matches .*\n$/,
+  );
   const { code, stdout, stderr } = await rekey('s3://locked/in/');
   assert.equal(code, 0, stdout + stderr);
   assert.match(

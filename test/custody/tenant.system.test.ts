@@ -338,6 +338,21 @@ test('a tenant who also has a partner is told to close a public bucket, with its
   assert.match(stdout, /1\. lockholm policy remove-statement .*--profile acme arn:aws:s3:::leaflets 0\n$/);
 });
 
+test('a tenant who asks about a partner’s role is shown the statement, and told to remove it', async () => {
+  const AssumeRolePolicyDocument = policyOf(allow(ids.partner, 'sts:AssumeRole', {}));
+  await call('partner', 'iam:CreateRole', { RoleName: 'reader', AssumeRolePolicyDocument });
+  const role = `arn:aws:iam::${ids.partner}:role/reader`;
+  const key = await createKey('acme', 'for-role', { Sid: 'Partner', ...allow(role, 'kms:Decrypt') });
+  const { code, stdout } = await remote('ask', role, 'for-role');
+  assert.equal(code, 4);
+  assert.match(stdout, /^Another account can read .* through statement Partner/m);
+  assert.match(stdout, /1\. lockholm policy remove-statement .* Partner\n$/);
+  const Policy = policyOf(allow(ids.acme, 'kms:*'));
+  await call('acme', 'kms:PutKeyPolicy', { KeyId: key, PolicyName: 'default', Policy });
+  assert.equal((await remote('ask', role, 'for-role')).code, 0);
+  assert.match((await remote('report', 'for-role')).stdout, /^Ask the operator to declare it/m);
+});
+
 test('without a data folder, the profile can come from the environment', async () => {
   const [AWS_CONFIG_FILE = '', AWS_SHARED_CREDENTIALS_FILE = ''] = ['config', 'credentials'].map((name) =>
     join(server.folder, name),

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ListedAccessKeys } from '../../operator/operations/list-access-keys.ts';
+import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -14,7 +15,7 @@ export function registerList(accessKey: Command): void {
   const command = accessKey
     .command('list')
     .description('list access keys, without their secrets')
-    .option('--account <account>', 'list only the keys of this account');
+    .option('--account <account>', 'list only the keys of this account', parseAccountArgument);
   addServerOptions(command).action(async ({ data, json, account }: Options) => {
     const listed = await callOperator<ListedAccessKeys>(data, 'ListAccessKeys', { AccountId: account });
     if (json) {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { parseAccountArgument } from '../id-arguments.ts';
 import { checkKeyOptions, deliverKey, type KeyOptions } from '../new-access-key.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
@@ -14,7 +15,7 @@ export function registerCreateAccessKey(account: Command): void {
   const command = account
     .command('create-access-key')
     .description('create another root access key, to replace one or because one was lost')
-    .argument('<account>', 'twelve digits')
+    .argument('<account>', 'twelve digits', parseAccountArgument)
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(
     async (accountId: string, { name, ...options }: Options) => {

@@ -6,6 +6,7 @@ import * as model from '../../core/shapes/lockholm.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { addServerOptions } from '../program.ts';
 
@@ -25,16 +26,18 @@ export async function callCustody<N extends CustodyOperation>(
   given: CustodyInput<N>,
 ): Promise<CustodyOutput<N>> {
   const input = { ...given, Stopped: options.stopped === true };
-  if (!isTenant(options)) return callOperator(options.data, name, input);
-  return (await ApiClient.open(options)).call(model, name, input);
+  if (isTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
+  if (isMissingDefault(options.data))
+    throw new Failure(
+      `There is no data folder ${options.data}. As the operator, name it with --data. As a tenant, use --profile.`,
+    );
+  return callOperator(options.data, name, input);
 }
 
 /** Operators set AWS's variables too, so those count only where there is no data folder. */
 export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
   if (profile !== undefined || endpointUrl !== undefined) return true;
-  return (
-    Boolean(process.env.AWS_PROFILE || process.env.AWS_ENDPOINT_URL) &&
-    data === resolve('data') &&
-    !existsSync(data)
-  );
+  return Boolean(process.env.AWS_PROFILE || process.env.AWS_ENDPOINT_URL) && isMissingDefault(data);
 }
+
+const isMissingDefault = (data: string): boolean => data === resolve('data') && !existsSync(data);

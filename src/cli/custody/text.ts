@@ -44,13 +44,13 @@ export function reportText(
       width,
     ),
     ...report.custodians.flatMap((line) => paragraph(line, width)),
-    ...(withDetails ? ['', ...details(report, width, target)] : ending(report, width)),
+    ...(withDetails ? ['', ...details(report, width, target)] : ending(report, width, target)),
   ].join('\n');
 }
 
-const ending = (report: Report, width: number): readonly string[] =>
+const ending = (report: Report, width: number, target: Target): readonly string[] =>
   [
-    ...assumedWords(report),
+    ...assumedWords(report, Boolean(target.profile || target.endpointUrl)),
     `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
       ? 'For one subject: lockholm custody report NAME. Everything: --details'

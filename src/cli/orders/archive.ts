@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -61,7 +62,7 @@ export function registerExport(orders: Command): void {
   const command = orders
     .command('export')
     .description('write the archive, which only the authority can open, to standard output')
-    .argument('<order>');
+    .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(command).action(async (id: string, { data, json }: ServerOptions) => {
     if (process.stdout.isTTY || json)
       throw new Failure(`The archive is binary. Use: lockholm orders export ${id} > FILE`, EXIT_USAGE);
@@ -74,7 +75,7 @@ export function registerDiscard(orders: Command): void {
   const command = orders
     .command('discard')
     .description('delete the server’s copy of an archive that was handed over')
-    .argument('<order>');
+    .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(command).action(async (OrderId: string, { data, json }: ServerOptions) => {
     await callOperator(data, 'DiscardOrderArchive', { OrderId });
     if (json) printJson({ OrderId });

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -18,7 +19,7 @@ export function registerProduce(orders: Command): void {
   const command = orders
     .command('produce')
     .description('ask the custodians to approve an order; lockholm run then writes its archive')
-    .argument('<order>');
+    .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(withRequestOptions(command)).action((OrderId: string, options: Options) =>
     request('ProduceOrder', { OrderId }, options),
   );
@@ -28,7 +29,7 @@ export function registerDelay(orders: Command): void {
   const command = orders
     .command('delay')
     .description('ask the custodians to extend the delay of a notice')
-    .argument('<order>')
+    .argument('<order>', 'its id', parseOrderArgument)
     .requiredOption('--notice-on <date>', 'the new day or time, in UTC');
   addServerOptions(withRequestOptions(command)).action(
     (OrderId: string, options: Options & { readonly noticeOn: string }) =>
@@ -40,7 +41,7 @@ export function registerReject(orders: Command): void {
   const command = orders
     .command('reject')
     .description('record why an order is not followed, and stop its production')
-    .argument('<order>')
+    .argument('<order>', 'its id', parseOrderArgument)
     .requiredOption('--reason <text>', 'why');
   addServerOptions(command).action(async (OrderId: string, { data, json, reason }: Options) => {
     await callOperator(data, 'RejectOrder', { OrderId, Reason: reason });

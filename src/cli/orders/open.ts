@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
 import { Failure } from '../failure.ts';
+import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
@@ -20,7 +21,7 @@ export function registerOpen(orders: Command): void {
     .command('open')
     .description('record an order, and show for each item whether it can be produced; decrypts nothing')
     .argument('[scope...]', 's3://BUCKET/PREFIX, or the ARN of a resource')
-    .requiredOption('--account <id>', 'the account whose content is demanded')
+    .requiredOption('--account <id>', 'the account whose content is demanded', parseAccountArgument)
     .requiredOption('--authority <name>', 'the court or agency')
     .requiredOption('--law <jurisdiction>', 'its jurisdiction, such as US or DE')
     .requiredOption('--basis <text>', 'the legal basis')

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { ItemDescription, OrderDescription } from '../../operator/orders/operations/describe-orders.ts';
+import { parseOrderArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson, printLines } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -11,7 +12,10 @@ export interface ServerOptions {
 }
 
 export function registerShow(orders: Command): void {
-  const command = orders.command('show').description('show an order and its items').argument('<order>');
+  const command = orders
+    .command('show')
+    .description('show an order and its items')
+    .argument('<order>', 'its id', parseOrderArgument);
   addServerOptions(command).action(showOrder);
 }
 

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { PERSON_HELP } from '../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../custody/subject-name.ts';
 import type { ListedAccess } from '../../operator/operations/list-access.ts';
@@ -9,11 +9,18 @@ import { addServerOptions } from '../program.ts';
 
 const OPEN_TO_ALL = ['anybody', 'any account'];
 
+function parseAction(given: string): string {
+  if (/^\w+:\w+$/.test(given)) return given;
+  throw new InvalidArgumentError(
+    'It takes one action with its service, such as kms:Decrypt or s3:GetObject.',
+  );
+}
+
 export function registerWhoCan(policy: Command): void {
   const command = policy
     .command('who-can')
     .description('list who could do something with a key or bucket, or give themselves permission to')
-    .argument('<action>', 'such as kms:Decrypt or s3:GetObject')
+    .argument('<action>', 'such as kms:Decrypt or s3:GetObject', parseAction)
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
     .option('--who <name>', `only ${PERSON_HELP}`);
   addServerOptions(command).action(

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
+import { parseAccountArgument } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -13,7 +14,7 @@ export function registerLimit(storage: Command): void {
   const command = storage
     .command('limit')
     .description('limit how much the buckets, volumes and snapshots of an account may hold together')
-    .argument('<account>', 'twelve digits')
+    .argument('<account>', 'twelve digits', parseAccountArgument)
     .argument('<size>', 'such as 500GiB; `none` for no limit', parseLimit);
   addServerOptions(command).action(
     async (AccountId: string, limit: number | 'none', { data, json }: Options) => {

@@ -4,7 +4,7 @@ import { type Actor, actorsOf } from '../actors.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import { isPresent } from '../collect/key-history.ts';
-import { ANYBODY } from '../collect/names.ts';
+import { ANYBODY, HIDDEN_ACCOUNT } from '../collect/names.ts';
 import type { Fact } from '../facts.ts';
 import { type Judged, judge } from '../judge.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
@@ -62,7 +62,8 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   const request = { ...asked, actors, supposed, collectedAfter: new Map([['', collected]]) };
   let best = { rank: rankOf(judged, actors), remedies: [] as readonly Remedy[] };
   if (best.rank === STOPPED) return undefined;
-  const cuts = await cutPaths(request);
+  // In a tenant's view, any path from another account leaves the answer unknown.
+  const cuts = await cutPaths(request, best.rank === UNKNOWN ? [HIDDEN_ACCOUNT] : []);
   const inPlace = [...remediesInPlace(request), ...cuts];
   // A key on this server is worse than the present one unless the operator has that one too.
   const isHere = request.found.keys.every(({ materials }) => materials.every(isPresent));
@@ -120,8 +121,11 @@ function rankOf(judged: Judged, actors: readonly Actor[]): number {
 }
 
 /** Cuts each path of the actor where it enters the owner's account, until none is left. */
-async function cutPaths({ found, collected, actors, collect }: Trial): Promise<readonly Remedy[]> {
-  const parties = [ANYBODY, 'any account', ...actors.flatMap((actor) => actor.parties)];
+async function cutPaths(
+  { found, collected, actors, collect }: Trial,
+  others: readonly string[],
+): Promise<readonly Remedy[]> {
+  const parties = [ANYBODY, 'any account', ...others, ...actors.flatMap((actor) => actor.parties)];
   const cuts: Permit[] = [];
   for (let { paths } = collected; cuts.length < MAX_CUTS; { paths } = await collect(found, [...cuts])) {
     const next = paths

@@ -6,7 +6,7 @@ import { detectionSentences } from '../report/headline.ts';
 import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
 import { type Ability, abilities, type ReadAccess, readAccessOfActor } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
-import { explainByPath, isNegative, limitsOfNo } from './by-path.ts';
+import { explainByHiddenPath, explainByPath, isNegative, limitsOfNo } from './by-path.ts';
 import { type FoundActors, findActors } from './find-actors.ts';
 import { explainByOrder, reasonSentence } from './reason.ts';
 
@@ -64,6 +64,7 @@ export function ask(
         : safeguardSentence(access, unsure !== undefined),
     notes: [...asked.notes, ...(isNegative(access.ability) ? limitsOfNo(actor) : [])],
     ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
+    ...(access.ability === 'not known' && explainByHiddenPath(actor, paths)),
     ...explainByOrder(judged, actor),
   };
 }

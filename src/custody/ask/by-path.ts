@@ -3,10 +3,10 @@ import type { Actor } from '../actors.ts';
 import { toIsoTime } from '../basis.ts';
 import { type AccessPath, stepSentence } from '../collect/access-path.ts';
 import type { AccessPeriod } from '../collect/exposures.ts';
-import { ANYBODY, credentialName } from '../collect/names.ts';
+import { ANYBODY, credentialName, HIDDEN_ACCOUNT } from '../collect/names.ts';
 import { coversAny } from '../evaluate/coalition.ts';
 import { goal, type Judged } from '../judge.ts';
-import { partyWords } from '../report/party-names.ts';
+import { capitalize, partyWords } from '../report/party-names.ts';
 import type { Answer } from './ask.ts';
 
 /** Explains a "Yes" by the actor's path through the API. It becomes "Possibly" if it rests on uncertain paths alone. */
@@ -29,6 +29,16 @@ export function explainByPath(
   );
   if (coversAny(judged.classes.of(actor.parties), judged.solve(others).get(goal('U')) ?? [])) return {};
   return { path, because, answer: `Possibly: ${partyWords(actor.id)} may be able to read ${what}.` };
+}
+
+/** Explains a "Not known" about an account in a tenant's view, which cannot see whose users and roles a policy names. */
+export function explainByHiddenPath(actor: Actor, paths: readonly AccessPath[]): Partial<Answer> {
+  const path = paths.find(({ origin }) => origin === HIDDEN_ACCOUNT);
+  if (path === undefined || actor.kind !== 'other-account' || actor.id === ANYBODY) return {};
+  const steps = capitalize(path.steps.map(stepSentence).join(' '));
+  return {
+    because: `${steps} Only the operator’s report can say whether that includes ${partyWords(actor.id)}.`,
+  };
 }
 
 /** Returns what a "No" assumes, and what it does not claim. */

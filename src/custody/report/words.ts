@@ -85,12 +85,12 @@ export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly strin
   ]);
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
-export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
+export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
   unknown.length === 0
     ? []
     : [
         `Nobody declared ${namesOf(unknown.map(({ about }) => about))}: the worst is assumed.`,
-        'To declare it: lockholm custody declare',
+        `${isForTenant ? 'Ask the operator to declare it' : 'To declare it'}: lockholm custody declare`,
       ];
 
 /** The line above a report that answers as if the machine were off. */

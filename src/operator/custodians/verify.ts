@@ -69,6 +69,7 @@ export function verifyFinding(
 type Keyed = Pick<Person, 'sshKey'>;
 const hasKeyOf = (all: readonly Keyed[], one: Keyed): boolean =>
   all.some(({ sshKey }) => sshKey === one.sshKey);
+const REMOVE = 'Remove that signature from the list "signatures" in the file. The others stay valid.';
 const namesOf = (people: readonly Person[]): string => people.map(({ name }) => name).join(', ') || 'none';
 const isReviewer = ({ roles }: Person): boolean => roles.includes('reviewer');
 const callOf = ({ action, operation, input }: Expectation['subject']): string =>
@@ -97,7 +98,7 @@ function identifySigners(file: SignedFile, people: readonly Person[]): readonly 
     const person = people.find((one) => one.sshKey === sshKey);
     if (person === undefined)
       throw refused(
-        `Signature ${i + 1} is by a key that is not in the rules, or no longer: ${sshFingerprint(sshKey)}.`,
+        `Signature ${i + 1} is by a key that is not in the rules, or no longer: ${sshFingerprint(sshKey)}. ${REMOVE}`,
       );
     if (hasKeyOf(signers, person)) throw refused(`${person.name} signed twice. Each person counts once.`);
     signers.push({ name: person.name, sshKey, signature });
@@ -108,8 +109,7 @@ function identifySigners(file: SignedFile, people: readonly Person[]): readonly 
 function requireQuorum({ action, requester }: Statement, approvers: readonly Person[], rules: Rules): void {
   const quorum = quorumFor(rules, action);
   const outsider = approvers.find((person) => !mayApprove(person, quorum));
-  if (outsider !== undefined)
-    throw refused(`${outsider.name} has no role that may approve this. Remove that signature.`);
+  if (outsider !== undefined) throw refused(`${outsider.name} has no role that may approve this. ${REMOVE}`);
   if (!meetsQuorum(approvers, quorum))
     throw refused(
       `Too few approvals: this needs ${quorumInWords(quorum)}, and has ${namesOf(approvers)}. ` +

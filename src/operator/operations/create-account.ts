@@ -50,9 +50,10 @@ export const createAccount = ({ rows, engine, clock }: OperatorParts): OperatorO
       action: 'accounts',
       async describe({ Name, AccountId, Recipient }) {
         const id = requestedId(AccountId);
-        if (id === undefined || Recipient === undefined)
+        if (id === undefined) throw validationError('With custodians, a new account needs an id.');
+        if (Recipient === undefined)
           throw validationError(
-            "With custodians, a new account needs an id and its owner's age recipient (--recipient).",
+            "With custodians, a new account needs its owner's age recipient (--recipient).",
           );
         if ((await getAccount(rows, id)) !== undefined) throw alreadyExists(id);
         await requireRecipient(Recipient);
