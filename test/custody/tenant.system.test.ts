@@ -353,6 +353,13 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
   assert.match((await remote('report', 'for-role')).stdout, /^Ask the operator to declare it/m);
 });
 
+test('a tenant is told which steps are the operator’s', async () => {
+  assert.match(
+    (await remote('ask', 'thief of the disk', 'lent')).stdout,
+    /\d\. Ask the operator to move the seal/,
+  );
+});
+
 test('without a data folder, the profile can come from the environment', async () => {
   const [AWS_CONFIG_FILE = '', AWS_SHARED_CREDENTIALS_FILE = ''] = ['config', 'credentials'].map((name) =>
     join(server.folder, name),

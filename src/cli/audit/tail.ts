@@ -139,7 +139,10 @@ export async function addJournalAdvice(read: () => Promise<void>): Promise<void>
     await read();
   } catch (error) {
     if (!(error instanceof JournalError)) throw error;
-    const next = error.code === 'unavailable' ? " Name the server's data folder with --data." : '';
+    const next =
+      error.code === 'unavailable'
+        ? " Name the server's data folder with --data. As a tenant, use --profile."
+        : '';
     throw new Failure(error.message + next, undefined, error);
   }
 }

@@ -7,7 +7,7 @@ import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
 import { type Ability, abilities, type ReadAccess, readAccessOfActor } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
 import { explainByHiddenPath, explainByPath, isNegative, limitsOfNo } from './by-path.ts';
-import { type FoundActors, findActors } from './find-actors.ts';
+import { type FoundActors, findActors, UNDER_EVERY_LAW } from './find-actors.ts';
 import { explainByOrder, reasonSentence } from './reason.ts';
 
 export interface Answer {
@@ -61,7 +61,7 @@ export function ask(
     stops:
       tenantKinds.includes(actor.kind) && isAble
         ? 'It acts for you, so your own policies and passwords decide.'
-        : safeguardSentence(access, unsure !== undefined),
+        : safeguardSentence(access, unsure !== undefined, asked.notes.includes(UNDER_EVERY_LAW)),
     notes: [...asked.notes, ...(isNegative(access.ability) ? limitsOfNo(actor) : [])],
     ...(access.ability === 'yes' && access.by === 'U' && explainByPath(judged, actor, paths, what)),
     ...(access.ability === 'not known' && explainByHiddenPath(actor, paths)),
@@ -90,10 +90,16 @@ function answerOf(who: string, { ability, ways }: ReadAccess, what: string): str
   }
 }
 
-function safeguardSentence({ ability, ways }: ReadAccess, isLawUnknown: boolean): string {
+function safeguardSentence(
+  { ability, ways }: ReadAccess,
+  isLawUnknown: boolean,
+  isLawAssumed: boolean,
+): string {
   if (isLawUnknown) return 'To find out, declare each party’s jurisdiction: lockholm custody declare';
   if (ability === 'with others') return `${capitalize(othersWords(ways))} can stop it by not helping.`;
-  return ability === 'no'
-    ? 'This holds until somebody gives it the key or an access key.'
-    : 'No known step would stop it for certain.';
+  if (ability === 'no') return 'This holds until somebody gives it the key or an access key.';
+  const next = isLawAssumed
+    ? ', but that may change once jurisdictions are declared with lockholm custody declare'
+    : '';
+  return `No known step would stop it for certain${next}.`;
 }

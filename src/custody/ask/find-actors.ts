@@ -21,6 +21,8 @@ import {
 import { declaredLaws, partiesUnderLaw } from '../rules/authority.ts';
 import { areSeparate } from './jurisdictions.ts';
 
+export const UNDER_EVERY_LAW = 'Parties with no declared jurisdiction are assumed to be under every law.';
+
 export interface FoundActors {
   readonly facts: Facts;
   readonly judged: Judged;
@@ -119,10 +121,7 @@ function authority(
 ): Omit<FoundActors, 'facts' | 'judged'> {
   const authorities = all.filter(({ kind }) => kind === 'authority');
   const undeclared = authorities.filter(({ id }) => id === `authority:${UNDECLARED_LAW}`);
-  const counted =
-    undeclared.length === 0
-      ? []
-      : ['Parties with no declared jurisdiction are assumed to be under every law.'];
+  const counted = undeclared.length === 0 ? [] : [UNDER_EVERY_LAW];
   if (asked === '') return { actors: authorities, notes: counted };
   const declared = declaredLaws(judged.world);
   const known = declared.find((law) => normalizeName(law) === asked);

@@ -34,6 +34,8 @@ export interface Situation {
   readonly collected: Collected;
   /** The active access keys of the subject's account. */
   readonly credentials: readonly Credentials[];
+  /** Whether a tenant asks, who cannot work on the server's machine. */
+  readonly isForTenant: boolean;
 }
 
 const supposed = assumed('the remedy that is tried');
@@ -98,12 +100,13 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
+  const machine = situation.isForTenant ? onTheMachine.map(leaveToOperator) : onTheMachine;
   return [
-    ...onTheMachine.slice(0, 2),
+    ...machine.slice(0, 2),
     ...detachVolumes(situation),
     ...disconnectStores(situation),
     ...removeCopies(situation),
-    ...onTheMachine.slice(2),
+    ...machine.slice(2),
     ...moveSavedSecrets(situation),
     ...declareSoleHolder(facts),
     ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
@@ -114,6 +117,15 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     ...ifExposed(SESSION_KEY, trackedSecrets['session-key'].endedBy, [REVOKE_SESSIONS]),
   ];
 }
+
+const leaveToOperator = (remedy: Remedy): Remedy => ({
+  ...remedy,
+  steps: remedy.steps.map((step) =>
+    /^[A-Z]/.test(step)
+      ? `Ask the operator to ${step.charAt(0).toLowerCase()}${step.slice(1)}`
+      : `Ask the operator to run: ${step}`,
+  ),
+});
 
 const isOpenSeal = (fact: Fact): fact is FactOf<'stored'> =>
   fact.fact === 'stored' &&

@@ -244,7 +244,8 @@ export class Reporter {
     const answer = ask(collected.facts, found.subject, who, shortName(found), collected.paths);
     const credentials = collector.credentialsOf(found.account);
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
-    const advice = await advise({ who, found, collected, credentials, collect, pause });
+    const isForTenant = this.#parts.viewer !== undefined;
+    const advice = await advise({ who, found, collected, credentials, isForTenant, collect, pause });
     return {
       subject: found.name,
       ...answer,

@@ -173,7 +173,7 @@ async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
     throw new SubjectError(
       object === undefined
         ? `there is no key and no bucket ${text}.${await suggestNames(rows, text)} Name a key by id, ARN or alias, a bucket by its name, an object by s3://BUCKET/KEY`
-        : `there is no object ${object} in a bucket ${bucket}`,
+        : `there is no object ${object} in a bucket ${bucket}. Name one object or the whole bucket, not a prefix`,
     );
   const { account, under, earlier, earlierBuckets, bucketKey } = contents;
   if (under.length === 0)

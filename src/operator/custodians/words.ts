@@ -16,7 +16,9 @@ export const rulesInWords = ({ people, actions, maxNoticeDelayDays }: Rules): re
   ),
   ...Object.entries(coveredActions).map(([action, what]) => {
     const quorum = actions[action as CoveredAction];
-    return quorum ? `A requester and ${quorumInWords(quorum)} may ${what}.` : `No one may ${what}.`;
+    return quorum
+      ? `With the approval of ${quorumInWords(quorum)}, a requester may ${what}.`
+      : `It is forbidden to ${what}.`;
   }),
   maxNoticeDelayDays === 0
     ? 'Tenants get notice of a legal order at once.'
