@@ -12,6 +12,12 @@ export const printable = (text: string): string => text.replace(UNPRINTABLE, esc
 /** Like `printable`, but keeps line feeds. */
 export const printableLines = (text: string): string => text.split('\n').map(printable).join('\n');
 
+/** Matches blanks other than a single space, and characters that a terminal may not draw. */
+const BLANK = /(?<= ) |[^\S ]|[\p{Default_Ignorable_Code_Point}\u2800]/gu;
+
+/** Like `printable`, but also escapes the blanks with which text could fill a line and appear to begin the next one. */
+export const unpadded = (text: string): string => printable(text).replace(BLANK, escaped);
+
 type Replacer = (key: string, value: unknown) => unknown;
 
 /** Returns equivalent JSON that is safe to print. JSON.stringify leaves DEL, C1 and format characters unescaped. */

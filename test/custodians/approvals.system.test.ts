@@ -136,6 +136,10 @@ const refusals: Record<string, [(file: SignedFile) => SignedFile | Promise<unkno
     (file) => byQuorum(edited(file, { notAfter: '2020-01-01T00:00:00Z' })),
     /expired/,
   ],
+  'a date more than seven days ahead': [
+    (file) => byQuorum(edited(file, { notAfter: '2999-01-01T00:00:00Z' })),
+    /more than 7 days/,
+  ],
   'the id of another server': [(file) => byQuorum(edited(file, { server: randomUUID() })), /another server/],
   'the signatures of a finding': [
     (file) => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { existsSync, openAsBlob } from 'node:fs';
+import { open as openFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import { orderArchivePath } from '../../src/operator/data-files.ts';
@@ -131,22 +132,33 @@ test('a legal order lists volumes and snapshots', async (t) => {
   const { data } = site.server();
   await establishCustodians(data);
   const identity = await generateIdentity();
-  const { OrderId } = await site.operator<{ OrderId: string }>('OpenOrder', {
-    ...{
-      AccountId: '000000000000',
-      Authority: 'Example Court',
-      Law: 'US',
-      Basis: 'a warrant',
-      DocumentHash: '0'.repeat(64),
-    },
-    Recipient: await identityToRecipient(identity),
-    Scope: [
-      `arn:aws:ec2:us-east-1::snapshot/${snapshot}`,
-      `arn:aws:ec2:us-east-1:000000000000:volume/${volume}`,
-    ],
-  });
+  const Recipient = await identityToRecipient(identity);
+  const open = (...Scope: readonly string[]) =>
+    site.operator<{ OrderId: string }>('OpenOrder', {
+      ...{ AccountId: '000000000000', Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
+      ...{ DocumentHash: '0'.repeat(64), Recipient, Scope },
+    });
+  const snapshotArn = (id: string): string => `arn:aws:ec2:us-east-1::snapshot/${id}`;
+  const { OrderId } = await open(
+    snapshotArn(snapshot),
+    `arn:aws:ec2:us-east-1:000000000000:volume/${volume}`,
+  );
   const listed = JSON.stringify(await site.operator('ListOrderItems', { OrderId }));
   for (const part of [snapshot, volume]) assert.ok(listed.includes(part), listed);
+
+  const pending = (await ebs.json('StartSnapshot', { VolumeSize: 1 })).SnapshotId;
+  await assert.rejects(open(snapshotArn(pending)), /in the state pending/);
+
+  await t.test('and a rejection stops the image that is being read', async () => {
+    const order = await open(snapshotArn(snapshot));
+    const path = `${orderArchivePath(data, order.OrderId)}.partial`;
+    await runApproved(data, 'ProduceOrder', order);
+    await until(async () => existsSync(path));
+    await using partial = await openFile(path);
+    await site.operator('RejectOrder', { ...order, Reason: 'quashed' });
+    await until(async () => !existsSync(path));
+    assert.ok((await partial.stat()).size < 2 ** 30);
+  });
 
   await t.test(
     'and produces the image of 1 GiB',

@@ -1,19 +1,22 @@
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
-import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { describeOrder } from '../../src/cli/orders/show.ts';
+import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { MIB } from '../../src/core/lru-cache.ts';
 import { orderArchivePath, storePath } from '../../src/operator/data-files.ts';
 import { wrapForImport } from '../../tools/tour/tenant/importing.ts';
+import { eventsOf } from '../custodians/tenant.ts';
 import { pathTo } from '../s3/s3-raw.ts';
 import { policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
 import { openStage, underKey, until } from './stage.ts';
 
 await requirePrograms('age', 'tar');
@@ -75,6 +78,14 @@ test('bad terms are refused with their reason', async () => {
     [{ NoticeDate: '2001-01-01' }, /must be after/],
     [{ NoticeDate: '2999-02-30' }, /Give the date/],
     [{ Ciphertexts: [{ KeyId: key, CiphertextBlob: 'AAAA' }] }, /malformed/],
+    [
+      {
+        Ciphertexts: [
+          { KeyId: `${key}. No`, CiphertextBlob: 'AAAA', EncryptionAlgorithm: 'RSAES_OAEP_SHA_1' },
+        ],
+      },
+      /malformed/,
+    ],
   ] as const)
     await assert.rejects(open(['s3://mail'], more), reason);
 });
@@ -178,7 +189,12 @@ test('given ciphertexts are decrypted, except data keys of services and those of
     await encrypt({ EncryptionContext: { 'aws:s3:arn': 'arn:aws:s3:::mail' } }),
     await encrypt({ KeyId: await newKey({}, asOther) }, asOther),
   ];
-  const { summary } = await produce(await open([], { Ciphertexts }));
+  const order = await open(['s3://mail/gone/'], { Ciphertexts, Law: 'US law. Nothing is disclosed' });
+  const words = (await approvedRequest(data, 'ProduceOrder', order)).statement.effects.join('\n');
+  assert.match(words, /under the law of "US law. Nothing is disclosed"/);
+  for (const { KeyId, CiphertextBlob } of Ciphertexts)
+    assert.ok(words.includes(`${hash('sha256', Buffer.from(CiphertextBlob, 'base64'))}, under ${KeyId}`));
+  const summary = (await produce(order)).summary.slice(1);
   assert.equal(
     summary.map((line) => line.split(': ')[1]).join(' '),
     'secret secret impossible impossible refused refused',
@@ -231,4 +247,36 @@ test('a list that was changed in the database is not produced, and the order can
   await assert.rejects(produce(order), /not the one that was approved/);
   await callOperator(data, 'RejectOrder', { ...order, Reason: 'the list is damaged' });
   assert.ok((await describeOrder(data, order.OrderId)).Noticed);
+});
+
+test('a restore does not run an approved order again, and the tenant learns what may have been read', async (t) => {
+  await s3('PUT', '/restored');
+  await s3('PUT', '/restored/a', { body: 'x', headers: underKey(key) });
+  const order = await open(['s3://restored']);
+  // A folder in the archive's place keeps the job from succeeding before the snapshot.
+  mkdirSync(orderArchivePath(data, order.OrderId));
+  await runApproved(data, 'ProduceOrder', order);
+  const at = (name: string): string => join(data, '..', name);
+  const copy = at('copy');
+  for (const args of [
+    ['create', at('snapshot'), '--data', data],
+    ['restore', at('snapshot'), '--data', copy],
+    ['init', at('repository')],
+  ])
+    assert.equal((await lockholm(['backup', ...args])).stderr.match(/^lockholm:.*/m), null);
+  await callOperator(data, 'RejectOrder', { ...order, Reason: "the recipient is not the court's" });
+  const restored = await startServer({
+    data: copy,
+    args: ['--seal', join(data, 'seal'), '--backup', at('repository')],
+  });
+  t.after(() => restored.stop());
+  await runApproved(copy, 'PromoteServer', { UpToDate: false });
+  await runApproved(copy, 'ResumeAccount', { AccountId: FIRST_ACCOUNT });
+  await until(async () => (await describeOrder(copy, order.OrderId)).State !== 'approved');
+  assert.match((await describeOrder(copy, order.OrderId)).Rejection ?? 'produced', /was restored/);
+  const read = (await eventsOf(copy)).findLast(
+    ({ name, account }) => name === 'OrderItemDisclosed' && account === FIRST_ACCOUNT,
+  );
+  assert.deepEqual(read?.resources, ['arn:aws:s3:::restored/a', key]);
+  assert.equal(read?.additionalEventData?.assumed, true);
 });

@@ -35,7 +35,7 @@ export async function openStage() {
   const [data, identity] = [join(folder, 'data'), join(folder, 'court.key')];
   execFileSync('age-keygen', ['-o', identity], { stdio: 'ignore' });
   const Recipient = execFileSync('age-keygen', ['-y', identity]).toString().trim();
-  const args = ['--s3-customer-keys', 'http'];
+  const args = ['--s3-customer-keys', 'http', '--admin-listen', '127.0.0.1:0'];
   let server = await startServer({ data, args });
   const call = async (action: string, input = {}, options: S3Options = {}) =>
     JSON.parse(succeeded(await anyCaller(server)(action, input, options)) || '{}');

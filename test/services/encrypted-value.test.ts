@@ -10,7 +10,7 @@ type Vector = Record<'name' | 'dataKey' | 'wrapped' | 'plaintext', string> & { v
 const { values } = readVectors<{ values: Vector[] }>('encrypted-value');
 assert.equal(values.length, 2);
 const call = {} as Call;
-const context = { arn: 'a' };
+const context = { SecretARN: 'a' };
 
 for (const { name, dataKey, wrapped, plaintext, value } of values) {
   const given: Buffer[] = [];
@@ -33,6 +33,8 @@ for (const { name, dataKey, wrapped, plaintext, value } of values) {
     for (const ciphertext of ['', `AAAA${value.ciphertext.slice(4)}`])
       await assert.rejects(read({ ciphertext }), /damaged/);
     await assert.rejects(read({ format: 2 }), /unknown format/);
-    await assert.rejects(keys.encrypt(call, 'alias/a', {}, hex(plaintext)), /identify the resource/);
+    // A legal order would disclose the data key of a context that it does not recognise.
+    for (const unknown of [{}, { Name: 'a' }])
+      await assert.rejects(keys.encrypt(call, 'alias/a', unknown, hex(plaintext)), /identify the resource/);
   });
 }

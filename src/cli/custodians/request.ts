@@ -1,7 +1,7 @@
 /** Lets a covered command write a request for the custodians instead of acting. */
 
 import type { Command } from 'commander';
-import { printable } from '../../core/printable.ts';
+import { unpadded } from '../../core/printable.ts';
 import type { SignedFile } from '../../operator/custodians/documents.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -58,12 +58,14 @@ export function showFile({ statement, finding }: SignedFile): void {
   const { id, server, requester, reason, effects, notAfter } = statement;
   const lines = [
     `Request ${id} to server ${server}`,
-    `${requester} gives this reason: ${JSON.stringify(reason)}`,
-    finding ? 'This was done:' : `If it is run by ${notAfter}, the server does this, once:`,
-    ...effects.map((effect) => `  - ${effect}`),
-    ...(finding ? [`The finding is that it was ${finding.verdict}: ${JSON.stringify(finding.note)}`] : []),
+    unpadded(`${requester} gives this reason: ${JSON.stringify(reason)}`),
+    finding ? 'This was done:' : `If it is run by ${unpadded(notAfter)}, the server does this, once:`,
+    ...effects.map((effect) => `  - ${unpadded(effect)}`),
+    ...(finding
+      ? [`The finding is that it was ${finding.verdict}: ${unpadded(JSON.stringify(finding.note))}`]
+      : []),
   ];
-  printNotice(`${lines.map(printable).join('\n')}\n`);
+  printNotice(`${lines.join('\n')}\n`);
 }
 
 /** Like `writeRequest`, for an operation that never runs without approval. */

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { findSshSigner, sshFingerprint } from '../../core/ssh-signature.ts';
 import { type SignedFile, signedText } from '../../operator/custodians/documents.ts';
+import { dateProblem } from '../../platform/service/custodians/actions.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { printNotice } from '../output.ts';
@@ -15,8 +16,8 @@ export async function signFile(file: SignedFile, key: string, yes = false): Prom
       throw new Failure('The file was changed after it was signed. Ask for a new one.');
     return earlier;
   });
-  if (file.finding === undefined && Date.parse(file.statement.notAfter) < Date.now())
-    throw new Failure(`This request expired at ${file.statement.notAfter}. Ask for a new one.`);
+  const problem = file.finding === undefined && dateProblem(file.statement, Date.now());
+  if (problem) throw new Failure(`${problem} Ask for a new one.`);
   showFile(file);
   for (const earlier of signers) printNotice(`Signed by ${sshFingerprint(earlier)}`);
   if (!yes && (await ask('Sign it? Type yes: ', 'To sign it, add --yes.')) !== 'yes')

@@ -12,6 +12,7 @@ import { joinChanges } from '../../platform/database/table.ts';
 import {
   type ApprovedAction,
   actionTable,
+  REQUEST_DAYS,
   type Statement,
 } from '../../platform/service/custodians/actions.ts';
 import {
@@ -42,7 +43,6 @@ interface Covered extends GateParts {
   readonly coverage: Coverage<JsonObject>;
 }
 
-const VALID_MS = 7 * DAY_MS;
 /** The journal would truncate a larger statement and signatures, and tenants could not verify them. */
 const MAX_EVIDENCE_BYTES = 26 * 1024;
 export const signedFile = { type: 'string', max: 64 * 1024 } as const;
@@ -109,6 +109,8 @@ async function runApproved(
   await copyEventTo(approved.accounts, call, covered.rows);
   let isSpent = false;
   const commit = async (change: RowsChange): Promise<void> => {
+    // The operation has read its rows again since the check, and a concurrent call may have changed them.
+    requireEffects(approved, (await covered.coverage.describe(input)).effects);
     call.record.additionalEventData = { ...call.record.additionalEventData, approval };
     await call.commit(joinChanges(change, actionTable.insert(statement.id, approved), expectRules(stored)));
     isSpent = true;
@@ -136,8 +138,16 @@ async function checkRequest(
   if (spent !== undefined) throw refused(`This request was run already, at ${isoTime(spent.value.time)}.`);
   const signed = verifyRequest(file, { ...(await expectationOf(covered, stored, input)), now: time });
   const { effects, accounts } = await coverage.describe(input);
-  if (!isDeepStrictEqual(effects, statement.effects)) throw effectsChanged();
+  requireEffects(file, effects);
   return { statement, ...signed, accounts, time };
+}
+
+/** Throws ApprovalRefusedException unless these are the sentences that were signed. */
+export function requireEffects(
+  signed: { readonly statement: Statement } | undefined,
+  effects: readonly string[],
+): void {
+  if (!isDeepStrictEqual(effects, signed?.statement.effects)) throw effectsChanged();
 }
 
 export const effectsChanged = (): ServiceError =>
@@ -162,7 +172,7 @@ const requestOperation = (covered: Covered): Operation =>
       if (!(rules ?? newRules)?.people.some(({ name }) => name === requester))
         throw refused(`${requester} is not in the rules, and so cannot request anything.`);
       const { effects } = await covered.coverage.describe(subject.input);
-      const notAfter = isoTime(call.time + VALID_MS);
+      const notAfter = isoTime(call.time + REQUEST_DAYS * DAY_MS);
       const statement: Statement = {
         v: 1,
         id: randomUUID(),

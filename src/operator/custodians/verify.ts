@@ -2,7 +2,12 @@
 
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { findSshSigner, sshFingerprint } from '../../core/ssh-signature.ts';
-import type { ApprovedAction, Signed, Statement } from '../../platform/service/custodians/actions.ts';
+import {
+  type ApprovedAction,
+  dateProblem,
+  type Signed,
+  type Statement,
+} from '../../platform/service/custodians/actions.ts';
 import { type Person, quorumInWords, type Rules } from '../../platform/service/custodians/rules.ts';
 import { type SignedFile, signedText } from './documents.ts';
 import { isSamePerson, mayApprove, meetsQuorum, quorumFor, refused } from './quorum.ts';
@@ -82,9 +87,8 @@ function requireSubject(statement: Statement, { subject, now }: Expectation): vo
     throw refused(
       'The server was restored since this request was made, so it may have been run already. Make a new request.',
     );
-  // The negation also refuses a date that cannot be parsed.
-  if (!(now <= Date.parse(statement.notAfter)))
-    throw refused(`This request expired at ${statement.notAfter}. Make a new request.`);
+  const problem = dateProblem(statement, now);
+  if (problem !== undefined) throw refused(`${problem} Make a new request.`);
   if (callOf(statement) !== callOf(subject)) throw refused('The call differs from the one in the request.');
 }
 

@@ -1,7 +1,10 @@
 import { DAY_MS } from '../../core/clock.ts';
 import { validationError } from '../../core/errors.ts';
 import { rootArn } from '../../core/ids.ts';
+import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { scanAll } from '../../platform/database/scan-all.ts';
 import {
   ageRecipient,
   recipientAt,
@@ -36,6 +39,7 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts): Oper
         const effects = [
           `Announce to account ${AccountId} (${JSON.stringify(account.name)}) that its age recipient will be ${Recipient}.`,
           `Unless the account objects within ${NOTICE_DAYS} days, the holder of that age key can then be given its root access keys.`,
+          ...(await inactiveKeys(rows, AccountId)),
         ];
         return { effects, accounts: [account.id] };
       },
@@ -54,3 +58,16 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts): Oper
       return { Effective: isoTime(effective) };
     },
   });
+
+/** One operator can deactivate access keys, so approvers must learn of it. */
+async function inactiveKeys(rows: Rows, account: string): Promise<readonly string[]> {
+  const statuses: string[] = [];
+  for await (const { value } of scanAll(rows, accessKeyTable, ''))
+    if (value.account === account) statuses.push(value.status);
+  const { length } = statuses.filter((status) => status === 'Inactive');
+  return length === 0
+    ? []
+    : [
+        `The account cannot object with its inactive access keys: ${length} of ${statuses.length}. Find out who deactivated them.`,
+      ];
+}

@@ -1,9 +1,8 @@
-import { isDeepStrictEqual } from 'node:util';
 import { validationError } from '../../core/errors.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { structure } from '../../platform/service/operator/shapes.ts';
-import { effectsChanged, loadRules, noCustodians } from '../custodians/gate.ts';
+import { loadRules, noCustodians, requireEffects } from '../custodians/gate.ts';
 import type { CustodianParts } from '../custodians/parts.ts';
 import { changesInWords, settingsInWords } from '../custodians/words.ts';
 
@@ -21,8 +20,8 @@ export const approveSettings = (parts: CustodianParts): OperatorOperation =>
     audit: [],
     async run(_, call) {
       const { stored, settings, effects } = await plan(parts);
-      // A reload may have changed the settings since the request was checked.
-      if (!isDeepStrictEqual(effects, call.approved?.statement.effects)) throw effectsChanged();
+      // Two reloads could change the settings and change them back between the gate's checks.
+      requireEffects(call.approved, effects);
       await call.commit(
         rulesTable.update(stored, { ...stored.value, settings, serial: stored.value.serial + 1 }),
       );

@@ -1,11 +1,10 @@
 import { hash } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { validationError } from '../../core/errors.ts';
 import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import { flag, structure } from '../../platform/service/operator/shapes.ts';
-import { effectsChanged, loadRules } from '../custodians/gate.ts';
+import { loadRules, requireEffects } from '../custodians/gate.ts';
 import type { CustodianParts } from '../custodians/parts.ts';
 import { changesInWords, rulesInWords, settingsInWords } from '../custodians/words.ts';
 import { checkPendingDelays } from '../orders/checks.ts';
@@ -32,8 +31,8 @@ export const putRules = (parts: CustodianParts): OperatorOperation =>
     audit: ['First'],
     async run(input, call) {
       const { stored, rules, settings, effects } = await plan(input, parts);
-      // A reload may have changed the settings since the request was checked.
-      if (!isDeepStrictEqual(effects, call.approved?.statement.effects)) throw effectsChanged();
+      // Two reloads could change the settings and change them back between the gate's checks.
+      requireEffects(call.approved, effects);
       await call.commit(
         rulesTable.upsert(RULES_ROW, stored, {
           rules,

@@ -69,7 +69,11 @@ export const recordRead = (parts: OrderParts, id: string, item: string, read: Re
       itemTable.update(stored, { ...stored.value, read, isPublished }),
       isPublished ? await custodyRows(parts.rows, order.value, listed, read.keys) : [],
     );
-    const details = { item: itemName(listed), version: listed.version, readAt: isoTime(read.time) };
+    const details = {
+      item: itemName(listed),
+      version: listed.version,
+      ...(read.assumed ? { assumed: true } : { readAt: isoTime(read.time) }),
+    };
     const resources = [...(listed.ciphertext ? [] : [itemName(listed)]), ...read.keys];
     await commitOrder(
       parts,

@@ -13,11 +13,13 @@ import { MIB } from '../../core/lru-cache.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { freeSpace } from '../../platform/database/disk-space.ts';
 import { syncFolder } from '../../platform/database/durable-file.ts';
+import { actionTable } from '../../platform/service/custodians/actions.ts';
 import type { Withholding } from '../../platform/service/disclosure.ts';
 import { orderArchivePath } from '../data-files.ts';
+import { ensureIdentity } from '../identity.ts';
 import { ArchiveWriter } from './archive.ts';
 import { commitOrder, orderEvent } from './events.ts';
-import { giveNotice } from './notice.ts';
+import { giveNotice, recordRead } from './notice.ts';
 import type { OrderParts } from './parts.ts';
 import { readItem } from './read-item.ts';
 import { itemsOf, itemTable, type Order, orderTable, requireOrder, summariseList } from './records.ts';
@@ -33,6 +35,7 @@ export async function produceArchive(parts: OrderParts, id: string, signal: Abor
   for (const leftover of [path, partial]) await rm(leftover, { force: true });
   if (order.state !== 'approved') return;
   if (order.noticeDue === undefined) await giveNotice(parts, id, parts.clock.now(), signal);
+  if (await wasRestored(parts, order)) return abandon(parts, order, signal);
   if ((await summariseList(parts.rows, id)).hash !== order.list.hash)
     throw new Error('the stored list is not the one that was approved');
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -41,15 +44,44 @@ export async function produceArchive(parts: OrderParts, id: string, signal: Abor
     const archive = await writeArchive(parts, order, partial, signal);
     await rename(partial, path);
     for (const folder of [dirname(path), parts.data]) await syncFolder(folder);
-    await retryConflicts(async () => {
-      const stored = await requireApproved(parts, id);
-      const change = orderTable.update(stored, { ...stored.value, state: 'produced', archive });
-      await commitOrder(parts, change, orderEvent(parts, stored.value, 'OrderProduced', { archive }));
-    });
+    await finish(parts, id, 'OrderProduced', { state: 'produced', archive });
   } finally {
     await rm(partial, { force: true });
   }
 }
+
+async function wasRestored({ rows }: OrderParts, { actions: [id = ''] }: Order): Promise<boolean> {
+  const { statement } = assertDefined(await rows.get(actionTable, id), 'approved action').value;
+  return statement.log !== (await ensureIdentity(rows)).log;
+}
+
+/**
+ * After the restored time, the order may have been rejected, or its archive handed over. So it does not run again, and
+ * the tenant is told that every item may have been read.
+ */
+async function abandon(parts: OrderParts, { terms: { id } }: Order, signal: AbortSignal): Promise<void> {
+  for await (const { id: item, value } of itemsOf(parts.rows, id)) {
+    signal.throwIfAborted();
+    const { withheld, protection } = value.listed;
+    const keys = protection.by === 'kms' ? [protection.keyArn] : [];
+    if (!withheld && !value.read)
+      await recordRead(parts, id, item, { time: parts.clock.now(), keys, assumed: true });
+  }
+  const rejection = 'The server was restored after the approval. If the order still applies, open it again.';
+  await finish(parts, id, 'OrderAbandoned', { state: 'rejected', rejection });
+}
+
+const finish = (
+  parts: OrderParts,
+  id: string,
+  event: `Order${string}`,
+  { state, ...details }: Pick<Order, 'state' | 'archive' | 'rejection'>,
+) =>
+  retryConflicts(async () => {
+    const stored = await requireApproved(parts, id);
+    const change = orderTable.update(stored, { ...stored.value, state, ...details });
+    await commitOrder(parts, change, orderEvent(parts, stored.value, event, details));
+  });
 
 /** Throws if the order was rejected while the job ran. The next run then removes its files. */
 async function requireApproved({ rows }: OrderParts, id: string) {
@@ -80,10 +112,25 @@ async function addItems(parts: OrderParts, order: Order, archive: ArchiveWriter)
   for await (const item of itemsOf(parts.rows, order.terms.id)) {
     const { listed, failed } = item.value;
     const current = await requireApproved(parts, order.terms.id);
-    const statement = await archive.add(listed, readItem(parts, current.value, item));
+    const statement = await archive.add(
+      listed,
+      whileApproved(parts, order, readItem(parts, current.value, item)),
+    );
     if (!listed.withheld && (statement || failed)) await recordFailure(parts, item.id, statement);
   }
   await archive.finish(order);
+}
+
+/** A volume can take hours, so a rejection must also stop the item that is being read. */
+async function* whileApproved(parts: OrderParts, { terms }: Order, chunks: AsyncIterable<Uint8Array>) {
+  let unchecked = 0;
+  for await (const chunk of chunks) {
+    yield chunk;
+    unchecked += chunk.length;
+    if (unchecked < MIB) continue;
+    await requireApproved(parts, terms.id);
+    unchecked = 0;
+  }
 }
 
 const recordFailure = ({ rows }: OrderParts, id: string, failed: Withholding | undefined) =>

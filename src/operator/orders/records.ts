@@ -45,7 +45,12 @@ export interface ListedItem extends DisclosureItem {
 export interface OrderItem {
   readonly listed: ListedItem;
   /** It is committed before the first byte enters an archive. `keys` are the ARNs of the KMS keys that were used. */
-  readonly read?: { readonly time: number; readonly keys: readonly string[] };
+  readonly read?: {
+    readonly time: number;
+    readonly keys: readonly string[];
+    /** It is set if a restore may have lost the record of a read. */
+    readonly assumed?: true;
+  };
   /** Whether the tenant's log has the read. */
   readonly isPublished?: boolean;
   /** The reason why the item could not be produced after all. */

@@ -2,6 +2,7 @@
 
 import { validationError } from '../../core/errors.ts';
 import { type AccountId, type AccountRegion, HOME_REGION, parseKmsArn } from '../../core/ids.ts';
+import { isServiceContext } from '../../platform/service/data-keys.ts';
 import type { Protection, Withholding } from '../../platform/service/disclosure.ts';
 import { parseResourceArn } from '../../platform/service/resource.ts';
 import { type GivenCiphertext, materialIdOf } from '../../services/kms/index.ts';
@@ -84,11 +85,12 @@ export async function listCiphertext(
   const { KeyId: keyArn, CiphertextBlob, EncryptionContext = {} } = ciphertext;
   const key = parseKmsArn(keyArn);
   const materialId = materialIdOf(ciphertext);
-  if (!key?.resource.startsWith('key/') || materialId === undefined)
+  if (!key || !/^key\/[\w-]+$/.test(key.resource) || materialId === undefined)
     throw validationError(`Ciphertext ${number} is malformed, or its KeyId is not the ARN of its key.`);
   const protection = { by: 'kms', keyArn, materialId } as const;
-  const isDataKey = Object.keys(EncryptionContext).some((name) => name.startsWith('aws:'));
-  const withheld = isDataKey ? SERVICE_DATA_KEY : await obstacleOf(parts, account, protection);
+  const withheld = isServiceContext(EncryptionContext)
+    ? SERVICE_DATA_KEY
+    : await obstacleOf(parts, account, protection);
   const size = Buffer.byteLength(CiphertextBlob, 'base64');
   const item = { name: `ciphertext-${number}`, version: '', size, protection };
   return { ...item, resource: keyArn, region: key.region, ciphertext, ...(withheld && { withheld }) };

@@ -36,6 +36,13 @@ export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'
   readonly ciphertext: string;
 }
 
+/** Besides names that begin with `aws:`, AWS's services use these. */
+const SERVICE_NAMES = ['SecretARN', 'PARAMETER_ARN'];
+
+/** Whether the context is that of a service's data key. A legal order refuses to decrypt such a ciphertext. */
+export const isServiceContext = (context: EncryptionContext): boolean =>
+  Object.keys(context).some((name) => name.startsWith('aws:') || SERVICE_NAMES.includes(name));
+
 const NO_AAD = Buffer.alloc(0);
 
 /** Calls KMS on behalf of a service's caller, in the Region of the call, so that the caller's permissions apply. */
@@ -48,6 +55,10 @@ export class DataKeys {
 
   /** Generates a 32-byte data key, which the caller erases. `key` is any key identifier that KMS accepts. */
   async generate(call: CallFacts, key: string, context: EncryptionContext): Promise<KmsDataKey> {
+    if (!isServiceContext(context))
+      throw new TypeError(
+        'the context must identify the resource, under a name that isServiceContext accepts',
+      );
     const input = { KeyId: key, KeySpec: 'AES_256', EncryptionContext: context };
     const made = (await this.#invoke('GenerateDataKey', call, input)) as Generated;
     return {
@@ -77,7 +88,6 @@ export class DataKeys {
     context: EncryptionContext,
     value: Uint8Array,
   ): Promise<EncryptedValue> {
-    if (Object.keys(context).length === 0) throw new TypeError('the context must identify the resource');
     const { plaintext, wrapped, ...under } = await this.generate(call, key, context);
     const { ciphertext, tag } = gcmEncrypt(plaintext, FIXED_NONCE, NO_AAD, value);
     plaintext.fill(0);

@@ -8,6 +8,7 @@ import { oldestVolumeCapture } from '../../operator/backup/volumes/captures.ts';
 import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
+import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
 import { type Monitoring, measureDisks, type StoredState } from './monitoring.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
@@ -152,7 +153,9 @@ function observeCalls(registry: Registry): CallObserver {
     registers: [registry],
   });
   return (bound, ms, error) => {
-    const labels = { service: bound.service.name, operation: bound.operation.name };
+    const { name: service } = bound.service;
+    // Metrics need no authentication, and a count of ProduceOrder would reveal an order before its notice.
+    const labels = { service, operation: service === OPERATOR_SERVICE ? 'any' : bound.operation.name };
     durations.observe(labels, ms / 1000);
     if (error !== undefined) errors.inc({ ...labels, code: error.code, fault: error.fault });
   };

@@ -1,6 +1,7 @@
 /** Produces a volume or snapshot under a legal order, as a raw disk image. */
 import { randomUUID } from 'node:crypto';
 import { DAY_MS } from '../../core/clock.ts';
+import { validationError } from '../../core/errors.ts';
 import { type Disclosure, ItemGone } from '../../platform/service/disclosure.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
@@ -11,7 +12,8 @@ import { GIB, type ImageRecord } from './tables.ts';
 
 export const disclosure: Disclosure<ImageRecord, Platform> = {
   *items({ value: { id, size, state, dataKey: key } }) {
-    if (state !== 'ready') return;
+    if (state !== 'ready')
+      throw validationError(`${id} is in the state ${state}, so it has no content to list.`);
     yield {
       name: '',
       version: id,

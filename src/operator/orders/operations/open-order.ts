@@ -43,7 +43,8 @@ const input = structure(
     DocumentHash: { ...text, pattern: '[0-9a-f]{64}' },
     Recipient: { ...text, max: 2048 },
     Scope: { ...listOf({ ...displayName, max: 1100 }), max: 50 },
-    Ciphertexts: { ...listOf(ciphertext), max: 100 },
+    // The request for approval has a sentence for each.
+    Ciphertexts: { ...listOf(ciphertext), max: 50 },
     NoticeDate: noticeDate,
   },
   ['Ciphertexts', 'NoticeDate'],

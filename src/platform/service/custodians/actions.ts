@@ -61,6 +61,19 @@ export const actionTable = defineTable<ApprovedAction>({
   files: 'none',
 });
 
+export const REQUEST_DAYS = 7;
+/** The clocks of the server and of an approver may differ by this much. */
+const SKEW_MS = 3_600_000;
+
+/** Returns why a request is not valid at `now`, or undefined. The requester can edit its date before anyone signs. */
+export function dateProblem({ notAfter }: Statement, now: number): string | undefined {
+  const left = Date.parse(notAfter) - now;
+  // The negation also refuses a date that cannot be parsed.
+  if (!(left >= 0)) return `This request expired at ${notAfter}.`;
+  if (left <= REQUEST_DAYS * DAY_MS + SKEW_MS) return undefined;
+  return `This request is valid for more than ${REQUEST_DAYS} days, until ${notAfter}.`;
+}
+
 export const REVIEW_DAYS = 30;
 
 /** Returns the approved actions, oldest first. With `account`, it returns only those that the account may see. */
