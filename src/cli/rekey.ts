@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { parseKeyId } from '../core/ids.ts';
 import * as kms from '../core/shapes/kms.ts';
 import type { BackupDescription } from '../operator/operations/describe-backup.ts';
-import { ApiClient } from './api-client.ts';
+import { ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, findServer, type ProfileOptions } from './api-profile.ts';
 import { withTarget } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
@@ -12,7 +12,7 @@ import { printJson, printLines, quoteForShell } from './output.ts';
 import { addServerOptions } from './program.ts';
 import { progressLine } from './progress.ts';
 import { type CopyPlan, rekeyObject } from './rekey/copy.ts';
-import { documentOf, listVersions, type Scope } from './rekey/objects.ts';
+import { countUploads, documentOf, listVersions, type Scope } from './rekey/objects.ts';
 import { findRemaining, isDefaultKey, remainingLines } from './rekey/remaining.ts';
 
 interface Options extends ProfileOptions {
@@ -55,21 +55,23 @@ async function rekey(objects: string, options: Options): Promise<void> {
   const [bucket = '', ...path] = objects.replace(/^s3:\/\//, '').split('/');
   const plan = await planCopies(bucket, options);
   const progress = progressLine();
-  const done = await copyAll(
-    plan,
-    { bucket, prefix: path.join('/'), isExact: options.exact === true },
-    progress.show,
-  ).finally(progress.end);
+  const scope = { bucket, prefix: path.join('/'), isExact: options.exact === true };
+  const done = await copyAll(plan, scope, progress.show).finally(progress.end);
+  const Uploads = await countUploads(plan.api, scope).catch((error: unknown) => {
+    if (error instanceof ApiFailure) return undefined;
+    throw error;
+  });
   const [IsDefaultKey, Backups] = [
     await isDefaultKey(plan, bucket),
     await findBackups(plan.api, options.data),
   ];
   if (done.Problems.length > 0 || done.Remaining.some(({ Current }) => Current > 0))
     process.exitCode = EXIT_INCOMPLETE;
-  if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, IsDefaultKey, Backups });
+  if (options.json) return printJson({ KeyArn: plan.keyArn, ...done, Uploads, IsDefaultKey, Backups });
   const counts = `Re-encrypted under ${plan.keyArn}: ${done.Copied}. Already under it: ${done.Unchanged}.`;
   if (
     path.join('') !== '' &&
+    !Uploads &&
     done.Copied + done.Unchanged + done.Problems.length + done.Remaining.length === 0
   )
     return printLines([counts, `No object matches ${objects}. Check the name.`]);
@@ -77,6 +79,12 @@ async function rekey(objects: string, options: Options): Promise<void> {
     counts,
     ...done.Problems.map(({ Key, Problem }) => `Not done: ${Key}. ${Problem}`),
     ...done.Remaining.flatMap(remainingLines),
+    ...(Uploads === 0
+      ? []
+      : [
+          `Unfinished uploads: ${Uploads ?? 'could not be listed'}. Each keeps the key that it began with. To see them:`,
+          `  aws s3api list-multipart-uploads --bucket ${quoteForShell(bucket)}`,
+        ]),
     ...[
       [
         'The database may still have the replaced objects’ wrapped keys. To erase them',

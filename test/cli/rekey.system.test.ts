@@ -39,6 +39,7 @@ test('a prefix is re-encrypted once, with its metadata, tags and locks, and what
   } as const;
   await s3.putObject({ ...object, ...kept, Body: 'text', Tagging: 'team=a' });
   for (const Key of ['in/plain', 'out']) await s3.putObject({ Bucket, Key, Body: 'text' });
+  for (const Key of ['in/plenty', 'other']) await s3.createMultipartUpload({ Bucket, Key });
   assert.match(
     (await rekey('locked/in/pl', '--exact')).stdout,
     /: 0\. Already under it: 0\.\nNo object matches .*\n$/,
@@ -47,7 +48,7 @@ test('a prefix is re-encrypted once, with its metadata, tags and locks, and what
   assert.equal(code, 0, stdout + stderr);
   assert.match(
     stdout,
-    /SSE-S3:\n {2}older versions: 2.*\n {2}locked: 1, the last until 2099.*\n {2}on legal hold: 1/,
+    /SSE-S3:\n {2}older versions: 2.*\n {2}locked: 1, the last until 2099.*\n {2}on legal hold: 1.*\nUnfinished uploads: 1\./,
   );
   assert.partialDeepStrictEqual(await s3.headObject(object), { ...kept, SSEKMSKeyId: keyArn, TagCount: 1 });
   assert.match((await rekey('locked/in/')).stdout, /: 0\. Already under it: 2\./);

@@ -1,8 +1,9 @@
 /** Ways to the data that the subject's own policy does not show. Each test asks, and then reads. */
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
 import { allow, IAM, type Partners, startPartners, trust } from './partners.ts';
 
 let firm: Partners;
@@ -12,10 +13,8 @@ before(async () => {
 after(() => firm.stop());
 
 const s3 = async (...request: Parameters<Partners['s3']>) => succeeded(await firm.s3(...request));
-const under = (key: string) => ({
-  'x-amz-server-side-encryption': 'aws:kms',
-  'x-amz-server-side-encryption-aws-kms-key-id': key,
-});
+const SSE = 'x-amz-server-side-encryption';
+const under = (key: string) => ({ [SSE]: 'aws:kms', [`${SSE}-aws-kms-key-id`]: key });
 const copy = (from: string, to: string) => s3('PUT', to, { headers: { 'x-amz-copy-source': from } });
 
 async function sharedBucket(name: string, AWS: string, objects = '*', as = {}): Promise<void> {
@@ -125,6 +124,66 @@ test('a copy can be read where its source was also copied to', async () => {
   for (const to of ['/twin/a', '/open-twin/a']) await copy('origin/a', to);
   assert.equal(await firm.verdict('partner', 'twin'), 'Not known');
   assert.equal(await s3('GET', '/open-twin/a', firm.eve), 'secret');
+});
+
+test('a copy can be read where its source was encrypted anew', async () => {
+  const Policy = policyOf(allow('kms:*', '*', { Principal: { AWS: [firm.partner, `${IAM}:root`] } }));
+  const rewrap = `<ObjectEncryption><SSE-KMS><KMSKeyArn>${(await firm.key({ Policy })).arn}</KMSKeyArn></SSE-KMS></ObjectEncryption>`;
+  const changes = {
+    recopied: () =>
+      s3('PUT', '/recopied/a', { headers: { 'x-amz-copy-source': 'recopied/a', [SSE]: 'AES256' } }),
+    rewrapped: () => s3('PUT', '/rewrapped/a?encryption', { body: rewrap, headers: { 'content-md5': hash('md5', rewrap, 'base64') } }),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    await sharedBucket(name, firm.partner);
+    await s3('PUT', `/${name}-copy`);
+    await s3('PUT', `/${name}/a`, { body: 'secret', headers: under((await firm.key()).arn) });
+    await copy(`${name}/a`, `/${name}-copy/a`);
+    const verdicts = [await firm.verdict('partner', `${name}-copy`)];
+    await change();
+    verdicts.push(await firm.verdict('partner', `${name}-copy`));
+    assert.equal(await s3('GET', `/${name}/a`, firm.eve), 'secret');
+    assert.deepEqual(verdicts, ['No', 'Not known'], name);
+  }
+});
+
+test('the data of a key can be read where it was copied to under another', async () => {
+  const { arn } = await firm.key();
+  await sharedBucket('export', firm.partner);
+  await s3('PUT', '/export/other', { body: 'other' });
+  await s3('PUT', '/export/a', { body: 'secret', headers: under(arn) });
+  await s3('PUT', '/export/b', { headers: { 'x-amz-copy-source': 'export/a', ...under(arn) } });
+  const verdicts = [await firm.verdict('partner', arn)];
+  await copy('export/a', '/export/c');
+  verdicts.push(await firm.verdict('partner', arn), await tenantVerdict(firm.partner, arn));
+  assert.equal(await s3('GET', '/export/c', firm.eve), 'secret');
+  assert.deepEqual(verdicts, ['No', 'Not known', 'Not known']);
+});
+
+test('a deleted copy counts until it is erased, whatever became of its bucket', async () => {
+  const Policy = policyOf(allow('kms:*', '*', { Principal: { AWS: [firm.partner, `${IAM}:root`] } }));
+  const shared = under((await firm.key({ Policy })).arn);
+  const names = ['emptied', 'deleted', 'recreated', 'aborted'];
+  for (const name of names) {
+    for (const path of [`/${name}`, `/${name}-source`]) await s3('PUT', path);
+    await s3('PUT', `/${name}-source/a`, { body: 'secret' });
+    const from = { 'x-amz-copy-source': `${name}-source/a` };
+    if (name === 'aborted') {
+      const id = element(await s3('POST', `/${name}/a?uploads`, { headers: shared }), 'UploadId');
+      await s3('PUT', `/${name}/a?uploadId=${id}&partNumber=1`, { headers: from });
+      await s3('DELETE', `/${name}/a?uploadId=${id}`);
+    } else {
+      await s3('PUT', `/${name}/a`, { headers: { ...from, ...shared } });
+      await s3('DELETE', `/${name}/a`);
+    }
+  }
+  for (const path of ['/deleted', '/recreated']) await s3('DELETE', path);
+  for (const path of ['/recreated', '/recreated/other']) await s3('PUT', path);
+  const verdicts = () => Array.fromAsync(names, (name) => firm.verdict('partner', `${name}-source`));
+  assert.deepEqual(await verdicts(), Array(4).fill('Not known'));
+  const { code, stderr } = await firm.server.command('storage', 'erase');
+  assert.equal(code, 0, stderr);
+  assert.deepEqual(await verdicts(), Array(4).fill('No'));
 });
 
 test('a bucket counts as under the key of a deleted object until that is erased', async () => {

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import { orderArchivePath } from '../../src/operator/data-files.ts';
 import { until } from '../backup/site.ts';
-import { element, succeeded } from '../support/any-service.ts';
+import { element, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { ebsClient } from '../support/ebs.ts';
@@ -71,6 +71,43 @@ test('sharing a snapshot exposes its volume, and a read counts after the snapsho
   assert.equal(await ability(OTHER, volume), 'not known');
 });
 
+/** Returns a key that the other account can use, too. */
+async function sharedKey(): Promise<string> {
+  const Principal = { AWS: ['000000000000', OTHER] };
+  const Policy = policyOf({ Effect: 'Allow', Principal, Action: 'kms:*', Resource: '*' });
+  return (await site.kms('CreateKey', { Policy })).KeyMetadata.Arn;
+}
+
+async function copyUnder(KmsKeyId: string, SourceSnapshotId: string): Promise<string> {
+  const input = { SourceSnapshotId, SourceRegion: 'us-east-1', Encrypted: true, KmsKeyId };
+  return site.settled(element(await ec2('CopySnapshot', input), 'snapshotId'));
+}
+
+test('a snapshot can be read in a copy under another key, also after that is deleted', async () => {
+  const KmsKeyArn = await site.newKey();
+  const source = await ebs.upload({ 0: 'data' }, { Encrypted: true, KmsKeyArn });
+  const sibling = await copyUnder(await site.newKey(), source);
+  const abilities = () => Array.fromAsync([source, sibling, KmsKeyArn], (each) => ability(OTHER, each));
+  const seen = [await abilities()];
+  const SnapshotId = await copyUnder(await sharedKey(), source);
+  await site.share(SnapshotId);
+  seen.push(await abilities());
+  assert.deepEqual(await ebsClient(site.s3, site.other).read(SnapshotId), await ebs.read(source));
+  await ec2('DeleteSnapshot', { SnapshotId });
+  seen.push(await abilities());
+  assert.deepEqual(seen, [Array(3).fill('no'), Array(3).fill('not known'), Array(3).fill('not known')]);
+});
+
+test('a deleted copy of a snapshot counts while a backup has it', async () => {
+  const source = await ebs.upload({ 0: 'data' }, { Encrypted: true, KmsKeyArn: await site.newKey() });
+  const SnapshotId = await copyUnder(await sharedKey(), source);
+  await site.operator('PruneBackup');
+  await ec2('DeleteSnapshot', { SnapshotId });
+  assert.equal(await ability(OTHER, source), 'not known');
+  await site.operator('PruneBackup');
+  assert.equal(await ability(OTHER, source), 'no');
+});
+
 test('a tenant asks only about its own volumes, and gets no "No" about content from another account', async () => {
   const SnapshotId = await ebs.upload({});
   const asked = async (Subject: string, as = {}) =>
@@ -96,6 +133,7 @@ test('the holder of a connection key reads on without permissions and under a di
   await site.kms('DisableKey', { KeyId });
   await disk.read(0, 4096);
   const holder = 'arn:aws:iam::000000000000:user/holder';
+  assert.equal(await ability(holder, KeyId), 'not known');
   const { Answer, Notes } = await ask(holder, VolumeId);
   assert.match(Answer, /^Possibly/);
   assert.match(Notes.join(), /does not stop an attached volume.*user\/holder.*shares its data key/);

@@ -54,6 +54,23 @@ export async function* listVersions(
   }
 }
 
+/** Counts the unfinished multipart uploads under a prefix. */
+export async function countUploads(api: ApiClient, { bucket, prefix, isExact }: Scope): Promise<number> {
+  for (let count = 0, markers = {}; ; ) {
+    const query = { uploads: '', prefix, 'encoding-type': 'url', ...markers };
+    const { body } = await api.s3({ method: 'GET', bucket, query });
+    const page = await parseLongXml(body, 'ListMultipartUploadsResult');
+    count += page
+      .all('Upload')
+      .filter((each) => !isExact || decodeKey(textOf(each, 'Key')) === prefix).length;
+    if (textOf(page, 'IsTruncated') !== 'true') return count;
+    markers = {
+      'key-marker': decodeKey(textOf(page, 'NextKeyMarker')),
+      'upload-id-marker': textOf(page, 'NextUploadIdMarker'),
+    };
+  }
+}
+
 const findReply = (api: ApiClient, request: S3Request) =>
   api.s3(request).catch((error: unknown) => {
     if (error instanceof ApiFailure && error.status === 404) return undefined;

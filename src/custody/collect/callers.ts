@@ -165,7 +165,7 @@ export class Callers {
     others: ReadonlySet<string>,
   ): Promise<readonly Fact[]> {
     const { sources, reach } = this.#parts;
-    const { bucketKeys = [], earlierBuckets = [], caller, disk } = question;
+    const { bucketKeys = [], earlierBuckets = [], caller, disk, copiedToPool } = question;
     const pools = disk ? [disk, ...disk.earlier] : [];
     const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
     const unknownUntil = this.#unknownUntil(new Set([...keys.map(({ account }) => account), ...others]));
@@ -175,6 +175,7 @@ export class Callers {
     );
     const topics = [
       ...traced,
+      ...(copiedToPool ? [{ arn: poolTopic(copiedToPool), created: 0 }] : []),
       ...pools.map(({ pool }) => ({
         arn: poolTopic(pool),
         created: disk?.earlier.length === 0 ? disk.created : 0,
@@ -190,6 +191,8 @@ export class Callers {
       for (const receipt of await sources.receipts(arn)) {
         // Data that S3 decrypts for a caller is on record for the bucket that it came from.
         if (receipt.last < created || (receipt.of === 'service' && bucketKeys.length > 0)) continue;
+        // The readers of a volume are on record for its pool, and count here only if the subject is the key.
+        if (receipt.of === 'volume' && !('key' in question.subject)) continue;
         for (const holder of reach.issued.holdersOf(receipt))
           origins.add(holder === caller?.holder ? caller.origin : originOf(holder));
       }

@@ -65,6 +65,8 @@ export interface Question {
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
   readonly disk?: DiskSubject | undefined;
+  /** A pool that had a copy. Its past readers count. */
+  readonly copiedToPool?: string;
   /** The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key. */
   readonly relatives?: readonly Disk[];
 }
@@ -175,6 +177,9 @@ export class Collector {
 
   get callers(): Callers {
     return this.#common.callers;
+  }
+  get disks(): Disks {
+    return this.#common.disks;
   }
   get custodianContext(): CustodianContext {
     return this.#common;

@@ -66,12 +66,14 @@ export class Disks {
     return new Disks(rows, await listDisks(rows));
   }
 
+  inPool(pool: string): readonly Disk[] {
+    return this.#byPool.get(pool) ?? [];
+  }
+
   /** Returns the disk, and all others that may have some of its content. */
   relativesOf(disk: DiskSubject): readonly Disk[] {
     const pools = new Set([disk, ...disk.earlier].map(({ pool }) => pool));
-    const others = [...pools]
-      .flatMap((pool) => this.#byPool.get(pool) ?? [])
-      .filter(({ id }) => id !== disk.id);
+    const others = [...pools].flatMap((pool) => this.inPool(pool)).filter(({ id }) => id !== disk.id);
     return [disk, ...others].flatMap((each) => {
       if (disk.supposed === undefined || each.account !== disk.account) return each;
       return disk.supposed === 'replaced' ? [] : { ...each, attachment: undefined };
@@ -91,7 +93,7 @@ export class Disks {
     const copies: Provenance[] = [...relatives];
     // A copy that is in progress keeps the blocks of its source.
     for (const earlier of disk.supposed === 'replaced' ? [] : disk.earlier)
-      if (disk.isPending || (await this.#remains(earlier.pool, backups))) copies.push(earlier);
+      if (disk.isPending || (await this.remains(earlier.pool, backups))) copies.push(earlier);
     const distinct = new Map(
       copies.map((each) => [`${each.dataKey?.keyArn} ${each.dataKey?.materialId}`, each]),
     );
@@ -116,7 +118,7 @@ export class Disks {
   }
 
   /** Whether the data folder or a backup may have blocks of the pool. */
-  async #remains(pool: string, backups: readonly KnownBackup[]): Promise<boolean> {
+  async remains(pool: string, backups: readonly KnownBackup[]): Promise<boolean> {
     if (pool === UNKNOWN_POOL || this.#byPool.has(pool)) return true;
     const { until = -1 } = (await this.#rows.get(backedUpPoolTable, pool))?.value ?? {};
     return (

@@ -109,12 +109,14 @@ async function resolveHistory(
   return { earlier, earlierBuckets };
 }
 
-/** Returns every material that the journal has for a bucket. Deleted objects under it may be on disk or in backups. */
+/** Returns the materials that a bucket has used `since` a time. Deleted objects under them may be on disk or in backups. */
 export async function usedMaterials(
   { rows, receipts }: Sources,
-  { id: bucket, value: { account, created } }: StoredBucket,
+  bucket: string,
+  account: AccountId,
+  since: number,
 ): Promise<readonly EarlierMaterial[]> {
-  const used = (await receipts(materialsTopic(bucketArn(bucket)))).filter(({ last }) => last >= created);
+  const used = (await receipts(materialsTopic(bucketArn(bucket)))).filter(({ last }) => last >= since);
   const erasures = await listErasures(rows);
   return Array.fromAsync(
     Map.groupBy(used, ({ holder }) => holder),

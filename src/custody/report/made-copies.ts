@@ -1,15 +1,16 @@
-/** Follows the copies that the server made of a subject's data, by CopyObject, UploadPartCopy or ReEncrypt. */
+/** Follows the copies that the server made of a subject's data, to other keys, buckets and pools of blocks. */
 
-import { copiesTopic } from '../../platform/audit/views/receipts.ts';
+import { copiesTopic, IN_PLACE, poolTopic } from '../../platform/audit/views/receipts.ts';
 import { relatedArns } from '../../services/kms/index.ts';
 import { bucketArn } from '../../services/s3/index.ts';
 import { actorsOf } from '../actors.ts';
 import { isNegative } from '../ask/by-path.ts';
 import { recorded, withBasis } from '../basis.ts';
-import type { Callers } from '../collect/callers.ts';
-import type { Collected } from '../collect/collector.ts';
+import type { Collected, Collector } from '../collect/collector.ts';
 import { disclosedCopyFacts } from '../collect/disclosures.ts';
+import { hasCopy } from '../collect/earlier-keys.ts';
 import { ANYBODY, bucketName } from '../collect/names.ts';
+import { usedMaterials } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
 import { type Fact, factsOfKind } from '../facts.ts';
 import { judge } from '../judge.ts';
@@ -20,11 +21,19 @@ import { findWithHistory } from './subjects.ts';
 
 /** Each destination costs one evaluation. */
 const MAX_DESTINATIONS = 16;
-const UNTRACED = 'may have access to a copy that this report cannot trace';
+
+interface Destination {
+  /** The ARN of a key or bucket, or the topic of a pool. */
+  readonly place: string;
+  /** The time of the first copy, in ms since the epoch. */
+  readonly since: number;
+  /** For a pool, the ARN of its key. */
+  readonly key: string;
+}
 
 interface Parts {
   readonly sources: ReporterParts;
-  readonly callers: Callers;
+  readonly collector: Collector;
   collect(found: FoundSubject): Promise<Collected>;
 }
 
@@ -35,8 +44,8 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
   if (destinations.length === 0) return collected;
   const doubts =
     destinations.length > MAX_DESTINATIONS
-      ? parts.callers.doubtFacts(ANYBODY, UNTRACED)
-      : (await Array.fromAsync(destinations, (each) => doubtsAbout(parts, found, ...each))).flat();
+      ? untraced(parts)
+      : (await Array.fromAsync(destinations, (each) => doubtsAbout(parts, found, each))).flat();
   const { at, facts } = collected.facts;
   const parties = new Set(factsOfKind(facts, 'party').map(({ party }) => party));
   const added = doubts.filter(
@@ -47,12 +56,15 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
   return all;
 }
 
-/** Returns the ARNs of the keys or buckets with copies, and with copies of those, each with the time of its first. */
+/** Returns the places with copies, and with copies of those. */
 async function destinationsOf(
   { receipts, viewer }: Sources,
-  { kind, name, keys, bucketKeys = [], earlierBuckets = [] }: FoundSubject,
-): Promise<readonly (readonly [arn: string, since: number])[]> {
-  const own = bucketKeys.map(({ bucket }) => [bucketArn(bucket.id), bucket.value.created] as const);
+  { kind, name, keys, disk, bucketKeys = [], earlierBuckets = [] }: FoundSubject,
+): Promise<readonly Destination[]> {
+  const own = [
+    ...bucketKeys.map(({ bucket }) => [bucketArn(bucket.id), bucket.value.created] as const),
+    ...(disk ? [disk, ...disk.earlier] : []).map(({ pool }) => [poolTopic(pool), 0] as const),
+  ];
   const related = [name, ...keys.flatMap(({ record }) => (record ? relatedArns(record) : []))];
   const queue: (readonly [string, number])[] = kind === 'key' ? related.map((arn) => [arn, 0]) : [...own];
   // A copy under another name in the same bucket is covered, unless the subject is a single object.
@@ -60,46 +72,89 @@ async function destinationsOf(
   // Other copies of the subject's sources have the same content.
   for (const { name: source, created, isVisible } of earlierBuckets)
     if (source && (isVisible || viewer === undefined)) queue.push([bucketArn(source), created]);
-  const found = new Map<string, number>();
+  const found = new Map<string, Destination>();
   for (const [source, since] of queue)
-    for (const { holder, first, last } of await receipts(copiesTopic(source))) {
+    for (const { holder: place, of, first, last } of await receipts(copiesTopic(source))) {
       const from = Math.max(first, since);
-      if (last < since || covered.has(holder) || (found.get(holder) ?? Infinity) <= from) continue;
-      if (found.set(holder, from).size > MAX_DESTINATIONS) return [...found];
-      queue.push([holder, from]);
+      if (last < since || covered.has(place) || (found.get(place)?.since ?? Infinity) <= from) continue;
+      // An object's own row has its earlier keys.
+      if (of === IN_PLACE && own.some(([arn]) => arn === place)) continue;
+      if (found.set(place, { place, since: from, key: of }).size > MAX_DESTINATIONS)
+        return [...found.values()];
+      queue.push([place, from]);
     }
-  return [...found];
+  return [...found.values()];
 }
 
-async function doubtsAbout(
-  { sources, callers, collect }: Parts,
-  found: FoundSubject,
-  arn: string,
-  since: number,
-): Promise<readonly Fact[]> {
-  if (!arn.startsWith('arn:')) return callers.doubtFacts(ANYBODY, UNTRACED);
-  const bucket = arn.startsWith(bucketArn('')) ? arn.slice(bucketArn('').length) : undefined;
-  const name = bucket === undefined ? arn : bucketName(bucket);
-  // Past readers count even if the bucket has been emptied, deleted or created again.
-  const pastReaders = (isVisible: boolean) =>
-    callers.receivedFacts(
-      { ...found, earlierBuckets: [{ name: bucket, created: since, isVisible }] },
-      [],
-      new Set(),
-    );
-  try {
-    const copy = { ...(await findWithHistory(sources, name)), caller: found.caller };
-    const because = `may have access to a copy: data was copied to ${name}`;
-    return [
-      ...readerFacts(copy, await collect(copy), because),
-      ...(copy.account === found.account ? [] : callers.doubtFacts(copy.account, because)),
-      ...(bucket === undefined ? [] : await pastReaders(true)),
-    ];
-  } catch (error) {
-    if (!(error instanceof SubjectError)) throw error;
-    return [...(await pastReaders(false)), ...(await disclosedCopyFacts(sources.rows, arn))];
-  }
+function doubtsAbout(parts: Parts, found: FoundSubject, to: Destination): Promise<readonly Fact[]> {
+  if (to.place.startsWith(poolTopic(''))) return poolDoubts(parts, found, to);
+  return to.place.startsWith(bucketArn(''))
+    ? bucketDoubts(parts, found, to)
+    : namedDoubts(parts, found, to.place);
 }
+
+async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }: Destination) {
+  const { sources, collector } = parts;
+  const bucket = place.slice(bucketArn('').length);
+  const copy = await unlessRefused(findWithHistory(sources, bucketName(bucket)));
+  const earlierBuckets = [{ name: bucket, created: since, isVisible: copy !== undefined }];
+  const doubts = [
+    ...(copy ? await copyDoubts(parts, found, copy) : []),
+    ...(await collector.callers.receivedFacts({ ...found, earlierBuckets }, [], new Set())),
+  ];
+  if (copy?.bucketKeys?.every(({ bucket }) => bucket.value.created <= since)) return doubts;
+  // The bucket has been emptied, deleted or created again, but the disk or a backup may still have the copy.
+  const used = await usedMaterials(sources, bucket, found.account, since);
+  const earlier = used.filter((each) => hasCopy(each, collector.backups));
+  for (const { under, ...rest } of earlier) {
+    const name = bucketName(bucket);
+    const deleted: FoundSubject | undefined = under && {
+      ...{ kind: 'bucket', name, account: under.key.account, aliases: [], subject: { object: name } },
+      ...{ keys: [], under: [], earlier: [{ under, ...rest }] },
+    };
+    doubts.push(...(deleted ? await copyDoubts(parts, found, deleted) : untraced(parts)));
+  }
+  return [...doubts, ...(await disclosedCopyFacts(sources.rows, place))];
+}
+
+/** One disk stands for its pool, because its relatives count. Where only a backup has the pool, its key does. */
+async function poolDoubts(parts: Parts, found: FoundSubject, { place, key }: Destination) {
+  const { callers, disks, backups } = parts.collector;
+  const pool = place.slice(poolTopic('').length);
+  const [disk] = disks.inPool(pool);
+  const isReplaced = found.disk?.supposed === 'replaced';
+  if (disk && !(isReplaced && disk.account === found.account)) return namedDoubts(parts, found, disk.arn);
+  const mayRemain = !isReplaced && (await disks.remains(pool, backups));
+  return [
+    ...(await callers.receivedFacts({ ...found, copiedToPool: pool }, [], new Set())),
+    ...(mayRemain ? await namedDoubts(parts, found, key) : []),
+  ];
+}
+
+async function namedDoubts(parts: Parts, found: FoundSubject, name: string): Promise<readonly Fact[]> {
+  const copy = await unlessRefused(findWithHistory(parts.sources, name));
+  return copy ? copyDoubts(parts, found, copy) : untraced(parts);
+}
+
+async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject): Promise<readonly Fact[]> {
+  const collected = await unlessRefused(parts.collect({ ...copy, caller: found.caller }));
+  if (collected === undefined) return untraced(parts);
+  const because = `may have access to a copy: data was copied to ${copy.name}`;
+  return [
+    ...readerFacts(copy, collected, because),
+    ...(copy.account === found.account ? [] : parts.collector.callers.doubtFacts(copy.account, because)),
+  ];
+}
+
+const untraced = ({ collector }: Parts): readonly Fact[] =>
+  collector.callers.doubtFacts(ANYBODY, 'may have access to a copy that this report cannot trace');
+
+/** Returns undefined for a subject that does not exist, or that the tenant who asks may not have judged. */
+const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
+  result.catch((error: unknown) => {
+    if (error instanceof SubjectError) return undefined;
+    throw error;
+  });
 
 /** If a group can read the copy and none of its members can alone, all of them count. */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, because: string): readonly Fact[] {

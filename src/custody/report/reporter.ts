@@ -160,7 +160,7 @@ export class Reporter {
       if (this.#parts.isStopped !== true) return collected;
       return { ...collected, facts: factsWhileStopped(collected.facts, collector.machine.host) };
     };
-    const parts = { sources: this.#parts, callers: collector.callers };
+    const parts = { sources: this.#parts, collector };
     return (found: FoundSubject, cuts?: Cuts) =>
       collectWithCopies({ ...parts, collect: (each) => collect(each, cuts) }, found);
   }

@@ -63,7 +63,7 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
     earlier.some(
       (each) => each.under?.material === under?.material && (each.lastStored ?? Infinity) >= lastStored,
     );
-  const used = await usedMaterials(sources, own.bucket);
+  const used = await usedMaterials(sources, own.bucket.id, own.account, own.bucket.value.created);
   return { ...found, earlier: [...earlier, ...used.filter((each) => !addsNothing(each))] };
 }
 

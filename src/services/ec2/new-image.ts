@@ -53,7 +53,7 @@ export async function newImage(
   if (source) requireReady(source.value);
   await requireQuota(ec2, call, id);
   const content = await createContent(ec2, call, undo, request);
-  if (source) recordRead(call, source.value);
+  if (source) recordRead(call, source.value, content);
   const image = {
     account: call.account,
     region: call.region,

@@ -21,7 +21,14 @@ export function descentFrom({ earlier, pool, account, dataKey }: ImageRecord): r
   return all.length > MAX_EARLIER ? [{ pool: UNKNOWN_POOL, account }, ...all.slice(1 - MAX_EARLIER)] : all;
 }
 
-/** Notes in the call's event that the caller obtains the image's content. Call it before the commit. */
-export function recordRead({ record }: ServiceCall, { pool }: ImageRecord): void {
-  record.additionalEventData = { ...record.additionalEventData, sourcePool: pool };
+type Content = Pick<ImageRecord, 'pool' | 'dataKey'>;
+
+/** Notes in the call's event that the caller obtains content, and the `copy` that it makes. Call it before the commit. */
+export function recordRead({ record }: ServiceCall, { pool, dataKey }: Content, copy?: Content): void {
+  record.additionalEventData = {
+    ...record.additionalEventData,
+    sourcePool: pool,
+    ...(dataKey && { sourceKey: dataKey.keyArn }),
+    ...(copy && copy.pool !== pool && { targetPool: copy.pool, targetKey: copy.dataKey?.keyArn ?? '' }),
+  };
 }

@@ -9,7 +9,7 @@ import type { ViewRowChange, ViewRows } from './view-rows.ts';
 export type Receipt = {
   /** `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as below. */
   readonly holder: string;
-  /** For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, or `service` if one asked. */
+  /** For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, `service` if one asked, or `volume`. */
   readonly of: string;
   /** Set for a long-term access key. */
   readonly accessKeyId?: string;
@@ -24,8 +24,13 @@ export type Receipt = {
 
 /** The topic of credentials. The topics of plaintext are ARNs of keys and buckets. */
 export const ISSUED = 'issued';
-/** The topic of copies from a key or bucket. Their `holder` is the ARN of the key or bucket that they went to. */
+/**
+ * The topic of copies from a key, bucket or pool. Their `holder` names where they went, as the topic of its plaintext
+ * does. Their `of` is `copy`, `IN_PLACE`, or for a pool the ARN of its key.
+ */
 export const copiesTopic = (arn: string): string => `copies/${arn}`;
+/** An object was put under another key, and kept its name. */
+export const IN_PLACE = 'in-place';
 /** The topic of the materials that a bucket's objects were stored under. Their `holder` names the material. */
 export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
 /** Returns the topic of the volumes and snapshots that share blocks. It outlives each of them. */
@@ -62,10 +67,11 @@ const WRITES: ReadonlySet<string> = new Set([
   'PutObject',
   'PostObject',
   'CopyObject',
+  'UploadPartCopy',
   'CompleteMultipartUpload',
   'UpdateObjectEncryption',
 ]);
-const COPIES: ReadonlySet<string> = new Set(['ReEncrypt', 'CopyObject', 'UploadPartCopy']);
+const COPIES: ReadonlySet<string> = new Set(['CopyObject', 'UploadPartCopy', 'UpdateObjectEncryption']);
 const NEW_DATA_KEYS: ReadonlySet<string> = new Set(['GenerateDataKey', 'GenerateDataKeyPair', 'Encapsulate']);
 
 /** The members that a caller and an event's `userIdentity` have in common. */
@@ -101,10 +107,11 @@ export class ReceiptsView {
   }
 
   apply(entry: JournalEntry, facts: EntryFacts): void {
-    if (WRITES.has(facts.name) && facts.errorCode === undefined) this.#recordMaterial(entry, facts);
+    if (WRITES.has(facts.name) && facts.errorCode === undefined) this.#recordWrite(entry, facts);
     const kind = kinds.get(facts.name);
     if (kind === undefined || facts.errorCode !== undefined) return;
-    if (COPIES.has(facts.name)) this.#recordCopy(facts);
+    if (facts.name === 'ReEncrypt' && facts.uses[0]?.keyArn !== facts.uses.at(-1)?.keyArn)
+      this.#recordCopy(facts.uses[0]?.keyArn, facts.uses.at(-1)?.keyArn, facts.time);
     const body = facts.caller === undefined ? parseBody(entry) : undefined;
     const identity = facts.caller ?? (body?.userIdentity as Identity | undefined);
     if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
@@ -121,7 +128,7 @@ export class ReceiptsView {
       lastPresigned,
     };
     if (kind === 'credentials') this.#recordIssued(receipt, parseBody(entry), facts);
-    else if (kind === 'pool') this.#recordPool(receipt, (body ?? facts).additionalEventData?.sourcePool);
+    else if (kind === 'pool') this.#recordPool(receipt, (body ?? facts).additionalEventData);
     // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
     else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
     else if (identity?.invokedBy === undefined) this.#record(facts.uses[0]?.keyArn, receipt);
@@ -169,26 +176,44 @@ export class ReceiptsView {
     this.#flushing = new Map();
   }
 
-  #recordMaterial(entry: JournalEntry, facts: EntryFacts): void {
-    const { storedUnder, storedAt } = (facts.caller ? facts : parseBody(entry))?.additionalEventData ?? {};
-    const bucket = facts.resources[0]?.split('/', 1)[0];
-    if (typeof storedUnder !== 'string' || bucket === undefined) return;
-    const receipt = { holder: storedUnder, of: 'material', first: facts.time, last: Number(storedAt) };
-    this.#record(materialsTopic(bucket), receipt);
+  #recordWrite(entry: JournalEntry, facts: EntryFacts): void {
+    const { name, resources, time } = facts;
+    const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
+    const { storedUnder, storedAt, takenFrom } = data ?? {};
+    const [to, from] = [resources[0], name === 'UpdateObjectEncryption' ? resources[0] : resources.at(-1)];
+    const bucket = to?.split('/', 1)[0];
+    if (bucket === undefined) return;
+    if (typeof storedUnder === 'string')
+      this.#record(materialsTopic(bucket), {
+        holder: storedUnder,
+        of: 'material',
+        first: time,
+        last: Number(storedAt),
+      });
+    if (!COPIES.has(name)) return;
+    if (from !== to) this.#recordCopy(from?.split('/', 1)[0], bucket, time);
+    else if (takenFrom === undefined || takenFrom !== storedUnder)
+      this.#recordCopy(bucket, bucket, time, IN_PLACE);
+    if (keyOf(takenFrom) !== keyOf(storedUnder)) this.#recordCopy(keyOf(takenFrom), bucket, time);
   }
 
-  #recordCopy({ name, uses, resources, time }: EntryFacts): void {
-    const isKey = name === 'ReEncrypt';
-    const [from, to] = isKey ? [uses[0]?.keyArn, uses.at(-1)?.keyArn] : [resources.at(-1), resources[0]];
-    if (from === undefined || to === undefined || from === to) return;
-    const placeOf = (arn: string) => (isKey ? arn : (arn.split('/', 1)[0] ?? arn));
-    this.#record(copiesTopic(placeOf(from)), { holder: placeOf(to), of: 'copy', first: time, last: time });
+  #recordCopy(from: unknown, to: string | undefined, time: number, of = 'copy'): void {
+    if (typeof from === 'string' && to !== undefined)
+      this.#record(copiesTopic(from), { holder: to, of, first: time, last: time });
   }
 
   /** An erased body does not name its pool, and so counts as a gap. */
-  #recordPool(receipt: Receipt, pool: unknown): void {
-    if (typeof pool === 'string') this.#record(poolTopic(pool), receipt);
-    else if (receipt.holder === UNKNOWN_HOLDER) this.recordGap(receipt.last);
+  #recordPool(receipt: Receipt, data: EntryFacts['additionalEventData'] | undefined): void {
+    const { sourcePool, sourceKey, targetPool, targetKey } = data ?? {};
+    if (typeof sourcePool !== 'string') {
+      if (receipt.holder === UNKNOWN_HOLDER) this.recordGap(receipt.last);
+      return;
+    }
+    this.#record(poolTopic(sourcePool), receipt);
+    if (typeof sourceKey === 'string') this.#record(sourceKey, { ...receipt, of: 'volume' });
+    if (typeof targetPool === 'string')
+      for (const from of [poolTopic(sourcePool), sourceKey])
+        this.#recordCopy(from, poolTopic(targetPool), receipt.last, String(targetKey));
   }
 
   #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {
@@ -206,6 +231,9 @@ export class ReceiptsView {
     widen(this.#recent.getOrInsertComputed(topic, () => new Map()).getOrInsert(pair, receipt), receipt);
   }
 }
+
+/** Returns the ARN in a material's name, `kms <key ARN> <material id>`. */
+const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(String(material))?.[1];
 
 function widen(receipt: Receipt, { first, last, lastRead = 0, lastPresigned = 0 }: Receipt): void {
   receipt.first = Math.min(receipt.first, first);

@@ -44,6 +44,11 @@ export function recordMaterial(
   };
 }
 
+/** Adds the material of a copy's source to its event, so that the journal can follow content from one key to another. */
+export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }: StoredBucket): void {
+  record.additionalEventData = { ...record.additionalEventData, takenFrom: materialOf(wrap, value.account) };
+}
+
 /** Returns the list of a row. A row of an earlier release has none, and gets the worst one as of `time`. */
 export const earlierKeysOf = ({ earlier, wrap }: ObjectRow, time: number): readonly EarlierKey[] =>
   earlier ?? [

@@ -160,7 +160,7 @@ export const copyObject = operation<Input>('CopyObject', {
         ...(asked.context && { context: asked.context }),
         ...(tags && { tags }),
       };
-      const copied = copiedFrom(source.row, target, call.time);
+      const copied = copiedFrom(source.row, target, call);
       const row = await putRow({ written, copied, head, conditions, existed, lock }, target, call, s3);
       const sum = written.manifest.checksum;
       return {

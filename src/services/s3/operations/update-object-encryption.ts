@@ -3,7 +3,7 @@ import { assertDefined, parseKmsArn } from '../../../core/ids.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { accessDenied, invalidRequest } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/checks.ts';
-import { inheritKeys, recordMaterial } from '../model/earlier-keys.ts';
+import { inheritKeys, recordMaterial, recordSource } from '../model/earlier-keys.ts';
 import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
 import type { S3 } from '../model/s3.ts';
@@ -58,6 +58,7 @@ export const updateObjectEncryption = operation<Input>('UpdateObjectEncryption',
         const { context } = described.head;
         const to = { kmsKey: keyArn, bucketKey, context, generation: parts?.upload ?? generation };
         const wrap = await wrapUnderKms(objectKey, to, bucket, key, call, s3);
+        recordSource(call.record, object.value, bucket);
         recordMaterial(call.record, wrap, bucket, s3.clock.now());
         return {
           ...object.value,

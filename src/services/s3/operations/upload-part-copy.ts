@@ -3,6 +3,7 @@ import type { Range } from '../envelope/content.ts';
 import { invalidArgument, invalidRequest } from '../errors.ts';
 import { checksumXml } from '../model/checks.ts';
 import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
+import { recordMaterial } from '../model/earlier-keys.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { putPart } from '../model/multipart/put-part.ts';
 import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
@@ -60,20 +61,16 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
         throw invalidRequest(
           `The specified copy source is larger than the maximum allowable size for a copy source: ${PART_MAX}`,
         );
-      const objectKey = await openUpload(
-        assertDefined(target.bucket, 'bucket'),
-        target.key,
-        upload,
-        call,
-        s3,
-      );
+      const bucket = assertDefined(target.bucket, 'bucket');
+      const objectKey = await openUpload(bucket, target.key, upload, call, s3);
       try {
         const headers = [
           ...encryptionReply(upload.value),
           ...sourceVersionReply(target.from, source.row.value),
         ];
         target.early?.offer([...headers, ...customerKeyReply(call)]);
-        const copied = copiedFrom(source.row, target, call.time);
+        const copied = copiedFrom(source.row, target, call);
+        recordMaterial(call.record, upload.value.wrap, bucket, s3.clock.now());
         const part = { upload, copied, number, payload, checks: {} };
         const { etag, checksum } = await putPart(part, objectKey, target, call, s3);
         const LastModified = xmlTime(call.time);

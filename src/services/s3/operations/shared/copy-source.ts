@@ -1,12 +1,13 @@
 /** The source object of CopyObject and UploadPartCopy, and the conditions on it. */
 
+import type { Call } from '../../../../core/call.ts';
 import type { HttpHead } from '../../../../core/http-head.ts';
 import { assertDefined } from '../../../../core/ids.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import { accessDenied, invalidArgument, notImplemented, preconditionFailed } from '../../errors.ts';
 import { notModified } from '../../model/conditions.ts';
 import { sourceCustomerKeyHeaders } from '../../model/customer-key.ts';
-import { inheritKeys } from '../../model/earlier-keys.ts';
+import { inheritKeys, recordSource } from '../../model/earlier-keys.ts';
 import { decodePath, isBucketName, isKey } from '../../model/names.ts';
 import {
   attributesOf,
@@ -109,9 +110,14 @@ export const bodyOf = (content: Content, range: Range): Body => ({
 export const sourceVersionReply = (from: StoredBucket | undefined, row: ObjectRow): readonly string[] =>
   from?.value.versioning === undefined ? [] : [`${COPY_SOURCE}-version-id`, versionIdOf(row)];
 
-/** Returns what a copy inherits from the row of its source. */
-export function copiedFrom({ id, value }: StoredObject, target: S3Target, time: number): CopiedFrom {
+/** Returns what a copy inherits from the row of its source, and notes that source in the call's event. */
+export function copiedFrom(
+  { id, value }: StoredObject,
+  target: S3Target,
+  { record, time }: Pick<Call, 'record' | 'time'>,
+): CopiedFrom {
   const bucket = assertDefined(target.from, 'source bucket');
+  recordSource(record, value, bucket);
   return id === objectRowId(target.name, target.key)
     ? { earlier: inheritKeys('overwrite', value, bucket, time), self: attributesOf(value) }
     : { earlier: inheritKeys('copy', value, bucket, time) };
