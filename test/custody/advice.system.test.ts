@@ -9,6 +9,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { clientEnvironment, readCredentials } from '../clients/environment.ts';
 import { temporaryFolder } from '../operator/node.ts';
+import { anyCaller, credentialsIn, element, succeeded } from '../support/any-service.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -127,6 +128,34 @@ test('a partner loses its statement, its grant and its trust', async () => {
   await assert.rejects(attack, { name: 'DryRunOperationException' });
   assert.equal(await follow('partner', KeyId, /^.*\n.*\n.*role\/guest 0$/), 'yes, then no');
   await assert.rejects(attack, { name: 'AccessDeniedException' });
+});
+
+test('a partner that has lost its trust loses its session', async () => {
+  const KeyId = await newKey();
+  const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('text') });
+  const call = async (profile: string, action: string, input = {}) =>
+    succeeded(await anyCaller({ ...server, credentialsFile: at(profile) })(action, input));
+  const Principal = { AWS: element(await call('partner', 'sts:GetCallerIdentity'), 'Account') };
+  const RoleName = 'visitor';
+  const AssumeRolePolicyDocument = policyOf({ Effect: 'Allow', Principal, Action: 'sts:AssumeRole' });
+  const RoleArn = element(
+    await call('owner', 'iam:CreateRole', { RoleName, AssumeRolePolicyDocument }),
+    'Arn',
+  );
+  const PolicyDocument = policyOf({ Effect: 'Allow', Action: 'kms:Decrypt', Resource: KeyId });
+  await call('owner', 'iam:PutRolePolicy', { RoleName, PolicyName: 'own', PolicyDocument });
+  const credentials = credentialsIn(
+    await call('partner', 'sts:AssumeRole', { RoleArn, RoleSessionName: 'visit' }),
+  );
+  const attack = () =>
+    new KMS({ ...clientOf(at('partner')), credentials }).decrypt({ CiphertextBlob, DryRun: true });
+  assert.equal(
+    await follow('partner', KeyId, /visitor 0\n.*revoke-sessions --yes$/, /remove-statement/),
+    'yes, then yes',
+  );
+  await assert.rejects(attack, { name: 'DryRunOperationException' });
+  assert.equal(await follow('partner', KeyId, /^lockholm domain revoke-sessions --yes$/), 'yes, then no');
+  await assert.rejects(attack, ({ name }: Error) => name !== 'DryRunOperationException');
 });
 
 const object = { Bucket: 'moved', Key: 'a' };

@@ -36,6 +36,12 @@ test('a withdrawn imported key is not advised to move to a key that the operator
     stops,
     'To stop it, remove the earlier copies and make sure that you have the only copy of the key.',
   );
+  const { ability, stops: forTenant } = await reporterOf(kms, { sources: { viewer: ACCOUNT } }).ask(
+    'operator',
+    KeyId,
+  );
+  assert.equal(ability, 'not known');
+  assert.doesNotMatch(forTenant, /only copy/, 'a tenant’s report cannot rule out a second import');
 });
 
 test('an object of an earlier release is in doubt for a thief of a backup', async () => {

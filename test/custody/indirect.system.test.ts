@@ -132,7 +132,11 @@ test('a copy can be read where its source was encrypted anew', async () => {
   const changes = {
     recopied: () =>
       s3('PUT', '/recopied/a', { headers: { 'x-amz-copy-source': 'recopied/a', [SSE]: 'AES256' } }),
-    rewrapped: () => s3('PUT', '/rewrapped/a?encryption', { body: rewrap, headers: { 'content-md5': hash('md5', rewrap, 'base64') } }),
+    rewrapped: () =>
+      s3('PUT', '/rewrapped/a?encryption', {
+        body: rewrap,
+        headers: { 'content-md5': hash('md5', rewrap, 'base64') },
+      }),
   };
   for (const [name, change] of Object.entries(changes)) {
     await sharedBucket(name, firm.partner);

@@ -108,6 +108,27 @@ test('a deleted copy of a snapshot counts while a backup has it', async () => {
   assert.equal(await ability(OTHER, source), 'no');
 });
 
+test('the advice to prune the backup ends what an earlier key of another account gives', async () => {
+  const Principal = { AWS: ['000000000000', OTHER] };
+  const Policy = policyOf({ Effect: 'Allow', Principal, Action: 'kms:*', Resource: '*' });
+  const theirs = JSON.parse(succeeded(await site.call('kms:CreateKey', { Policy }, site.other))).KeyMetadata
+    .Arn;
+  const sse = 'x-amz-server-side-encryption';
+  succeeded(await site.s3('PUT', '/moved'));
+  for (const key of [theirs, await site.newKey()]) {
+    await site.operator('PruneBackup');
+    const headers = { [sse]: 'aws:kms', [`${sse}-aws-kms-key-id`]: key };
+    succeeded(await site.s3('PUT', '/moved/a', { body: 'text', headers }));
+  }
+  const abilities = [];
+  for (const step of (await ask(OTHER, 's3://moved')).Steps.filter((each) => each.startsWith('lockholm '))) {
+    const { code, stderr } = await lockholm([...step.split(' ').slice(1), '--data', site.server().data]);
+    assert.equal(code, 0, stderr);
+    abilities.push(`${step}: ${await ability(OTHER, 's3://moved')}`);
+  }
+  assert.deepEqual(abilities, ['lockholm storage erase: yes', 'lockholm backup prune --now: no']);
+});
+
 test('a tenant asks only about its own volumes, and gets no "No" about content from another account', async () => {
   const SnapshotId = await ebs.upload({});
   const asked = async (Subject: string, as = {}) =>

@@ -104,7 +104,10 @@ async function rankAfter(request: Trial, remedies: readonly Remedy[]): Promise<n
     ...request.supposed,
   ] as readonly Fact[]);
   await request.pause();
-  const judged = judge({ at: collected.facts.at, facts }, found.subject);
+  const judged = judge(
+    { at: collected.facts.at, facts: await collected.checkSoleHolders(facts) },
+    found.subject,
+  );
   const all = actorsOf(judged);
   // An account that lost its last path is no longer a party, and has what anybody has.
   const actors = request.actors.flatMap(({ id, kind }) =>

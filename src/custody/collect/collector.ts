@@ -84,6 +84,8 @@ export interface Collected {
   readonly hsmExports: HsmExports;
   /** Clusters whose HSMs could not be asked for their exports. */
   readonly silent: UnreachableClusters;
+  /** Returns what the report would make of these facts, if their `sole` facts were declared. */
+  checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
 
 interface Common {
@@ -282,8 +284,9 @@ export class Collector {
       ...(await callers.receivedFacts(question, keys, others)),
     ];
     const facts = withCustodians(unapproved, this.#common, this.#sources.viewer);
+    const checkSoleHolders = (each: readonly Fact[]) => withUntracedImports(this.#sources, keys, each);
     const all = [
-      ...(await withUntracedImports(this.#sources, keys, facts)),
+      ...(await checkSoleHolders(facts)),
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, facts),
       ...formerFacts(accessPeriods, facts),
@@ -298,6 +301,7 @@ export class Collector {
       facts: { at: toIsoTime(now), facts: distinct(all) },
       relatives: question.relatives ?? [],
       readNotes: await callers.readNotes(question),
+      checkSoleHolders,
       ...found,
     };
   }

@@ -29,8 +29,9 @@ ${report.warnings.map((warning) => html`<p class="warning">${warning}</p>\n`)}${
 <main>
 ${overview(subjects, idOf)}
 ${easiestPath(report)}
-${list('Custodians', report.custodians)}
+${subjects.length > 1 ? html`<h2>In detail</h2>` : ''}
 ${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1 }))}
+${list('Custodians', report.custodians)}
 ${list(
   'Not judged',
   omitted.map(({ name, reason }) => `${name}: ${reason}`),

@@ -1,4 +1,4 @@
-/** Draws the paths from parties to the data as chains of boxes, which wrap on a phone and read as lists. */
+/** Draws the paths from parties to the data as chains of boxes, from top to bottom because ARNs are long. */
 
 import type { Step } from '../../core/shapes/lockholm.ts';
 import { actorsOf } from '../actors.ts';

@@ -26,16 +26,17 @@ thead th { color: var(--soft); font-weight: 600; overflow-wrap: normal; } tbody 
 summary { cursor: pointer; padding: .5rem 0; } details { border-bottom: 1px solid var(--line); }
 .rest { margin-top: 2rem; border-top: 1px solid var(--line); } .subject summary b { margin-right: .4rem; }
 .findings { padding-left: 1.6rem; } .findings li { margin: .4rem 0; } .findings b { color: var(--open); }
-.wide { overflow-x: auto; } .wide td { overflow-wrap: normal; } .wide tbody th { min-width: 11rem; }
-.path { display: flex; flex-wrap: wrap; gap: .7rem 0; list-style: none; margin: 1.2rem 0; padding: 0; font-size: .9rem; line-height: 1.3; break-inside: avoid; }
-.path li { position: relative; flex: 1 1 7rem; max-width: 16rem; padding: .55rem .65rem; border: 1px solid var(--line); border-radius: .4rem; }
-.path li + li { margin-left: 1.5rem; } .path li + li::before { content: '→'; position: absolute; left: -1.25rem; top: calc(50% - .65em); color: var(--ink); }
-.path .end { align-content: center; border-color: currentColor; } .path .note { display: block; margin-top: .3rem; font-size: .8rem; }
+.wide { overflow-x: auto; } .wide table { font-size: .85rem; } .wide th, .wide td { padding: .4rem; } .wide td { overflow-wrap: normal; }
+.wide tbody th { min-width: 12rem; } .wide thead th { max-width: 5.5rem; font-size: .72rem; overflow-wrap: break-word; vertical-align: bottom; }
+.path { list-style: none; margin: 1.2rem 0; padding: 0; font-size: .9rem; line-height: 1.35; break-inside: avoid; }
+.path li { position: relative; display: grid; grid-template-columns: 14rem 1fr; gap: .2rem 1rem; padding: .45rem .7rem; border: 1px solid var(--line); border-radius: .4rem; }
+.path li + li { margin-top: 1.2rem; } .path li + li::before { content: '↓'; position: absolute; left: 1.5rem; top: -1.25rem; color: var(--ink); }
+.path .end { display: block; border-color: currentColor; } .path .note { grid-column: 2; font-size: .85rem; }
 footer { margin-top: 1.5rem; }
 @media (min-width: 40.01rem), print { .answers th:first-child { width: 40%; } .answers td { width: 33%; } .questions th:first-child { width: 40%; } }
 @media (max-width: 40rem) {
   body { padding: 1.25rem 1rem; } h1 { font-size: 1.5rem; } .answer { font-size: 1.15rem; }
-  .path { display: block; } .path li { max-width: none; } .path li + li { margin: 1.4rem 0 0; } .path li + li::before { content: '↓'; left: 50%; top: -1.35rem; }
+  .path li, .path .note { display: block; }
   .stacked thead, .stacked .none { display: none !important; } .stacked, .stacked tbody, .stacked tr, .stacked th, .stacked td { display: block; }
   .stacked tr { border: 1px solid var(--line); margin: .7rem 0; } .stacked td::before { content: attr(data-label) ': '; color: var(--soft); font-weight: 400; }
 }

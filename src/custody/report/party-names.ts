@@ -76,7 +76,7 @@ export const partyNames: Readonly<Record<PartyKind | typeof OPERATOR_AS_ONE, Par
   'crypto-user': defineNames('your HSM users', 'HSM user', 'hsm user', 'crypto user'),
   'root-credential': defineNames('your root access key', 'root access key', 'root access key'),
   credential: defineNames('an access key of yours', 'access key', 'access key', 'access keys'),
-  'other-account': defineNames('another account', 'may use the key', 'other account'),
+  'other-account': defineNames('another account', 'outsider', 'other account'),
   'former-administrator': defineNames('a former administrator', 'former administrator'),
   'thief-of-disk': defineNames('a thief of the disk', 'thief of the disk', 'thief', 'disk thief'),
   'thief-of-backup': defineNames(
