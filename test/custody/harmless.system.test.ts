@@ -139,6 +139,17 @@ async function useOtherServices(key: string): Promise<void> {
     'sts:TagSession',
     'sts:SetSourceIdentity',
   );
+  const volume = await firm.must('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 });
+  const VolumeId = element(volume, 'volumeId');
+  const SnapshotId = element(await firm.must('ec2:CreateSnapshot', { VolumeId }), 'snapshotId');
+  const sharing = { SnapshotId, Attribute: 'createVolumePermission' };
+  for (const name of ['Describe', 'Reset']) await perform(`ec2:${name}SnapshotAttribute`, sharing);
+  await perform('ec2:ModifyEbsDefaultKmsKeyId', { KmsKeyId: key });
+  for (const action of harmless)
+    if (/^ec2:(?:Describe|Get|Enable|Disable|Reset)/.test(action) && !performed.has(action))
+      await perform(action);
+  await perform('ec2:DeleteSnapshot', { SnapshotId });
+  await perform('ec2:DeleteVolume', { VolumeId });
   const ResourceARNList = [key, 'arn:aws:s3:::sample'];
   await perform('tag:TagResources', { ResourceARNList, Tags: { open: 'yes' } });
   await perform('tag:UntagResources', { ResourceARNList, TagKeys: ['open'] });
@@ -208,5 +219,5 @@ test('no action whose effect is `none` adds a path to an existing key or bucket'
   t.diagnostic(
     `${count} of ${harmless.length} harmless actions were performed, all but ${missing().join(' ')}`,
   );
-  assert.ok(count >= 170);
+  assert.ok(count >= 195);
 });

@@ -52,7 +52,7 @@ const UNNAMED_ACCOUNT = '999999999998' as AccountId;
 
 const LOADS_AT_ONCE = 20;
 
-type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts' | 'viewer'>;
+type GraphSources = Pick<Sources, 'rows' | 'now' | 'receipts' | 'viewer' | 'sessionKeysSince'>;
 
 /** What the graph is built from. */
 interface Snapshot {
@@ -336,7 +336,13 @@ const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[
     .flatMap((id) => parseAccountId(id) ?? [])
     .slice(0, MAX_MENTIONED);
 
-async function readSnapshot({ rows, now, receipts, viewer }: GraphSources): Promise<Snapshot> {
+async function readSnapshot({
+  rows,
+  now,
+  receipts,
+  viewer,
+  sessionKeysSince,
+}: GraphSources): Promise<Snapshot> {
   const openedAt = now();
   const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
     Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
@@ -352,7 +358,8 @@ async function readSnapshot({ rows, now, receipts, viewer }: GraphSources): Prom
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
   const slice = new TimeSlice();
   for (const receipt of issued.all) {
-    const { accessKeyId, last } = receipt;
+    const { accessKeyId, last, sessionKeyCreated = Infinity } = receipt;
+    if (sessionKeyCreated < sessionKeysSince()) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
     if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
     const of = key?.value.user ?? receipt.of;

@@ -49,15 +49,21 @@ function start({ rows, engine, clock, sessionKeys, audit: { refusals }, live }: 
 }
 
 function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
-  const record = ({ resolve, run }: Behaviour): Behaviour => ({
+  const record = ({ resolve, run }: Behaviour, sts: Sts): Behaviour => ({
     resolve,
     async run(input, call, resolved) {
       const answer = await run(input, call, resolved);
       call.record.responseElements = sessionElements(answer as Partial<AssumeRoleResponse>);
+      // The keys are read after signing, so that the session's own key is no newer than this.
+      if (call.record.responseElements !== null)
+        call.record.additionalEventData = {
+          ...call.record.additionalEventData,
+          sessionKeyCreated: Math.max(0, ...sts.sessionKeys().map(({ created }) => created)),
+        };
       return answer;
     },
   });
-  return { ...row, bind: (sts, action) => record(row.bind(sts, action)) };
+  return { ...row, bind: (sts, action) => record(row.bind(sts, action), sts) };
 }
 
 /** Returns the ids that link this event to the new session's events. The secret and token are never journalled. */

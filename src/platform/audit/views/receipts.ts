@@ -20,6 +20,8 @@ export type Receipt = {
   lastRead?: number;
   /** The last such read through a presigned URL. */
   lastPresigned?: number;
+  /** For sessions, when the newest key that may have signed one was created. Absent if that is not known. */
+  sessionKeyCreated?: number;
 };
 
 /** The topic of credentials. The topics of plaintext are ARNs of keys and buckets. */
@@ -219,7 +221,9 @@ export class ReceiptsView {
   #recordIssued(receipt: Receipt, body: Body | undefined, facts: EntryFacts): void {
     // A session token is the caller's own, and outlives the access key that obtained it.
     const own = facts.name === 'GetSessionToken' && { of: receipt.holder };
-    const issued = { ...receipt, ...issuedBy(body, facts), ...own };
+    const sessionKeyCreated = body?.additionalEventData?.sessionKeyCreated;
+    const signed = typeof sessionKeyCreated === 'number' && { sessionKeyCreated };
+    const issued = { ...receipt, ...issuedBy(body, facts), ...own, ...signed };
     this.#record(ISSUED, issued);
     if (body?.additionalEventData?.openTrust === true)
       this.#record(ISSUED, { ...issued, holder: ANONYMOUS_HOLDER });
@@ -235,7 +239,11 @@ export class ReceiptsView {
 /** Returns the ARN in a material's name, `kms <key ARN> <material id>`. */
 const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(String(material))?.[1];
 
-function widen(receipt: Receipt, { first, last, lastRead = 0, lastPresigned = 0 }: Receipt): void {
+function widen(receipt: Receipt, other: Receipt): void {
+  const { first, last, lastRead = 0, lastPresigned = 0, sessionKeyCreated } = other;
+  // Events without this member are from an earlier release, and so older than those with it.
+  if (sessionKeyCreated !== undefined)
+    receipt.sessionKeyCreated = Math.max(receipt.sessionKeyCreated ?? 0, sessionKeyCreated);
   receipt.first = Math.min(receipt.first, first);
   receipt.last = Math.max(receipt.last, last);
   receipt.lastRead = Math.max(receipt.lastRead ?? 0, lastRead);
