@@ -27,6 +27,8 @@ export async function entriesOfPerson<Entry extends { readonly Principal: string
     return entries.filter(({ Principal }) =>
       named.some(({ AccountId }) => isPerson({ account: AccountId }, Principal)),
     );
+  if (who === 'you')
+    throw new Failure('In a custody report, "you" is the owner. Give the id of its account.', EXIT_USAGE);
   const hint = didYouMean(
     who,
     Accounts.map(({ Name }) => Name),

@@ -298,6 +298,8 @@ test('audit who counts the reads of a bucket and of an object', async () => {
   assert.equal((await operations('website', 'acme'))[0]?.PutObject, 1);
   assert.deepEqual(await operations('payroll', 'acme'), await operations('alias/payroll', 'acme'));
   await assert.rejects(operations('website', 'rivel'), /did you mean "rival"/);
+  await assert.rejects(operations('website', 'you'), /Give the id of its account/);
+  await assert.rejects(operations(`sse-s3:${ids.acme}`, 'acme'), /Name a bucket or an object/);
 });
 
 test('a Deny with a condition stops every question', async () => {

@@ -11,7 +11,7 @@ import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import type { FoundAliases } from '../../services/kms/operator/find-aliases.ts';
-import { Failure } from '../failure.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
 
 export interface NamedKeys {
@@ -24,7 +24,7 @@ export interface NamedKeys {
  * the journal, or if a plain name is both an alias and a bucket.
  */
 export async function namedKeys(data: string, given: string): Promise<NamedKeys> {
-  const name = normalizeSubject(given);
+  const name = loggedSubject(given);
   if (name.startsWith('s3://')) return anyArn((arn) => isStoredAt(arn, name.slice('s3://'.length)));
   const start = abbreviatedKeyId(name) ?? parseKeyId(name);
   if (start !== undefined) return anyArn((arn) => arn.startsWith(KMS) && arn.includes(`:key/${start}`));
@@ -46,6 +46,15 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
   if (!isAlias) return anyArn((arn) => isStoredAt(arn, name) || (!isBucket && isNamed(arn, name)));
   throw new Failure(
     `There is no alias ${name}, and none is recorded in the journal${didYouMean(name, history.others)}.`,
+  );
+}
+
+/** Normalizes the name of a subject. Throws a Failure for the key of SSE-S3, whose uses have no events of their own. */
+export function loggedSubject(given: string): string {
+  if (!given.startsWith('sse-s3:')) return normalizeSubject(given);
+  throw new Failure(
+    'The log records calls on objects, not on the key of SSE-S3. Name a bucket or an object.',
+    EXIT_USAGE,
   );
 }
 

@@ -4,11 +4,12 @@ import { didYouMean } from '../../core/did-you-mean.ts';
 import { parseKeyId } from '../../core/ids.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import * as model from '../../core/shapes/lockholm.ts';
-import { abbreviatedKeyId, normalizeSubject } from '../../custody/subject-name.ts';
+import { abbreviatedKeyId } from '../../custody/subject-name.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type FilterOptions, timesOf } from './filter.ts';
+import { loggedSubject } from './named-keys.ts';
 
 const PAGE = 1000;
 const POLL_MS = 2000;
@@ -102,7 +103,7 @@ export class TenantLog {
 
 /** Converts the name of a key, bucket or object to a filter. An alias stands for its current key. */
 async function resourceOf(client: ApiClient, given: string): Promise<string> {
-  const name = normalizeSubject(given);
+  const name = loggedSubject(given);
   if (name.startsWith('s3://')) return `arn:aws:s3:::${name.slice('s3://'.length)}`;
   const keyId = abbreviatedKeyId(name) ?? parseKeyId(name);
   if (keyId !== undefined) return keyId;
