@@ -126,7 +126,7 @@ test('a copy can be read where its source was also copied to', async () => {
   assert.equal(await s3('GET', '/open-twin/a', firm.eve), 'secret');
 });
 
-test('a copy can be read where its source was encrypted anew', async () => {
+test('a copy can be read where its source was re-encrypted', async () => {
   const Policy = policyOf(allow('kms:*', '*', { Principal: { AWS: [firm.partner, `${IAM}:root`] } }));
   const rewrap = `<ObjectEncryption><SSE-KMS><KMSKeyArn>${(await firm.key({ Policy })).arn}</KMSKeyArn></SSE-KMS></ObjectEncryption>`;
   const changes = {
