@@ -6,21 +6,31 @@ import { putRules } from '../../src/operator/operations/put-rules.ts';
 import { isReviewOverdue, listActions } from '../../src/platform/service/custodians/actions.ts';
 import { operatorOperation } from '../../src/platform/service/operator/operation.ts';
 import { structure } from '../../src/platform/service/operator/shapes.ts';
-import { draft, establishCustodians, runApproved } from '../support/custodians.ts';
+import {
+  approvedRequest,
+  draft,
+  establishCustodians,
+  runApproved,
+  runFile,
+  testRules,
+} from '../support/custodians.ts';
 import { startOperator } from '../support/operator.ts';
 import { newOwner } from './tenant.ts';
 
-/** The key that an alias names. The operation `Repoint` changes it while it runs, as a concurrent call could. */
-let target = 'a';
-const repoint = operatorOperation({
-  name: 'Repoint',
+let effect = 'Reset key a.';
+let meanwhile = async (): Promise<unknown> => undefined;
+/** A covered operation that a test can describe, and interrupt as a concurrent call could. */
+const probe = operatorOperation({
+  name: 'Probe',
   input: structure({}),
   output: structure({}),
   readOnly: false,
   audit: [],
-  approval: { action: 'policy-reset', describe: () => ({ effects: [`Reset key ${target}.`], accounts: [] }) },
+  approval: { action: 'policy-reset', describe: () => ({ effects: [effect], accounts: [] }) },
   async run(_, call) {
-    target = 'b';
+    const once = meanwhile;
+    meanwhile = async () => undefined;
+    await once();
     await call.commit({});
     return {};
   },
@@ -28,19 +38,23 @@ const repoint = operatorOperation({
 
 const operator = await startOperator({
   more: (parts) => [
-    repoint,
+    probe,
     putRules({ ...parts, isDev: false, givenSettings: () => ({}), adoptRules: async () => undefined }),
   ],
 });
 after(() => operator.stop());
 const { data, clock, rows } = operator;
 
+test('an operator who acts alone is refused if custodians are appointed meanwhile', async () => {
+  meanwhile = () => establishCustodians(data);
+  await assert.rejects(callOperator(data, 'Probe', {}), /cannot do this alone/);
+});
+
 test("a quorum's recipient applies after seven days of a trusted clock", async () => {
   const AccountId = '111122223333';
   const [first, second] = [await newOwner(), await newOwner()];
   const newKey = () => runApproved<object>(data, 'CreateAccessKey', { AccountId });
   await operator.runner.poll();
-  await establishCustodians(data);
   await runApproved(data, 'CreateAccount', { AccountId, Recipient: first.recipient });
   await runApproved(data, 'AnnounceRootRecipient', { AccountId, Recipient: second.recipient });
   for (let day = 1; day <= 7; day++) {
@@ -63,7 +77,22 @@ test('a review is overdue after 30 days, and the first rules need none', async (
 });
 
 test('an action is refused if its description changes while it runs', async () => {
-  await assert.rejects(runApproved(data, 'Repoint', {}), /what the approvers read/);
+  meanwhile = async () => (effect = 'Reset key b.');
+  await assert.rejects(runApproved(data, 'Probe', {}), /what the approvers read/);
+});
+
+test('an action is refused if the rules change while it runs', async () => {
+  const Rules = JSON.stringify({ ...testRules, maxNoticeDelayDays: 1 });
+  meanwhile = () => runApproved(data, 'PutRules', { Rules, First: false });
+  await assert.rejects(runApproved(data, 'Probe', {}), /rules have changed/);
+});
+
+test('a request is refused if its event could not hold the statement and all signatures', async () => {
+  effect = 'x'.repeat(26 * 1024);
+  await assert.rejects(draft(data, 'Probe', {}), /Split it/);
+  effect = effect.slice(600);
+  const request = await approvedRequest(data, 'Probe', {});
+  await assert.rejects(runFile(data, request), /Split it/);
 });
 
 test('an operator cannot keep an account from objecting by deactivating its access keys', async () => {
