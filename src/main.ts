@@ -84,6 +84,8 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
     async (program) =>
       (await import('./cli/backup.ts')).registerBackup(program, (given) => settingsFor(given).seal),
   ],
+  ['seal', async (program) => (await import('./cli/seal.ts')).registerSeal(program)],
+  ['unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
   ['domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
   ['storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],
   ['rekey', async (program) => (await import('./cli/rekey.ts')).registerRekey(program)],

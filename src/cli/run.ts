@@ -1,3 +1,6 @@
+import type { SealState } from '../operator/seal/state.ts';
+import { showRotated, waitForRotation } from './seal/rotate.ts';
+import { showChanged } from './seal/show.ts';
 import type { Command } from 'commander';
 import { parseSignedFile } from '../operator/custodians/documents.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
@@ -35,7 +38,14 @@ const followUps: Readonly<Record<string, FollowUp>> = {
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data) => showProduction(data, String(OrderId)),
   PutRules: () => print('The rules are in force.'),
+  AddSealSlot: (state) => showChanged(state as SealState),
+  RemoveSealSlot: (state) => showChanged(state as SealState),
+  RotateSeal: async (_, data) => showRotated(await waitForRotation(data)),
 };
+
+const ROTATE_NEXT =
+  'With the present seal, a backup from before today starts without custodians. Replace the seal next, which needs the ' +
+  'action "seal" in the rules:\n  lockholm seal rotate --request FILE --by YOUR-NAME --reason TEXT';
 
 export function registerRun(program: Command): void {
   const command = program
@@ -49,6 +59,7 @@ export function registerRun(program: Command): void {
     const output = await callOperator<Output>(data, operation, { ...input, Approval: JSON.stringify(file) });
     if (json) printJson(output);
     else await (followUps[operation] ?? showMembers)(output, data);
+    if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
     if (needsReview(file)) printNotice(`The action stays open until it is reviewed: lockholm review ${id}`);
   });
 }

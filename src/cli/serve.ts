@@ -83,7 +83,7 @@ function showReady(served: ServerSummary): void {
       '',
       `The seal ${seal} is stored beside the data: anyone with this folder can read everything that it protects.`,
       'For real data, keep it on another disk or a USB drive, so that the two cannot be stolen together: stop the',
-      'server, move the file, and start again with --seal set to its new path.',
+      'server, move the file, and start again with --seal set to its new path. Or see: lockholm seal add --help',
     );
   }
   print(lines.join('\n'));

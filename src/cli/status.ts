@@ -1,3 +1,4 @@
+import { sealAdvice } from './seal/show.ts';
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
@@ -60,7 +61,7 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],
   ['started', `${status.Started} (${duration(status.UptimeSeconds)} ago)`],
   ['data', status.DataFolder],
-  ['seal', sealText(status)],
+  ['seal', sealText(status), ...sealAdvice(status.SealState)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
   ['journal', ...journalText(status)],

@@ -30,3 +30,16 @@ export async function isAgeRecipient(text: string): Promise<boolean> {
     () => false,
   );
 }
+
+/** Decrypts armored text with a file from age-keygen. Returns undefined if the file has no key for it. */
+export async function decryptWithIdentities(identityFile: string, armored: string): Promise<string | undefined> {
+  const { Decrypter, armor } = await library();
+  try {
+    const decrypter = new Decrypter();
+    for (const line of identityFile.split('\n'))
+      if (line.startsWith('AGE-SECRET-KEY-')) decrypter.addIdentity(line.trim());
+    return await decrypter.decrypt(armor.decode(armored), 'text');
+  } catch {
+    return undefined;
+  }
+}

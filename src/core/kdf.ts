@@ -28,6 +28,8 @@ export type KdfPurpose =
   | 'object-stream'
   | 'object-sums'
   | 's3-root'
+  | 'seal-content'
+  | 'seal-slot'
   | 'snapshot-checksum'
   | 'symmetric-default'
   | 'volume-attachment';

@@ -78,8 +78,9 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   keys: 'domain-key',
   current: 'domain-key',
   sessionKeys: 'session-key',
-  // Forging a row needs the database, where the seal opens everything. Neither key is ever replaced.
+  // Forging a row needs the database, where the seal opens everything. Both are replaced together.
   rowKey: 'seal',
+  formerRowKey: 'seal',
   materialIdKey: { harmless: 'It only confirms a guess of a whole key.' },
   fingerprintKey: { harmless: 'It only confirms a guess of a whole key.' },
 };
@@ -103,6 +104,8 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'object-stream': 'key-material',
   'object-sums': 'key-material',
   's3-root': 'key-material',
+  'seal-content': 'seal',
+  'seal-slot': 'seal',
   'snapshot-checksum': 'key-material',
   'symmetric-default': 'key-material',
   'volume-attachment': 'key-material',
@@ -112,7 +115,7 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
 type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
 
 export const dataFolderFiles: Files = [
-  [/^seal$/, 'seal'],
+  [/^seal(?:\.new|\.generation-[0-9]+(?:\.new)?)?$/, 'seal'],
   [/^credentials$/, 'access-key-secret'],
   [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
   [/^objects\//, 'key-material'],

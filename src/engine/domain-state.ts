@@ -45,6 +45,10 @@ export interface DomainState {
   readonly isDev: boolean;
   /** The lowest serial number that the rules of custodians may have. It is absent without custodians. */
   readonly rulesSerial?: number;
+  /** The generation of the seal for which the keys were last replaced. It is absent before the first rotation. */
+  readonly sealGeneration?: number;
+  /** During a rotation of the seal, the key of the rows that have no new MAC yet. */
+  readonly formerRowKey?: KeyObject;
 }
 
 const MAGIC = Buffer.from('LHDS');
@@ -63,6 +67,8 @@ const tags = {
   dev: 6,
   sessionKey: 7,
   rulesSerial: 8,
+  sealGeneration: 9,
+  formerRowKey: 10,
 } as const;
 const sealLabel = kdfLabel('lockholm/domain-state/1', 0);
 const NO_CONTEXT = Buffer.alloc(0);
@@ -146,11 +152,13 @@ function encodeRecords(state: DomainState): Buffer {
   record(tags.fingerprintKey, state.fingerprintKey.export());
   if (state.isDev) record(tags.dev, Buffer.alloc(0));
   for (const key of state.sessionKeys) record(tags.sessionKey, encodeSessionKey(key));
-  if (state.rulesSerial !== undefined) {
-    const serial = Buffer.alloc(4);
-    serial.writeUInt32BE(state.rulesSerial);
-    record(tags.rulesSerial, serial);
+  for (const name of ['rulesSerial', 'sealGeneration'] as const) {
+    if (state[name] === undefined) continue;
+    const number = Buffer.alloc(4);
+    number.writeUInt32BE(state[name]);
+    record(tags[name], number);
   }
+  if (state.formerRowKey !== undefined) record(tags.formerRowKey, state.formerRowKey.export());
   const out = Buffer.concat(parts);
   for (const part of parts) part.fill(0);
   return out;
@@ -220,8 +228,14 @@ function assemble(
   const fingerprintKey = secret(tags.fingerprintKey);
   const isDev = single.get(tags.dev)?.length === 0;
   const serial = single.get(tags.rulesSerial);
-  const rules = serial?.length === 4 && { rulesSerial: serial.readUInt32BE(0) };
-  if (single.size !== 4 + (isDev ? 1 : 0) + (rules ? 1 : 0)) return undefined;
+  const generation = single.get(tags.sealGeneration);
+  const formerRowKey = secret(tags.formerRowKey);
+  const optional = {
+    ...(serial?.length === 4 && { rulesSerial: serial.readUInt32BE(0) }),
+    ...(generation?.length === 4 && { sealGeneration: generation.readUInt32BE(0) }),
+    ...(formerRowKey && { formerRowKey }),
+  };
+  if (single.size !== 4 + (isDev ? 1 : 0) + Object.keys(optional).length) return undefined;
   if (!current || !rowKey || !materialIdKey || !fingerprintKey) return undefined;
-  return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, sessionKeys, isDev, ...rules };
+  return { epoch, keys, current, rowKey, materialIdKey, fingerprintKey, sessionKeys, isDev, ...optional };
 }

@@ -29,6 +29,7 @@ const MAX_ID = 0xffff_ffff;
  */
 export class Domain {
   #root: KeyObject | undefined;
+  #formerRoot: KeyObject | undefined;
   #current: Loaded | undefined;
   readonly #onChange: (state: DomainState) => void;
 
@@ -61,12 +62,18 @@ export class Domain {
     return this.#root.equals(key);
   }
 
+  /** Sets the root key that a rotation of the seal replaces, and erases `raw`. It opens states, and seals none. */
+  setFormerRootKey(raw: Buffer): void {
+    this.#formerRoot = createSecretKey(raw);
+    raw.fill(0);
+  }
+
   /**
    * Decrypts and checks a state without applying it. Throws `sealed` if there is no root key, `wrong-token` if the blob
    * does not decrypt, and `stale-domain` if it is older than the current state or differs from it at the same epoch.
    */
   examine(blob: Uint8Array): Loaded {
-    const state = openDomainState(this.#needRoot(), blob);
+    const state = openDomainState(this.#needRoot(), blob) ?? (this.#formerRoot && openDomainState(this.#formerRoot, blob));
     if (state === undefined)
       throw new EngineError('wrong-token', 'the domain state does not open under this seal');
     const loaded = { state, blob: Buffer.from(blob) };
@@ -89,6 +96,25 @@ export class Domain {
 
   /** Proposes a new domain key and a new session key. Of the older session keys, only the last is kept. */
   proposeRotation(minimumEpoch = 0): Proposal & { readonly domainKeyId: number } {
+    const next = this.#withNewDomainKey(minimumEpoch);
+    return { ...seal(this.#needRoot(), next), domainKeyId: next.current.id };
+  }
+
+  /** Proposes new domain, row and session keys for a generation of the seal. No session key is kept. */
+  proposeSealRotation(sealGeneration: number): Proposal {
+    if (this.#formerRoot === undefined || this.state.formerRowKey !== undefined)
+      throw new EngineError('refused', 'no rotation of the seal is due');
+    const next = this.#withNewDomainKey(0);
+    const keys = { rowKey: newSecret(), formerRowKey: next.rowKey, sessionKeys: next.sessionKeys.slice(0, 1) };
+    return seal(this.#needRoot(), { ...next, ...keys, sealGeneration });
+  }
+
+  proposeRowKeyRetirement(): Proposal {
+    const { formerRowKey: _, ...state } = this.state;
+    return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1 });
+  }
+
+  #withNewDomainKey(minimumEpoch: number): DomainState {
     const { state } = this;
     const epoch = Math.max(state.epoch + 1, minimumEpoch);
     // An epoch adds at most one key, so skipping one id per skipped epoch avoids reusing an id.
@@ -97,10 +123,7 @@ export class Domain {
     const current = { id, created: Date.now(), key: newSecret() };
     const keys = new Map(state.keys).set(id, current);
     const sessionKeys = [newSessionKey(epoch), ...state.sessionKeys.slice(0, 1)];
-    return {
-      ...seal(this.#needRoot(), { ...state, epoch, keys, current, sessionKeys }),
-      domainKeyId: id,
-    };
+    return { ...state, epoch, keys, current, sessionKeys };
   }
 
   proposeRetirement(): Proposal {

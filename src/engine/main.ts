@@ -1,5 +1,5 @@
 /**
- * An engine: `main.ts <fast|slow> [descriptor of the seal]`, started by the supervisor in the sandbox of
+ * An engine: `main.ts <fast|slow> [descriptor of the root keys]`, started by the supervisor in the sandbox of
  * platform/processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system access.
  */
 import { closeSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { PeerConnection } from './peer-connection.ts';
 import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from './protocol/ipc.ts';
 import { createLog } from './protocol/log.ts';
 import { exitWithParent } from './protocol/parent.ts';
-import { readSeal } from './seal/file.ts';
+import { readRootKeys } from './seal/root-keys.ts';
 
 /** A parsed key pair takes about ten times the memory of a symmetric key. */
 const KEY_PAIRS_KEPT = 5000;
@@ -71,7 +71,9 @@ function startLane(name: Lane, seal: string | undefined): void {
 
 function unseal(domain: Domain, fd: number): void {
   try {
-    domain.setRootKey(readSeal(fd));
+    const { root, former } = readRootKeys(fd);
+    domain.setRootKey(root);
+    if (former !== undefined) domain.setFormerRootKey(former);
     closeSync(fd);
   } catch (error) {
     log('seal-refused', { reason: (error as Error).message });

@@ -8,6 +8,7 @@ import type { Socket } from 'node:net';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import type { Log } from '../engine/protocol/log.ts';
+import type { SealKeys } from '../engine/seal/document.ts';
 import { hostSecretOf } from '../engine/seal/host-secret.ts';
 import type { BackoffOptions } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
@@ -17,7 +18,8 @@ import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 export interface HostProcessOptions {
   readonly data: string;
-  readonly sealFile: string;
+  /** Throws if the seal cannot be opened now. */
+  sealKeys(): SealKeys;
   /** For HSMs on a machine of their own: its id, and the address that the HSMs listen on. */
   readonly machine?: { readonly id: string; readonly address: string };
   /** Takes the server's end of each new pair, which is paused. */
@@ -121,7 +123,7 @@ export class HostProcess {
     if (pair === undefined) return;
     const [given, kept] = pair;
     try {
-      const secret = hostSecretOf(this.#options.sealFile, family);
+      const secret = hostSecretOf(this.#options.sealKeys(), family);
       // The whole secret is in the socket's buffer before the other end is passed on.
       kept.end(secret);
       await once(kept, 'finish');

@@ -1,5 +1,6 @@
 /** Supplies the custody report with facts about this server's machine and backups. */
 
+import { hasKeyInClear, openingSlots, type SealState } from './seal/state.ts';
 import { readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -17,9 +18,8 @@ export async function machineOf(
   { data, seal, endpoint }: Pick<ServerFacts, 'data' | 'seal' | 'endpoint'>,
   listenHost: string,
 ): Promise<Machine> {
-  const [dataDisk, sealDisk, accessKeysInFolder] = await Promise.all([
-    diskOf(data),
-    diskOf(seal),
+  const [state, accessKeysInFolder] = await Promise.all([
+    seal({ call: 'describe' }),
     accessKeysIn(join(data, 'credentials')),
   ]);
   return {
@@ -27,14 +27,31 @@ export async function machineOf(
     user: processUser(),
     endpoint: endpoint(),
     listensBeyondHost: !isLoopback(listenHost),
-    // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
-    seal: {
-      path: seal,
-      isThere: sealDisk !== undefined,
-      inDataFolder: dirname(seal) === data,
-      onDataDisk: sealDisk === undefined || sealDisk === dataDisk,
-    },
+    seal: await weakestSlot(state, data),
     accessKeysInFolder,
+  };
+}
+
+/** A program or a PIN may be anywhere, so its slot counts as a file on the data disk unless it is declared off it. */
+async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
+  const { Path: path, Slots, RemovedSlots, Retired, Rotated } = state;
+  const disks = await Promise.all([path, ...Retired.map(({ Path }) => Path)].map(diskOf));
+  const sealDisk = disks.find((disk) => disk !== undefined);
+  // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
+  const isOnDataDisk = sealDisk === undefined || sealDisk === (await diskOf(data));
+  const programs = openingSlots(state).filter(({ Kind }) => Kind === 'command' || Kind === 'pkcs11');
+  const isInClear = hasKeyInClear(state);
+  const needsQuorum = !isInClear && programs.length === 0;
+  const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
+  return {
+    path,
+    isThere: sealDisk !== undefined && !needsQuorum,
+    inDataFolder: isInClear && dirname(path) === data,
+    onDataDisk: (isInClear && isOnDataDisk) || programs.some(({ OffDisk }) => !OffDisk),
+    ...(needsQuorum && { needsQuorum }),
+    ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
+    ...(programs.some(({ OffDisk }) => OffDisk) && { isDeclaredOffDisk: true }),
+    ...(Rotated !== undefined && { rotated: Date.parse(Rotated) }),
   };
 }
 

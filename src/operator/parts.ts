@@ -1,5 +1,6 @@
 /** The parts of the server that the operator's operations use. */
 
+import type { CallSeal } from './seal/state.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
@@ -37,8 +38,7 @@ export interface ServerFacts {
   /** The default Region in generated client profiles. */
   readonly region: string;
   readonly data: string;
-  /** Path of the file seal. */
-  readonly seal: string;
+  readonly seal: CallSeal;
   /** Returns the currently declared facts. */
   readonly facts: () => readonly Declared[];
   /** The URL of metrics and probes, if they are served. */

@@ -1,6 +1,8 @@
 /** Runs the two engines, and connects them to each other and to the front by socket pairs. */
 import type { ChildProcess } from 'node:child_process';
-import { closeSync } from 'node:fs';
+import type { Writable } from 'node:stream';
+import type { SealKeys } from '../engine/seal/document.ts';
+import { encodeRootKeys } from '../engine/seal/root-keys.ts';
 import type { Socket } from 'node:net';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from '../engine/protocol/ipc.ts';
@@ -12,8 +14,10 @@ import { engineFlags, startSandboxed } from '../platform/processes/sandbox.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
 
 export interface EnginesOptions {
-  /** Opens the seal. The descriptor is closed here once an engine has it. If it throws, the server ends. */
-  openSeal(): number;
+  /** Opens the seal. If it throws, the server ends. */
+  openSeal(): SealKeys;
+  /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
+  readonly isRotating?: boolean;
   /** Takes the front's end of each new pair, which is paused, and the number of restarts of the engine so far. */
   onPair(lane: Lane, socket: Socket, restarts: number): void;
   /** Called when an engine stops answering health checks, and when it resumes. */
@@ -120,13 +124,7 @@ export class Engines {
 
   #spawnProcess(lane: Lane): ChildProcess {
     const needsSeal = lane === 'slow' && !this.#engines.fast.holdsRoot;
-    if (!needsSeal) return startEngine(lane);
-    const fd = this.#options.openSeal();
-    try {
-      return startEngine(lane, fd);
-    } finally {
-      closeSync(fd);
-    }
+    return needsSeal || this.#options.isRotating ? startEngine(lane, this.#options.openSeal()) : startEngine(lane);
   }
 
   #receive(lane: Lane, message: FromEngine): void {
@@ -197,8 +195,14 @@ export class Engines {
   }
 }
 
-function startEngine(lane: Lane, seal?: number): ChildProcess {
+function startEngine(lane: Lane, seal?: SealKeys): ChildProcess {
   const arguments_ = seal === undefined ? [lane] : [lane, String(SEAL_FD)];
-  const stdio = ['ignore', 'ignore', 'inherit', seal ?? 'ignore', 'ipc'] as const;
-  return startSandboxed(engineFlags(), [MAIN, ...arguments_], [...stdio]);
+  const stdio = ['ignore', 'ignore', 'inherit', seal ? 'pipe' : 'ignore', 'ipc'] as const;
+  const engine = startSandboxed(engineFlags(), [MAIN, ...arguments_], [...stdio]);
+  if (seal === undefined) return engine;
+  const keys = encodeRootKeys(seal);
+  // A write fails if the engine has ended, which its exit reports.
+  const pipe = engine.stdio?.[SEAL_FD] as Writable | undefined;
+  pipe?.on('error', () => undefined).end(keys, () => keys.fill(0));
+  return engine;
 }

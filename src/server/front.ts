@@ -1,5 +1,7 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
+import { ServiceError } from '../core/errors.ts';
+import { SealClient } from './front/seal.ts';
 import { JsonLog } from '../core/log.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
 import { HostClient } from '../hsm-host/client.ts';
@@ -33,11 +35,13 @@ const REFUSALS = [
   ListenError,
   TlsError,
   InitError,
+  ServiceError,
 ];
 
 exitWithParent();
 const pairs = new EnginePairs();
 const volumeHost = new VolumeClient(() => supervisor.volumeHostWanted());
+const seal = new SealClient((id, request) => supervisor.seal(id, request));
 let front: Front | undefined;
 
 const supervisor = listenToSupervisor({
@@ -51,6 +55,7 @@ const supervisor = listenToSupervisor({
     void live.take(reloaded, log);
     log.level = live.current.logLevel;
   },
+  seal: (id, answer) => seal.answered(id, answer),
   drain: () => void drain(),
 });
 const settings = freezeSettings((await supervisor.settings) as unknown as Settings);
@@ -80,8 +85,8 @@ async function drain(): Promise<void> {
 }
 
 try {
-  front = await Front.start(live, { pairs, hsmHost, volumeHost }, log);
-  supervisor.ready(front.endpoint);
+  front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call }, log);
+  if (front !== undefined) supervisor.ready(front.endpoint);
 } catch (thrown) {
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);

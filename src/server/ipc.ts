@@ -1,4 +1,5 @@
 /** The messages between supervisor and front over IPC. */
+import type { SealRequest, SealState } from '../operator/seal/state.ts';
 import type { Socket } from 'node:net';
 import type { JsonObject } from '../core/json.ts';
 import { type Lane, lanes } from '../engine/protocol/ipc.ts';
@@ -13,6 +14,7 @@ export { exitWithParent } from '../engine/protocol/parent.ts';
  * - `silent`: whether the engine has stopped answering.
  * - `hsm-host`, `volume-host`: carries a socket to that host.
  * - `reloaded`: the result of reloading the settings.
+ * - `seal`: the answer to the front's call with this id.
  * - `ping`: answer with `pong` immediately.
  * - `drain`: finish pending requests, accept no new ones, then exit with 0.
  */
@@ -23,8 +25,11 @@ export type ToFront =
   | { readonly type: 'hsm-host' }
   | { readonly type: 'volume-host' }
   | { readonly type: 'reloaded'; readonly reloaded: Reloaded }
+  | { readonly type: 'seal'; readonly id: number; readonly answer: SealAnswer }
   | { readonly type: 'ping' }
   | { readonly type: 'drain' };
+
+export type SealAnswer = { readonly state: SealState } | { readonly problem: string };
 
 /** The result of a reload. `changed` and `needRestart` list settings by their names in the settings file. */
 export type Reloaded =
@@ -43,6 +48,7 @@ export type Reloaded =
  * - `pair-lost`: the socket to that engine has closed; requests a new one.
  * - `hsm-host-wanted`, `volume-host-wanted`: requests a socket to that host. The first request starts the host.
  * - `reload`: reload the settings, and answer with `reloaded`.
+ * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.
  * - `refused`: the front cannot start until the operator fixes the problem in `message`.
  */
@@ -51,6 +57,7 @@ export type FromFront =
   | { readonly type: 'hsm-host-wanted' }
   | { readonly type: 'volume-host-wanted' }
   | { readonly type: 'reload' }
+  | { readonly type: 'seal'; readonly id: number; readonly request: SealRequest }
   | { readonly type: 'pong' }
   | { readonly type: 'ready'; readonly endpoint: string }
   | { readonly type: 'refused'; readonly message: string };
@@ -63,6 +70,7 @@ export interface FrontChannel {
   hsmHost(socket: Socket): void;
   volumeHost(socket: Socket): void;
   reloaded(reloaded: Reloaded): void;
+  seal(id: number, answer: SealAnswer): void;
   drain(): void;
 }
 
@@ -74,6 +82,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     else if (message.type === 'ping') send({ type: 'pong' });
     else if (message.type === 'drain') channel.drain();
     else if (message.type === 'reloaded') channel.reloaded(message.reloaded);
+    else if (message.type === 'seal') channel.seal(message.id, message.answer);
     else if (message.type === 'silent') channel.silent(message.lane, message.silent);
     else if (socket === undefined) return;
     else if (message.type === 'hsm-host') channel.hsmHost(socket as Socket);
@@ -90,6 +99,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     hsmHostWanted: () => send({ type: 'hsm-host-wanted' }),
     volumeHostWanted: () => send({ type: 'volume-host-wanted' }),
     reload: () => send({ type: 'reload' }),
+    seal: (id, request) => send({ type: 'seal', id, request }),
     ready: (endpoint) => send({ type: 'ready', endpoint }),
     refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
   };
@@ -102,6 +112,7 @@ export interface SupervisorChannel {
   volumeHostWanted(): void;
   /** Requests a reload. Its result is passed to `reloaded`. */
   reload(): void;
+  seal(id: number, request: SealRequest): void;
   ready(endpoint: string): void;
   /** Resolves when it is sent. */
   refused(message: string): Promise<void>;
@@ -109,8 +120,9 @@ export interface SupervisorChannel {
 
 /** Whether an IPC message has a known type and the fields that its type requires. */
 export function isFromFront(message: unknown): message is FromFront {
-  const { type, lane, endpoint, message: text } = Object(message) as Record<string, unknown>;
+  const { type, lane, endpoint, message: text, request } = Object(message) as Record<string, unknown>;
   if (type === 'ready') return typeof endpoint === 'string';
+  if (type === 'seal') return request instanceof Object;
   if (type === 'refused') return typeof text === 'string';
   if (type === 'hsm-host-wanted' || type === 'volume-host-wanted' || type === 'reload' || type === 'pong')
     return true;

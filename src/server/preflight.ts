@@ -2,10 +2,10 @@
  * Checks before startup. A first start that fails them creates nothing. A later start fails if part of the data folder
  * is missing, because recreating that part would hide the loss.
  */
-import { closeSync, existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
-import { checkSealFolder, openSealFile } from '../engine/seal/file.ts';
+import { checkSealFolder, loadSeal } from '../engine/seal/file.ts';
 import { journalPath, nodePath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, hasMarkerFile } from '../platform/database/data-folder.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
@@ -14,7 +14,7 @@ import type { Settings } from './settings/settings.ts';
 /** On a first start, checks the seal and the listen address. Rejects with advice for the operator. */
 export async function checkFirstStart({ data, seal, listen }: Settings): Promise<void> {
   if (hasMarkerFile(data)) return;
-  if (existsSync(seal)) closeSync(openSealFile(seal));
+  if (existsSync(seal)) loadSeal(seal);
   else if (dirname(seal) !== data) requireSealFolder(seal);
   await explainListenError(listen, listenOn(listen, listenOnce));
 }

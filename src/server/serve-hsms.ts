@@ -3,13 +3,13 @@
  * owns the HSMs.
  */
 import { randomUUID } from 'node:crypto';
-import { closeSync, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { ServedHsms } from '../cli/hsm-host.ts';
 import type { Stopped } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
 import { createLog } from '../engine/protocol/log.ts';
-import { createSealFile, openSealFile } from '../engine/seal/file.ts';
+import { createSealFile, loadSeal, openByFile } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
 import { createPresharedKey, readPresharedKey } from '../hsm-host/preshared-key.ts';
@@ -35,14 +35,15 @@ export async function serveHsms(settings: Pick<Settings, 'data' | 'seal' | 'list
   const unlock = await lockDataFolder(data, 'lock');
   const keyFile = join(data, 'hsm-host-key');
   if (!existsSync(hsmsPath(data)) && !existsSync(settings.seal)) createSealFile(settings.seal);
-  closeSync(openSealFile(settings.seal));
+  const sealKeys = () => openByFile(loadSeal(settings.seal).seal);
+  sealKeys();
   const id = await machineId(data);
   if (!existsSync(keyFile)) await createPresharedKey(keyFile);
 
   const { promise: stopped, resolve } = Promise.withResolvers<Stopped>();
   const host: HostProcess = new HostProcess({
     data,
-    sealFile: settings.seal,
+    sealKeys,
     machine: { id, address: settings.listen.host },
     onPair: (pair) => listener.join(pair),
     onFatal: (refusal) => void stop({ exitCode: 1, refusal }),

@@ -1,6 +1,10 @@
 /** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
+import { encodeDocument } from '../engine/seal/document.ts';
+import { firstSeal } from './seal/changes.ts';
+import { ServerSeal } from './seal/server-seal.ts';
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
+import { isatty } from 'node:tty';
 import type { RunningServer } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
 import type { JsonObject } from '../core/json.ts';
@@ -46,12 +50,17 @@ export async function serve(
     () => claimDataFolder(settings),
     (error) => (error instanceof SealError ? dirname(settings.seal) : settings.data),
   );
+  const seal = new ServerSeal(settings.seal, read);
+  if (!seal.isOpen && !(await unseal(seal, { ...settings, data }))) {
+    unlock();
+    return { ready: new Promise(() => undefined), stopped: Promise.resolve({ exitCode: 0, refusal: undefined }) };
+  }
   const { promise: ready, resolve } = Promise.withResolvers<string>();
   let refusal: string | undefined;
   const supervisor = startSupervisor({
     front: { main: FRONT, argv: [], settings: plainData({ ...settings, data }), env: frontEnvironment },
     data,
-    sealFile: settings.seal,
+    seal,
     volumeListen: volumeAddress(settings),
     drainMs: settings.drainTimeout * 1000,
     reload: reloader(settings, data, read, settingsFile),
@@ -70,12 +79,29 @@ export async function serve(
       endpoint,
       data,
       seal: settings.seal,
-      sealBesideData: dirname(settings.seal) === data,
+      sealBesideData: dirname(settings.seal) === data && seal.describe().Slots.some(({ Kind }) => Kind === 'file'),
       dev: settings.dev,
       ...(settings.tls === 'auto' && { caBundle: authorityPath(data) }),
     })),
     stopped: supervisor.stopped.finally(unlock).then((exitCode) => ({ exitCode, refusal })),
   };
+}
+
+/** Returns false if the server was stopped before its seal was opened. */
+async function unseal(seal: ServerSeal, settings: Settings): Promise<boolean> {
+  const stopping = new AbortController();
+  const stop = (): void => stopping.abort();
+  // The settings are read again for each attempt, so a request to reload them needs no action.
+  const onHangup = (): unknown => isatty(0) && stop();
+  process.on('SIGTERM', stop).on('SIGINT', stop).on('SIGHUP', onHangup);
+  stopWithParent(stop);
+  try {
+    const { waitUntilOpen } = await import('./seal/sealed.ts');
+    await waitUntilOpen(seal, settings, stopping.signal);
+    return !stopping.signal.aborted;
+  } finally {
+    process.off('SIGTERM', stop).off('SIGINT', stop).off('SIGHUP', onHangup);
+  }
 }
 
 /** Validates the init file, or rejects with InitError. The validator is imported lazily because it is slow to load. */
@@ -94,7 +120,7 @@ async function claimDataFolder(settings: Settings): Promise<{ data: string; unlo
       `${data} belongs to \`lockholm hsm-host\`: choose another one with --data`,
     );
   const unlock = await lockDataFolder(data, 'lock');
-  if (!holdsData(data) && !existsSync(settings.seal)) createSeal(settings.seal);
+  if (!holdsData(data) && !existsSync(settings.seal)) await createSeal(settings);
   return { data, unlock };
 }
 
@@ -141,9 +167,13 @@ function stopWithParent(stop: () => void): void {
 const holdsData = (data: string): boolean =>
   ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
 
-function createSeal(path: string): void {
+/** If the settings name a program, the root key is never written in clear. */
+async function createSeal(settings: Settings): Promise<void> {
+  const { seal: path, sealCommand, sealPkcs11 } = settings;
   requireSealFolder(path);
-  createSealFile(path);
+  if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);
+  const { seal } = await firstSeal(sealPkcs11 === null ? 'command' : 'pkcs11', settings);
+  createSealFile(path, encodeDocument(seal));
 }
 
 /** IANA's port for NBD. */

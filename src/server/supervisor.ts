@@ -8,7 +8,9 @@ import { isatty } from 'node:tty';
 import type { JsonObject } from '../core/json.ts';
 import { FATAL_EXIT, type Lane, lanes } from '../engine/protocol/ipc.ts';
 import { createLog, type Log } from '../engine/protocol/log.ts';
-import { openSealFile } from '../engine/seal/file.ts';
+import { messageOf } from '../core/errors.ts';
+import type { SealRequest } from '../operator/seal/state.ts';
+import type { ServerSeal } from './seal/server-seal.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
 import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
@@ -29,8 +31,8 @@ export interface SupervisorOptions {
   readonly data: string;
   /** The address for NBD clients. Default: any free port on loopback. */
   readonly volumeListen?: VolumeProcessOptions['listen'];
-  /** Path of the file seal, which MUST exist (createSealFile). */
-  readonly sealFile: string;
+  /** It MUST be open. */
+  readonly seal: ServerSeal;
   /** Milliseconds that the front may take to drain. Default 10,000. */
   readonly drainMs?: number;
   readonly backoff?: BackoffOptions;
@@ -71,7 +73,7 @@ class Running implements Supervisor {
   readonly #log: Log;
   readonly #front: Child;
   readonly #liveness: Liveness;
-  readonly #engines: Engines;
+  #engines: Engines;
   readonly #hsms: HostProcess;
   readonly #volumes: VolumeProcess;
   readonly #finished: (code: number) => void;
@@ -81,6 +83,9 @@ class Running implements Supervisor {
   /** The settings for the next start of the front. */
   #settings: JsonObject;
   #stopping = false;
+  /** Pending while the front and the engines are restarted with other root keys. */
+  #restart: Promise<void> | undefined;
+  #isRotating = false;
   #wasReady = false;
   /** Set to 0 if children must be killed at once. */
   #graceMs: 0 | undefined;
@@ -93,18 +98,10 @@ class Running implements Supervisor {
     this.stopped = promise;
     this.#finished = resolve;
     const backoff = options.backoff ?? defaultBackoff;
-    this.#engines = Engines.start({
-      openSeal: () => openSealFile(options.sealFile),
-      onPair: (lane, socket, restarts) => this.#sendToFront({ type: 'engine', lane, restarts }, socket),
-      onSilent: (lane, silent) => this.#sendToFront({ type: 'silent', lane, silent }),
-      onFatal: (message) => this.#fail(message),
-      log: this.#log,
-      backoff,
-      ...(options.liveness !== undefined && { liveness: options.liveness }),
-    });
+    this.#engines = this.#startEngines();
     this.#hsms = new HostProcess({
       data: options.data,
-      sealFile: options.sealFile,
+      sealKeys: () => options.seal.keys(),
       onPair: (socket) => this.#sendToFront({ type: 'hsm-host' }, socket),
       onFatal: (message) => this.#fail(message),
       log: this.#log,
@@ -129,6 +126,7 @@ class Running implements Supervisor {
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
         else if (message.type === 'reload') this.#reload();
+        else if (message.type === 'seal') void this.#callSeal(message.id, message.request);
         else this.#engines.requestPair(message.lane);
       },
       ended: (code: number | null) => this.#frontEnded(code),
@@ -160,6 +158,43 @@ class Running implements Supervisor {
   pid(child: Lane | 'front' | 'hsm-host'): number | undefined {
     if (child === 'hsm-host') return this.#hsms.pid;
     return child === 'front' ? this.#front.pid : this.#engines.pid(child);
+  }
+
+  #startEngines(): Engines {
+    const { seal, backoff = defaultBackoff, liveness } = this.#options;
+    this.#isRotating = seal.isRotating;
+    return Engines.start({
+      openSeal: () => seal.keys(),
+      isRotating: seal.isRotating,
+      onPair: (lane, socket, restarts) => this.#sendToFront({ type: 'engine', lane, restarts }, socket),
+      onSilent: (lane, silent) => this.#sendToFront({ type: 'silent', lane, silent }),
+      onFatal: (message) => this.#fail(message),
+      log: this.#log,
+      backoff,
+      ...(liveness !== undefined && { liveness }),
+    });
+  }
+
+  async #callSeal(id: number, request: SealRequest): Promise<void> {
+    const { seal } = this.#options;
+    const caller = this.#front.pid;
+    const answer = await seal.call(request).then(
+      (state) => ({ state }),
+      (error: unknown) => ({ problem: messageOf(error) }),
+    );
+    if (this.#front.pid === caller) this.#sendToFront({ type: 'seal', id, answer });
+    if (seal.isRotating !== this.#isRotating && !this.#stopping)
+      this.#restart ??= this.#restartWithNewKeys().catch((error: unknown) => this.#fail(messageOf(error)));
+  }
+
+  /** A rotation of the seal begins and ends with this. HSMs keep running, so attended ones stay unlocked. */
+  async #restartWithNewKeys(): Promise<void> {
+    await this.#drain(this.#options.drainMs ?? DRAIN_MS);
+    await this.#engines.stop();
+    if (this.#stopping) return;
+    this.#restart = undefined;
+    this.#engines = this.#startEngines();
+    this.#front.start();
   }
 
   #spawnFront(): ChildProcess {
@@ -196,7 +231,7 @@ class Running implements Supervisor {
 
   #frontEnded(code: number | null): boolean {
     this.#liveness.stop();
-    if (this.#stopping) return false;
+    if (this.#stopping || this.#restart !== undefined) return false;
     if (code !== FATAL_EXIT) return true;
     this.#fail('the front refused to start');
     return false;

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import {
   chmodSync,
-  closeSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -13,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
-import { createSealFile, openSealFile, readSeal } from '../../src/engine/seal/file.ts';
+import { createSealFile, loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { encodeSeal, parseSeal } from '../../src/engine/seal/format.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
@@ -46,7 +45,7 @@ for (const { name, text, problem } of invalid) {
   test(`an invalid seal is refused: ${name}`, () => {
     assert.deepEqual(parseSeal(Buffer.from(text)), { problem });
     writeFileSync(path, text, { mode: 0o600 });
-    assert.throws(() => openSealFile(path), { name: 'SealError', code: problem });
+    assert.throws(() => loadSeal(path), { name: 'SealError', code: problem });
     assert.equal(readFileSync(path, 'utf8'), text, 'nothing is overwritten');
   });
 }
@@ -55,10 +54,7 @@ test('a new seal is private, complete and unique, and leaves no temporary file',
   createSealFile(path);
   assert.equal(statSync(path).mode & 0o777, 0o600);
   assert.deepEqual(readdirSync(folder), ['seal']);
-  const fd = openSealFile(path);
-  const key = readSeal(fd);
-  closeSync(fd);
-  assert.equal(key.length, 32);
+  assert.equal(openByFile(loadSeal(path).seal).root.symmetricKeySize, 32);
   createSealFile(`${path}2`);
   assert.notDeepEqual(readFileSync(path), readFileSync(`${path}2`));
 });
@@ -74,7 +70,7 @@ test('a seal that others may read or write is refused, and the message says what
   createSealFile(path);
   for (const mode of [0o640, 0o604, 0o620, 0o601]) {
     chmodSync(path, mode);
-    assert.throws(() => openSealFile(path), { code: 'permissions', message: /chmod 600/ });
+    assert.throws(() => loadSeal(path), { code: 'permissions', message: /chmod 600/ });
   }
 });
 
@@ -82,24 +78,24 @@ test('a seal is neither created nor used in a folder writable by others, unless 
   createSealFile(path);
   for (const mode of [0o777, 0o720, 0o702]) {
     chmodSync(folder, mode);
-    for (const act of [() => openSealFile(path), () => createSealFile(`${path}-${mode}`)])
+    for (const act of [() => loadSeal(path), () => createSealFile(`${path}-${mode}`)])
       assert.throws(act, { code: 'permissions', message: /chmod go-w/ });
   }
   for (const mode of [0o1777, 0o755]) {
     chmodSync(folder, mode);
-    closeSync(openSealFile(path));
+    loadSeal(path);
   }
 });
 
 test('a missing seal, a symbolic link and a folder are refused', () => {
-  assert.throws(() => openSealFile(path), { code: 'missing', message: /--seal/ });
+  assert.throws(() => loadSeal(path), { code: 'missing', message: /--seal/ });
   createSealFile(path);
   symlinkSync(path, `${path}-link`);
-  assert.throws(() => openSealFile(`${path}-link`), {
+  assert.throws(() => loadSeal(`${path}-link`), {
     code: 'unavailable',
     message: /symbolic link.*--seal/,
   });
-  assert.throws(() => openSealFile(folder), { name: 'SealError' });
+  assert.throws(() => loadSeal(folder), { name: 'SealError' });
   assert.throws(() => createSealFile(join(folder, 'nowhere', 'seal')), { code: 'unavailable' });
   symlinkSync('circle', join(folder, 'circle'));
   assert.throws(() => createSealFile(join(folder, 'circle', 'seal')), { code: 'unavailable' });

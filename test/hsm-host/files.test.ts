@@ -1,4 +1,5 @@
 /** The files of the host: docs/formats/hsm-host.md. */
+import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import assert from 'node:assert/strict';
 import {
   existsSync,
@@ -45,8 +46,9 @@ test('the secret of a family is derived from the seal', () => {
   for (const { seal, family, secret } of secrets) {
     const path = join(folder, 'seal');
     writeFileSync(path, seal, { mode: 0o600 });
-    assert.equal(hostSecretOf(path, family).toString('hex'), secret);
-    assert.notEqual(hostSecretOf(path, `${family}x`).toString('hex'), secret);
+    const keys = openByFile(loadSeal(path).seal);
+    assert.equal(hostSecretOf(keys, family).toString('hex'), secret);
+    assert.notEqual(hostSecretOf(keys, `${family}x`).toString('hex'), secret);
   }
 });
 

@@ -1,3 +1,4 @@
+import { newSealKeys } from '../../src/engine/seal/root-keys.ts';
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -12,7 +13,7 @@ test('a second stop interrupts a first one that is waiting for HSMs', { timeout:
   const paired = Promise.withResolvers<Socket>();
   const host = new HostProcess({
     data,
-    sealFile: join(data, 'seal'),
+    sealKeys: newSealKeys,
     onPair: paired.resolve,
     onFatal: (message) => paired.reject(new Error(message)),
     log: () => undefined,

@@ -1,4 +1,5 @@
 /** Tests what the custody report assumes about its own machine. */
+import { describedSeal } from '../support/seal.ts';
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,7 +14,7 @@ before(async () => {
 after(() => folder.remove());
 
 const machine = (seal: string, host = '127.0.0.1') =>
-  machineOf({ data: folder.path, seal, endpoint: () => 'http://127.0.0.1:4566' }, host);
+  machineOf({ data: folder.path, seal: describedSeal(seal), endpoint: () => 'http://127.0.0.1:4566' }, host);
 const sealHere = () => join(folder.path, 'seal');
 
 test("every access key in the data folder's credentials file counts, not only the first", async () => {

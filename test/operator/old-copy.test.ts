@@ -1,10 +1,9 @@
 /** Sessions that an attacker computes from a copy of the seal and the database. */
 import assert from 'node:assert/strict';
 import { createHmac, createSecretKey, hash, randomBytes } from 'node:crypto';
-import { closeSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { type DomainState, openDomainState, sealDomainState } from '../../src/engine/domain-state.ts';
-import { openSealFile, readSeal } from '../../src/engine/seal/file.ts';
+import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { encodeState } from '../../src/operator/domain-keys/state-row.ts';
 import { encodeSession } from '../../src/platform/auth/session.ts';
 import { SigV4Verifier } from '../../src/platform/auth/sigv4/verifier.ts';
@@ -14,9 +13,7 @@ import { ACCOUNT, startLoneNode, startNode } from './node.ts';
 const lone = await startLoneNode();
 after(() => lone.stop());
 const { engine, sealPath } = lone.engines;
-const seal = openSealFile(sealPath);
-const rootKey = createSecretKey(readSeal(seal, sealPath));
-closeSync(seal);
+const rootKey = openByFile(loadSeal(sealPath).seal).root;
 
 const sessionKeys = () => lone.node.domain.inForce.sessionKeys;
 const verifier = new SigV4Verifier({ rows: lone.node.rows, engine, clock: Date, sessionKeys });

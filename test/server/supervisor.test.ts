@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createSealFile } from '../../src/engine/seal/file.ts';
-import { startSupervisor } from '../../src/server/supervisor.ts';
+import { ServerSeal } from '../../src/server/seal/server-seal.ts';
 
 type Name = 'front' | 'fast' | 'slow';
 const names: readonly Name[] = ['front', 'fast', 'slow'];
@@ -198,10 +198,5 @@ test('a missing seal stops the server only if no engine has the root key', async
 });
 
 test('without a seal the server does not start', () => {
-  const options = {
-    front: { main: 'none', argv: [], settings: {}, env: {} },
-    data: folder,
-    sealFile: join(folder, 'seal'),
-  };
-  assert.throws(() => startSupervisor(options), { code: 'missing' });
+  assert.throws(() => new ServerSeal(join(folder, 'seal'), () => assert.fail()), { code: 'missing' });
 });

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EngineClient, type EngineClientOptions } from '../../src/engine/protocol/client.ts';
 import type { Lane } from '../../src/engine/protocol/ipc.ts';
-import { createSealFile, openSealFile } from '../../src/engine/seal/file.ts';
+import { createSealFile, loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { Engines } from '../../src/server/engines.ts';
 
 export interface TestEngines {
@@ -59,7 +59,7 @@ export async function startEngines(options: TestEngineOptions = {}): Promise<Tes
   const engines = Engines.start({
     openSeal() {
       sealUses += 1;
-      return openSealFile(sealPath);
+      return openByFile(loadSeal(sealPath).seal);
     },
     onPair(lane, socket) {
       const at = wanted.findIndex((one) => one.lane === lane);

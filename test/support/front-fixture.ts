@@ -16,6 +16,7 @@ const note = (name: string, text: string): void => writeFileSync(join(folder, na
 
 const supervisor = listenToSupervisor({
   engine: (lane, socket) => client.attach(lane, socket),
+  seal: () => undefined,
   silent: (lane, silent) => note(`silent-${lane}`, String(silent)),
   hsmHost: () => undefined,
   volumeHost: () => undefined,

@@ -2,6 +2,7 @@
  * The operator's service on real engines, store and journal, behind its socket in a data folder, with a clock that
  * tests can move. `call` is what the commands of the command line do.
  */
+import { describedSeal } from './seal.ts';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -91,7 +92,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       endpoint: () => 'http://127.0.0.1:4566',
       region,
       data,
-      seal: join(data, 'seal'),
+      seal: describedSeal(join(data, 'seal')),
       facts: () => options.facts ?? [],
       adminEndpoint: undefined,
       problems: async () => [],

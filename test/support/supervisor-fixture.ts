@@ -1,4 +1,5 @@
 /** A supervisor in its own process: `supervisor-fixture.ts <folder> <mode of the front> <drain ms>`. */
+import { ServerSeal } from '../../src/server/seal/server-seal.ts';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startSupervisor } from '../../src/server/supervisor.ts';
@@ -13,7 +14,7 @@ const supervisor = startSupervisor({
     env: programEnvironment,
   },
   data: folder,
-  sealFile: join(folder, 'seal'),
+  seal: new ServerSeal(join(folder, 'seal'), () => ({ sealCommand: null, sealPkcs11: null })),
   drainMs: Number(drainMs),
   backoff: { firstMs: 20, capMs: 100, stableMs: 60_000 },
   liveness: { everyMs: 500, silentTurns: 2, busyTurns: 1_000 },

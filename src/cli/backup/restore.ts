@@ -98,7 +98,7 @@ function parseInstant(given: string): number {
 }
 
 function nextSteps(
-  { newestPoint, path, time }: RestoreMark,
+  { newestPoint, path, time, seal: generation }: RestoreMark,
   seal: string,
   { data, config }: Options,
 ): readonly string[] {
@@ -107,6 +107,7 @@ function nextSteps(
   return [
     `Restored into ${data}.`,
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
+    ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',
     'For a drill, or to copy data out, start it beside the old server, and erase the folder afterwards:',

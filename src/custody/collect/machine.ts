@@ -1,7 +1,7 @@
 /** Processes, folders and the seal of the running server. */
 
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
-import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
+import { CLEAR, type Fact, type FactWithoutBasis, OPERATOR } from '../facts.ts';
 import { DATA_FOLDER, ENGINE, FRONT, SEAL, SEAL_FILE } from './names.ts';
 import { buildFacts, type People } from './people.ts';
 import type { Machine } from './sources.ts';
@@ -63,6 +63,19 @@ function folders(people: People, { host, seal }: Machine): readonly Fact[] {
         ? []
         : thief.map((party): FactWithoutBasis => ({ fact: 'reader', party, place: SEAL_FILE }))),
     ),
-    ...withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place: sealPlace, under: CLEAR }),
+    ...(seal.needsQuorum
+      ? []
+      : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place: sealPlace, under: CLEAR })),
+    ...(seal.heldSlots === undefined ? [] : slotHolders()),
   ];
 }
+
+const SLOT_HOLDERS = 'the holders of the seal’s slots';
+
+/** They count as one party of the operator, whoever else is declared to keep the seal. */
+const slotHolders = (): readonly Fact[] =>
+  withBasis(
+    assumed('the custodians of a quorum, and whoever controls the device or service of a slot, can open the seal'),
+    { fact: 'party', party: SLOT_HOLDERS, kind: 'keeper', owner: OPERATOR },
+    { fact: 'keeper', party: SLOT_HOLDERS, secret: SEAL },
+  );

@@ -16,13 +16,20 @@ export interface Machine {
   readonly endpoint: string;
   /** Whether clients of other machines can connect. */
   readonly listensBeyondHost: boolean;
-  /** A file seal. */
+  /** The seal, described by its weakest slot. */
   readonly seal: {
     readonly path: string;
     /** Whether the file exists now. It can be removed once the server has started. */
     readonly isThere: boolean;
     readonly inDataFolder: boolean;
     readonly onDataDisk: boolean;
+    /** Whether nothing on the machine opens it without its custodians. */
+    readonly needsQuorum?: boolean;
+    /** The present and former slots that a quorum, a device or another service can open. */
+    readonly heldSlots?: readonly string[];
+    readonly isDeclaredOffDisk?: boolean;
+    /** When its root key was last replaced, in milliseconds since the epoch. */
+    readonly rotated?: number;
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];

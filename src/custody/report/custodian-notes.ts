@@ -8,16 +8,19 @@ import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';
 import { weakestQuorum } from '../collect/custodians.ts';
 import type { People } from '../collect/people.ts';
-import type { Sources } from '../collect/sources.ts';
+import { exposedAfterRotation } from '../seal-exposures.ts';
+import { toIsoTime } from '../basis.ts';
+import type { Credentials, Machine, Sources } from '../collect/sources.ts';
 import { joinWords, partyWords } from './party-names.ts';
 
 const LISTED = 3;
 
 export async function custodianNotes(
-  { custodianContext: { custodians, people, credentials }, backups }: Collector,
+  { custodianContext: { custodians, people, credentials }, backups, machine }: Collector,
   { rows, now, approvedActions = () => listActions(rows) }: Sources,
 ): Promise<readonly string[]> {
-  if (custodians === undefined) return ['This server has no custodians: its staff need no approvals.'];
+  const sealed = sealNotes(machine.seal, credentials);
+  if (custodians === undefined) return ['This server has no custodians: its staff need no approvals.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
   const actions = await approvedActions();
   return [
@@ -28,7 +31,9 @@ export async function custodianNotes(
       credentials.filter(isOlder).map(({ accessKeyId }) => accessKeyId),
     ),
     ...listing(
-      'With the seal, a backup from before the custodians is a way around them',
+      (machine.seal.rotated ?? 0) > custodians.established
+        ? 'With a seal from before its rotation, a backup from before the custodians is a way around them, so destroy both'
+        : 'With the seal, a backup from before the custodians is a way around them until `lockholm seal rotate`',
       backups
         .filter(backupExists)
         .filter(isOlder)
@@ -42,6 +47,7 @@ export async function custodianNotes(
       ),
     ),
     noticeNote(custodians),
+    ...sealed,
     ...listing(
       `Actions without a review after ${REVIEW_DAYS} days`,
       actions.filter((action) => isReviewOverdue(action, now())).map(({ statement }) => statement.id),
@@ -49,6 +55,26 @@ export async function custodianNotes(
     ...listing(
       'Actions that a reviewer found unjustified',
       actions.filter(({ review }) => review?.verdict === 'unjustified').map(({ statement }) => statement.id),
+    ),
+  ];
+}
+
+function sealNotes(
+  { heldSlots = [], isDeclaredOffDisk, rotated }: Machine['seal'],
+  credentials: readonly Credentials[],
+): readonly string[] {
+  const slots = [
+    ...listing('The verdicts go by the weakest slot of the seal, and keys in use are in the engine’s memory. The holders of these slots, past or present, count as one party', heldSlots),
+    ...(isDeclaredOffDisk ? ['The operator declared that a copy of the disks cannot open a slot of the seal.'] : []),
+  ];
+  if (rotated === undefined) return slots;
+  const exposed = exposedAfterRotation.map(([what, remedy]) => `${what} (${remedy})`);
+  return [
+    ...slots,
+    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. It still has these, if they are older: ${exposed.join('; ')}.`,
+    ...listing(
+      'These access keys are older than that rotation',
+      credentials.filter(({ created }) => created <= rotated).map(({ accessKeyId }) => accessKeyId),
     ),
   ];
 }

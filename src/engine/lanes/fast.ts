@@ -36,7 +36,10 @@ export function fastLane(
     envelope: ({ recipient, plaintext }) => ({ envelope: envelope(recipient, Buffer.from(plaintext)) }),
     authenticateRows: ({ rows }) => ({ macs: rows.map((row) => rowMac(domain.state.rowKey, row)) }),
     verifyRows: ({ rows }) => ({
-      valid: rows.map((row) => rowIsAuthentic(domain.state.rowKey, row, row.mac)),
+      valid: rows.map((row) => {
+        const { rowKey, formerRowKey } = domain.state;
+        return rowIsAuthentic(rowKey, row, row.mac) || (formerRowKey !== undefined && rowIsAuthentic(formerRowKey, row, row.mac));
+      }),
     }),
     signingKey(request) {
       const key = open(request);

@@ -74,11 +74,13 @@ export function slowLane(
     retireDomainKeys: () => domain.proposeRetirement(),
     revokeSessions: () => domain.proposeSessionRevocation(),
     sealRules: ({ serial }) => domain.proposeRulesSerial(serial),
+    beginSealRotation: ({ generation }) => domain.proposeSealRotation(generation),
+    retireRowKey: () => domain.proposeRowKeyRetirement(),
     describeDomain() {
-      const { epoch, keys, current, isDev, rulesSerial = 0 } = domain.state;
+      const { epoch, keys, current, isDev, rulesSerial = 0, sealGeneration = 1, formerRowKey } = domain.state;
       const domainKeys = [...keys.values()].map(({ id, created }) => ({ id, created }));
       const sessionKeys = domain.state.sessionKeys.map(({ id, created }) => ({ id, created }));
-      return { epoch, domainKeys, currentDomainKey: current.id, sessionKeys, dev: isDev, rulesSerial };
+      return { epoch, domainKeys, currentDomainKey: current.id, sessionKeys, dev: isDev, rulesSerial, sealGeneration, hasFormerRowKey: formerRowKey !== undefined };
     },
     async createMaterial(request) {
       needState();

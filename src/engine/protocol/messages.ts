@@ -226,6 +226,10 @@ export const messages = {
   revokeSessions: define(35, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
   /** Proposes a state with a higher serial number of the custodians' rules. */
   sealRules: define(36, 'slow', struct({ serial: u32 }), struct({ blob: bytes, epoch: u64 })),
+  /** Proposes a state with new domain, row and session keys. The former row key still verifies rows. */
+  beginSealRotation: define(37, 'slow', struct({ generation: u32 }), struct({ blob: bytes, epoch: u64 })),
+  /** Proposes a state without the former row key. */
+  retireRowKey: define(38, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
   /** Returns the metadata of the domain state. Times are milliseconds since the epoch. */
   describeDomain: define(
     34,
@@ -239,6 +243,8 @@ export const messages = {
       sessionKeys: list(struct({ id: u64, created: u64 })),
       dev: flag,
       rulesSerial: u32,
+      sealGeneration: u32,
+      hasFormerRowKey: flag,
     }),
   ),
   /** Generates key material. `binding` has an empty material id; the reply's id completes it. */

@@ -3,22 +3,19 @@
  * derived from the root key by SP 800-108r1 with label `lockholm/hsm-host-secret/1` and SHA-256 of the family's name as
  * context, so that a compromised HSM reveals nothing about another family's secret.
  */
-import { createHash, createSecretKey } from 'node:crypto';
-import { closeSync } from 'node:fs';
+import { createHash } from 'node:crypto';
 import { derive, kdfLabel } from '../../core/kdf.ts';
-import { openSealFile, readSeal } from './file.ts';
+import { keyHandle } from '../tokens.ts';
+import type { SealKeys } from './document.ts';
 
 const label = kdfLabel('lockholm/hsm-host-secret/1', 32);
 
-/** Reads the seal and derives the family's 32-byte secret, which the caller erases. Throws SealError. */
-export function hostSecretOf(sealFile: string, family: string): Buffer {
-  const fd = openSealFile(sealFile);
-  try {
-    const root = readSeal(fd, sealFile);
-    const key = createSecretKey(root);
-    root.fill(0);
-    return derive(key, label, createHash('sha256').update(family).digest());
-  } finally {
-    closeSync(fd);
-  }
+/** Returns the family's 32-byte secret, which the caller erases. */
+export const hostSecretOf = ({ root, former = root, hostSecrets }: SealKeys, family: string): Buffer =>
+  hostSecrets.get(family)?.export() ?? derive(former, label, createHash('sha256').update(family).digest());
+
+/** Ends a rotation: drops the former root key, and keeps the secrets that these families derived from it. */
+export function dropFormerRoot(keys: SealKeys, families: readonly string[]): SealKeys {
+  const kept = families.map((family) => [family, keyHandle(hostSecretOf(keys, family))] as const);
+  return { root: keys.root, hostSecrets: new Map([...keys.hostSecrets, ...kept]) };
 }

@@ -53,6 +53,8 @@ export interface DomainFacts extends StoredState {
   readonly isDev: boolean;
   /** The sealed serial number of the custodians' rules, or 0. */
   readonly rulesSerial: number;
+  readonly sealGeneration: number;
+  readonly hasFormerRowKey: boolean;
 }
 export type StateReason =
   | 'created'
@@ -61,6 +63,8 @@ export type StateReason =
   | 'restored'
   | 'sessions-revoked'
   | 'rules-changed'
+  | 'seal-rotated'
+  | 'row-key-retired'
   | 'found'
   | 'confirmed';
 
@@ -172,6 +176,22 @@ export class Domain {
     });
   }
 
+  /** Replaces the domain, row and session keys. Rows keep their MACs until `retireRowKey`. */
+  beginSealRotation(generation: number): Promise<DomainFacts> {
+    return this.#changes.run(async () => {
+      const { blob, epoch } = await this.#parts.engine.call('beginSealRotation', { generation });
+      return this.#change('seal-rotated', { blob: Buffer.from(blob), epoch });
+    });
+  }
+
+  /** Drops the former row key. Every row, also in the outbox, must have a MAC under the new one. */
+  retireRowKey(): Promise<DomainFacts> {
+    return this.#changes.run(async () => {
+      const { blob, epoch } = await this.#parts.engine.call('retireRowKey', {});
+      return this.#change('row-key-retired', { blob: Buffer.from(blob), epoch });
+    });
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.#checkpointTimer);
     await this.#changes.idle();
@@ -253,7 +273,7 @@ export class Domain {
   async #open(stored: StoredState): Promise<DomainFacts> {
     const { engine } = this.#parts;
     await this.#loadIntoEngine(stored);
-    const { epoch, domainKeys, currentDomainKey, sessionKeys, dev, rulesSerial } = await engine.call(
+    const { epoch, domainKeys, currentDomainKey, dev, ...facts } = await engine.call(
       'describeDomain',
       {},
     );
@@ -262,9 +282,8 @@ export class Domain {
       ...stored,
       currentKey: currentDomainKey,
       keys: domainKeys,
-      sessionKeys,
       isDev: dev,
-      rulesSerial,
+      ...facts,
     };
   }
 

@@ -76,7 +76,7 @@ export function stateRefused(error: EngineError): Error {
     return new DomainError(
       'wrong-seal',
       'the seal is not the one that this database was made with, or the stored domain state is damaged. Start with ' +
-        'the right seal (--seal FILE); if the seal is correct, restore a backup. Nothing was changed',
+        'the right seal (--seal FILE), which is the earlier one for a backup from before `seal rotate`; if the seal is correct, restore a backup. Nothing was changed',
       error,
     );
   return error;

@@ -15,6 +15,12 @@ export interface ProblemRow {
 
 /** The most urgent come first. */
 export const problemRows = {
+  Sealed: {
+    level: 'unready',
+    minutes: 2,
+    summary: 'The server is sealed, and waits for its custodians or for the program of a slot.',
+    advice: '`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`.',
+  },
   Starting: {
     level: 'unready',
     minutes: 10,

@@ -1,3 +1,4 @@
+import { hasKeyInClear, sealShape } from '../seal/state.ts';
 import { dirname } from 'node:path';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
@@ -46,7 +47,9 @@ const output = structure(
     DataFolder: text,
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
+    /** `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in clear. */
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
+    SealState: sealShape,
     Sealed: flag,
     Engines: listOf(structure({ Lane: text, Session: text, Restarts: count })),
     /** Absent while the slow engine cannot answer. */
@@ -94,11 +97,12 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
     audit: [],
     async run() {
       const { server, clock, journal } = parts;
-      const [accounts, state, hsms, problems] = await Promise.all([
+      const [accounts, state, hsms, problems, seal] = await Promise.all([
         listAccounts(parts.rows),
         describeDomain(parts.engine),
         parts.hsms(),
         server.problems(),
+        server.seal({ call: 'describe' }),
       ]);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
@@ -120,7 +124,8 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         ClientRegion: server.region,
         DataFolder: server.data,
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
-        Seal: { Kind: 'file', Path: server.seal, BesideData: dirname(server.seal) === server.data },
+        Seal: { Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '), Path: seal.Path, BesideData: dirname(seal.Path) === server.data && hasKeyInClear(seal) },
+        SealState: seal,
         ...state,
         Engines: parts.engines().map(({ lane, session, restarts }) => ({
           Lane: lane,

@@ -61,6 +61,11 @@ export interface StoreChange {
   /** A row of version n expects version n - 1, with the MAC `replaces`. */
   readonly put?: readonly (Row & { readonly replaces?: string | undefined })[];
   readonly delete?: readonly RowState[];
+  /**
+   * Replaces the MAC of each row that still has the MAC `replaces`. Versions and the change feed stay as they are, so
+   * every cache and the next backup MUST start from scratch.
+   */
+  readonly newMacs?: readonly (RowRef & Readonly<Record<'mac' | 'replaces', Uint8Array>>)[];
   readonly event?: OutboxRow;
   /** Further events, written like `event`. */
   readonly copies?: readonly OutboxRow[];

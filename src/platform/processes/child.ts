@@ -39,6 +39,7 @@ export class Child {
   }
 
   start(): void {
+    clearTimeout(this.#restart);
     const began = performance.now();
     const started = this.#plan.spawn();
     this.#process = started;

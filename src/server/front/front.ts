@@ -1,5 +1,7 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
+import type { CallSeal } from '../../operator/seal/state.ts';
+import { recordOpening, rotateSeal } from './seal.ts';
 import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
@@ -17,6 +19,7 @@ export interface Siblings {
   readonly pairs: EnginePairs;
   readonly hsmHost: HostClient;
   readonly volumeHost: VolumeClient;
+  readonly seal: CallSeal;
 }
 
 /** A running front. It owns every resource that `start` opened, until `stop` closes them. */
@@ -31,8 +34,11 @@ export class Front {
     this.#closing = closing;
   }
 
-  /** Resolves when clients can connect. On failure it closes everything it opened, then rejects. */
-  static async start(live: LiveSettings, { pairs, hsmHost, volumeHost }: Siblings, log: Log): Promise<Front> {
+  /**
+   * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor restarts the
+   * front. On failure it closes everything it opened, then rejects.
+   */
+  static async start(live: LiveSettings, { pairs, hsmHost, volumeHost, seal }: Siblings, log: Log): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
     const opening = {
       settings: live.current,
@@ -40,10 +46,19 @@ export class Front {
       log,
       clock: systemClock,
       closing,
+      seal,
       started: systemClock.now(),
     };
     const storage = await openStoreAndJournal(opening);
     const unsealed = await unseal(opening, pairs, storage);
+    const state = await seal({ call: 'describe' });
+    if (state.Rotating) {
+      const families = await rotateSeal(state, opening, storage, unsealed);
+      await closing.disposeAsync();
+      await seal({ call: 'finish-rotation', families });
+      return undefined;
+    }
+    await recordOpening(state, storage);
     // The values that custodians approved are known only now.
     opening.settings = live.current;
     const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost);

@@ -1,5 +1,6 @@
 /** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
 
+import { sealOperations } from '../../operator/seal/operations.ts';
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import { backupStatus } from '../../operator/backup/status.ts';
@@ -105,7 +106,7 @@ export async function startListening(
       started,
       endpoint: () => endpoint,
       data,
-      seal: settings.seal,
+      seal: opening.seal,
       region,
       facts: () => live.current.facts,
       adminEndpoint,
@@ -207,6 +208,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
   return operatorService({ ...parts, engines: () => watch.states() }, [
     rotateDomainKey({ domain, rows, clock }),
     revokeSessions(domain),
+    ...sealOperations({ seal: server.seal, rows }),
     describeDomain({ domain, rows, clock }),
     createBackup(backups),
     describeBackup(backups),

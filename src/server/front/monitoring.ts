@@ -73,6 +73,8 @@ function detectorsOf(
   const { backups } = services;
   const staleMs = backups.path === null ? STALE_MS.snapshot : STALE_MS.repository;
   return {
+    // A sealed server has no front, so the supervisor reports this (server/seal/sealed.ts).
+    Sealed: () => undefined,
     Starting: () => (server.isStarting() ? 'the server is starting' : undefined),
     JournalUnwritable: () => pipeline.unready,
     DiskFull: () => disks.problem,

@@ -1,5 +1,6 @@
 /** The first step of starting the front, which needs no engine. */
 
+import type { CallSeal } from '../../operator/seal/state.ts';
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '../../core/clock.ts';
@@ -24,6 +25,7 @@ export interface StartContext {
   readonly live: LiveSettings;
   readonly log: Log;
   readonly clock: Clock;
+  readonly seal: CallSeal;
   /** Closes everything that was opened, in reverse order, if a later step fails or the front stops. */
   readonly closing: AsyncDisposableStack;
 }

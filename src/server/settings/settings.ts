@@ -4,6 +4,7 @@
  * the file, which overrides the default. The result is one frozen value of plain data, because the front gets it as
  * JSON.
  */
+import { sealRows } from './seal.ts';
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
@@ -127,13 +128,7 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: optionalPath,
   }),
-  row('seal', {
-    takes: '<file>',
-    description: 'the file that unlocks the data; keep it on another disk than the data',
-    default: (data) => join(data, 'seal'),
-    defaultText: '<data>/seal',
-    parse: path,
-  }),
+  ...sealRows,
   row('regions', {
     takes: '<names>',
     description: 'the Regions that are served, separated by commas; others are refused',

@@ -23,8 +23,12 @@ export interface Settings extends ServiceSettings {
   /** Whether new key material is created while it cannot be backed up. */
   readonly backupOutage: 'refuse' | 'continue';
   readonly tlsKey: string | null;
-  /** Absolute path of the file seal. */
+  /** Absolute path of the seal. */
   readonly seal: string;
+  /** A line for `/bin/sh`. */
+  readonly sealCommand: string | null;
+  /** A PKCS#11 URI. */
+  readonly sealPkcs11: string | null;
   readonly logLevel: Level;
   /** Bytes. */
   readonly journalSegmentSize: number;

@@ -54,6 +54,12 @@ export async function storeAuthority(
   );
 }
 
+/** Deletes the row, whose wrapping key ends with a rotation of the seal. The next start stores it again. */
+export async function dropStoredAuthority(rows: Rows): Promise<void> {
+  const stored = await rows.get(authorityTable, ROW_ID);
+  if (stored !== undefined) await rows.commit(authorityTable.delete(stored));
+}
+
 /** Writes the files of the stored authority, if there is one. */
 export async function restoreAuthority(
   data: string,

@@ -25,6 +25,8 @@ export interface Point {
   readonly timeline: string;
   readonly schema: number;
   readonly position: string;
+  /** The generation of the seal that opens it. It is absent before the first rotation. */
+  readonly seal?: number;
   readonly domainKeys: readonly number[];
   readonly journal: Omit<JournalExtent, 'closed'>;
   /** In a snapshot, the paths of the journal's closed segments, which are stored as copies. */

@@ -18,6 +18,8 @@ export interface RestoreMark {
   readonly time: number;
   /** The hash of the restored point; null after a rollback, when the server may have had later states. */
   readonly newestPoint: string | null;
+  /** See `Point.seal`. */
+  readonly seal?: number;
   readonly clusters: readonly ClusterImage[];
   /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];

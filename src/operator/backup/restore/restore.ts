@@ -156,7 +156,8 @@ async function restorePoint(
       ? []
       : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
   const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
-  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => markProof(proofRow(archive)));
+  // The seal of the restored point cannot authenticate the points after a rotation.
+  const proofs = [plan.snapshot, plan.target, ...later.filter(({ summary }) => summary.seal === point.seal)].map((archive) => markProof(proofRow(archive)));
   return {
     mark: {
       format: 2,
@@ -167,6 +168,7 @@ async function restorePoint(
       newestPoint: isNewest ? plan.target.hash : null,
       clusters,
       proofs,
+      ...(point.seal !== undefined && { seal: point.seal }),
     },
     losses: [...losses, ...volumes.losses],
     volumeTimes: volumes.volumeTimes,

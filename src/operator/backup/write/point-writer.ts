@@ -61,6 +61,9 @@ export async function openAuthentic<Summary>(
   throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
 }
 
+export const isOfEarlierSeal = ({ seal = 1 }: Point, { domain }: BackupSource): boolean =>
+  seal < domain.inForce.sealGeneration;
+
 export class PointWriter {
   head: Archive<Point> | undefined;
   readonly #parts: PointWriterParts;
@@ -73,7 +76,13 @@ export class PointWriter {
   constructor(parts: PointWriterParts) {
     this.#parts = parts;
     this.head = parts.head;
-    this.#pending = new Set(parts.head?.summary.pending);
+    this.#pending = new Set(this.#headOfThisSeal()?.pending);
+  }
+
+  /** A point of an earlier seal cannot be authenticated, so nothing is built on its content. */
+  #headOfThisSeal(): Point | undefined {
+    const point = this.head?.summary;
+    return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
   }
 
   /** The number of points and snapshots whose content is still being copied. */
@@ -121,7 +130,7 @@ export class PointWriter {
 
   async #write(withSnapshot: boolean, inBackground: (work: Promise<void>) => Promise<void>): Promise<Point> {
     const { source, repository, isLone } = this.#parts;
-    const before = this.head?.summary;
+    const before = this.#headOfThisSeal();
     const { point, ...instant } = await this.#cut(withSnapshot);
     if (before && !withSnapshot && this.#isRedundant(point, before)) {
       await this.#release(instant.cut);
@@ -165,7 +174,7 @@ export class PointWriter {
   async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
     const { source, repository } = this.#parts;
     const number = (this.head?.summary.number ?? 0) + 1;
-    let known = this.head?.summary.clusters ?? [];
+    let known = this.#headOfThisSeal()?.clusters ?? [];
     for (let cuts = 1; ; cuts++) {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
@@ -203,11 +212,12 @@ export class PointWriter {
 
   #describe({ cut, extent: { closed: _, ...journal } }: Instant) {
     const {
-      source: { node, lockholm, timeline },
+      source: { node, lockholm, timeline, domain },
       id: repository,
       isLone,
     } = this.#parts;
-    const before = this.head?.summary;
+    const before = this.#headOfThisSeal();
+    const { sealGeneration: seal } = domain.inForce;
     const { schema, position } = cut;
     const hasChanges =
       before?.schema === schema &&
@@ -217,6 +227,7 @@ export class PointWriter {
       id: randomUUID(),
       previous: this.head?.hash ?? '',
       timeline: timeline(),
+      ...(seal > 1 && { seal }),
       hasChanges,
       isLone,
       repository,

@@ -7,7 +7,7 @@ import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import { BackupError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryAccess } from '../repository/access.ts';
-import type { Archive } from '../repository/archive.ts';
+import { type Archive, openArchive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
@@ -19,7 +19,7 @@ import {
   pointNumberOf,
   readIdentity,
 } from '../repository/repository.ts';
-import { openAuthentic, PointWriter } from './point-writer.ts';
+import { isOfEarlierSeal, openAuthentic, PointWriter } from './point-writer.ts';
 import { listSnapshots, Pruner } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
@@ -41,7 +41,11 @@ export async function readHead(repository: Repository, source: BackupSource) {
   const name = (await listNumbered(repository, 'points')).at(-1);
   if (pointNumberOf(name ?? pointName(1)) < (await firstRetained(repository)))
     throw new BackupError('damaged', 'its points were removed: use a new repository');
-  return { id, head: name === undefined ? undefined : await openAuthentic<Point>(repository, name, source) };
+  if (name === undefined) return { id, head: undefined };
+  const head = await openArchive<Point>(repository, name);
+  // The key of its MAC is gone. The next point is a snapshot, which takes only its number and its hash.
+  if (isOfEarlierSeal(head.summary, source)) return { id, head };
+  return { id, head: await openAuthentic<Point>(repository, name, source) };
 }
 
 /** Whether this server once had the state of the point. */

@@ -32,6 +32,9 @@ export type ViewRowChange = readonly [id: string, value: JsonObject | undefined]
 /** The MAC covers a hash of the content, because a row can be larger than a message to the engine. */
 const hashed = <T extends MacFacts>(row: T) => ({ ...row, content: hash('sha256', row.content, 'buffer') });
 
+/** Returns what the MAC of a row of any table covers. */
+export const viewRowFacts = (row: Row): Row => (row.table === TABLE ? hashed(row) : row);
+
 /** Reads and writes the rows with their MACs. Methods reject if the store or the engine fails. */
 export class ViewRows {
   /** Called whenever a row is read that is not authentic. */

@@ -44,6 +44,7 @@ export class Writes {
       state: prepare('SELECT version, mac FROM row WHERE tbl = ? AND id = ?'),
       insert: prepare('INSERT INTO row (tbl, id, version, content, mac) VALUES (?, ?, ?, ?, ?)'),
       update: prepare('UPDATE row SET version = ?, content = ?, mac = ? WHERE tbl = ? AND id = ?'),
+      newMac: prepare('UPDATE row SET mac = ? WHERE tbl = ? AND id = ? AND mac = ?'),
       remove: prepare('DELETE FROM row WHERE tbl = ? AND id = ?'),
       change: prepare('INSERT INTO change (position, n, tbl, id, version) VALUES (?, ?, ?, ?, ?)'),
       meta: prepare('UPDATE meta SET value = ? WHERE name = ?'),
@@ -93,6 +94,8 @@ export class Writes {
       this.#statements.remove.run(table, id);
       this.#statements.change.run(this.#position, n++, table, id, 0);
     }
+    for (const { table, id, mac, replaces } of change.newMacs ?? [])
+      this.#statements.newMac.run(mac, table, id, replaces);
     for (const { id, envelope, body, mac } of eventsOf(change))
       this.#statements.event.run(id, envelope, body, mac);
     return { value: { position: String(this.#position) } };

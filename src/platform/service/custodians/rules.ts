@@ -13,6 +13,7 @@ export const coveredActions = {
   'erase-backups': 'prune or delete backups',
   clock: 'confirm the clock, so that held deletions run',
   settings: 'change the settings that decide access or retention',
+  seal: 'add or remove a slot of the seal, or rotate it',
   disclose: 'disclose content under a legal order',
   rules: 'change these rules',
 } as const;

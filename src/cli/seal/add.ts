@@ -1,0 +1,46 @@
+import { Argument, type Command } from 'commander';
+import type { NewSlot, SealState } from '../../operator/seal/state.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { type SealOptions, showChanged } from './show.ts';
+
+interface Options extends SealOptions, RequestOptions {
+  readonly threshold?: string;
+  readonly offDisk?: boolean;
+}
+
+export function registerAdd(seal: Command): void {
+  const command = seal
+    .command('add')
+    .description('add a slot; command and pkcs11 use the settings seal-command and seal-pkcs11')
+    .addArgument(new Argument('<kind>', 'what opens the slot').choices(['file', 'command', 'pkcs11', 'quorum']))
+    .argument('[custodians...]', 'for a quorum: NAME=RECIPIENT, with a public key from age-keygen')
+    .option('--threshold <number>', 'for a quorum: how many custodians open it')
+    .option('--off-disk', 'declare to the custody report that a copy of the machine’s disks cannot open the slot');
+  addServerOptions(withRequestOptions(command)).action(
+    async (Kind: NewSlot['Kind'], custodians: readonly string[], options: Options) => {
+      const { data, json, threshold, offDisk } = options;
+      if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
+        throw new Failure('--threshold takes a number.', EXIT_USAGE);
+      const slot: NewSlot = {
+        Kind,
+        ...(offDisk && { OffDisk: true }),
+        ...(threshold !== undefined && { Threshold: Number(threshold) }),
+        ...(custodians.length > 0 && { Custodians: custodians.map(parseCustodian) }),
+      };
+      if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
+      (json ? printJson : showChanged)(await callOperator<SealState>(data, 'AddSealSlot', slot));
+    },
+  );
+}
+
+/** The argument is not quoted in the error, because it may be a private key. */
+function parseCustodian(argument: string) {
+  const [, Name, Recipient] = /^([^=]+)=(age1[a-z0-9]+)$/.exec(argument) ?? [];
+  if (Name === undefined || Recipient === undefined)
+    throw new Failure('Give each custodian as NAME=RECIPIENT, with a public key that begins with age1.', EXIT_USAGE);
+  return { Name, Recipient };
+}

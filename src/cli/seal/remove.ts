@@ -1,0 +1,18 @@
+import type { Command } from 'commander';
+import type { SealState } from '../../operator/seal/state.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { callOperator } from '../operator-client.ts';
+import { printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { type SealOptions, showChanged } from './show.ts';
+
+export function registerRemove(seal: Command): void {
+  const command = seal
+    .command('remove')
+    .description('remove a slot, if another one is proved to open')
+    .argument('<slot>', 'its name in lockholm seal show');
+  addServerOptions(withRequestOptions(command)).action(async (Id: string, options: SealOptions & RequestOptions) => {
+    if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
+    (options.json ? printJson : showChanged)(await callOperator<SealState>(options.data, 'RemoveSealSlot', { Id }));
+  });
+}

@@ -1,0 +1,59 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { exposedAfterRotation } from '../../custody/seal-exposures.ts';
+import type { SealState } from '../../operator/seal/state.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { print, printJson, printNotice } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { describeSeal, type SealOptions, showChanged } from './show.ts';
+
+const POLL_MS = 200;
+/** The server has no socket while it rotates, so this command cannot distinguish that from a crash. */
+const WAIT_MS = 15 * 60_000;
+
+export function registerRotate(seal: Command): void {
+  const command = seal
+    .command('rotate')
+    .description('replace the root, domain, row and session keys, so that an old copy opens no later secret')
+    .option('--yes', 'confirm that the server pauses, and that all STS sessions end');
+  addServerOptions(withRequestOptions(command)).action(
+    async (options: SealOptions & RequestOptions & { readonly yes?: boolean }) => {
+      const { data, json, yes } = options;
+      if (await writeRequest(data, 'RotateSeal', {}, options)) return;
+      if (!yes)
+        throw new Failure(
+          'The server serves no requests while it rotates, all STS sessions end, and your copy of the seal must be replaced.\n' +
+            'To confirm: lockholm seal rotate --yes',
+          EXIT_USAGE,
+        );
+      await callOperator(data, 'RotateSeal', {});
+      (json ? printJson : showRotated)(await waitForRotation(data));
+    },
+  );
+}
+
+export async function waitForRotation(data: string): Promise<SealState> {
+  printNotice('The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.');
+  for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
+    const state = await describeSeal(data).catch(() => undefined);
+    if (state !== undefined && !state.Rotating && !state.Sealed) return state;
+  }
+  throw new Failure('The server has not answered yet. Read its log, and check later with: lockholm seal show');
+}
+
+export function showRotated(state: SealState): void {
+  showChanged(state);
+  const fixed = state.Slots.filter(({ Fixed }) => Fixed).map(
+    ({ Id }) => [`the key of the slot ${Id}, which also opens the new seal`, 'change it, add the slot again, and rotate'] as const,
+  );
+  print(
+    [
+      '',
+      'An old copy of seal and data opens no secret that is created from now on.',
+      'It still has these, and so can read new data under them:',
+      ...[...fixed, ...exposedAfterRotation].map(([what, remedy]) => `  - ${what}\n      ${remedy}`),
+    ].join('\n'),
+  );
+}

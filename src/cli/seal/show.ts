@@ -1,0 +1,55 @@
+import type { Command } from 'commander';
+import { type SealState, type SlotState, slotInWords, waitingFor } from '../../operator/seal/state.ts';
+import { callOperator } from '../operator-client.ts';
+import { printFacts, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+
+export interface SealOptions {
+  readonly data: string;
+  readonly json?: boolean;
+}
+
+export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});
+
+export function registerShow(seal: Command): void {
+  const command = seal.command('show').description('show the slots of the seal, any of which opens it');
+  addServerOptions(command).action(async ({ data, json }: SealOptions) =>
+    (json ? printJson : showSeal)(await describeSeal(data)),
+  );
+}
+
+export function showSeal(state: SealState): void {
+  const { Path, Sealed, Generation, Rotated, Slots } = state;
+  printFacts([
+    ['seal', `${Path}, generation ${Generation}${Rotated === undefined ? '' : ` since ${Rotated}`}`],
+    ['state', Sealed ? waitingFor(state) : 'open'],
+    ['slots', ...Slots.map(slotText)],
+    ['to do', ...sealAdvice(state)],
+  ]);
+}
+
+export const slotText = (slot: SlotState): string =>
+  `${slot.Id}: ${slotInWords(slot)}${slot.OffDisk ? '; declared off the disk' : ''}`;
+
+export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealState): readonly string[] {
+  const [only] = Slots.length === 1 ? Slots : [];
+  return [
+    ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
+      ...(Proved ? [] : [`${Id} is not proved to open: ${Threshold} of its custodians must run lockholm unseal`]),
+      ...(Problem === undefined ? [] : [`${Id} did not open at the start: ${Problem}`]),
+    ]),
+    ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'
+      ? [`if ${only.Id} stops working, all data is lost: lockholm seal add quorum`]
+      : []),
+    ...RemovedSlots.filter((slot) => slot.Generation === Generation).map(
+      ({ Id }) => `older copies of the seal still open with the removed slot ${Id}: lockholm seal rotate`,
+    ),
+    ...Retired.map(({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`),
+  ];
+}
+
+/** Shows the result of adding or removing a slot. */
+export function showChanged(state: SealState): void {
+  showSeal(state);
+  printFacts([['copy', 'no backup has the seal: replace your copy of it now']]);
+}

@@ -1,0 +1,54 @@
+import type { Command } from 'commander';
+import { decryptWithIdentities } from '../core/age.ts';
+import { type SealState, waitingFor } from '../operator/seal/state.ts';
+import { readText } from './custodians/files.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import { callOperator } from './operator-client.ts';
+import { print, printJson } from './output.ts';
+import { parsePath } from './path-argument.ts';
+import { addServerOptions } from './program.ts';
+import { describeSeal, type SealOptions, slotText } from './seal/show.ts';
+
+export function registerUnseal(program: Command): void {
+  const command = program
+    .command('unseal')
+    .description('send a custodian’s share, to open a sealed server or to prove a new quorum')
+    .option('--identity <file>', 'a key from age-keygen (default: read the decrypted share from standard input)', parsePath);
+  addServerOptions(command).action(async ({ data, json, identity }: SealOptions & { identity?: string }) => {
+    const before = await describeSeal(data);
+    let state = before;
+    for (const Share of identity === undefined ? [await readShare()] : await decryptShares(identity, before)) {
+      state = await callOperator<SealState>(data, 'Unseal', { Share });
+      if (before.Sealed && !state.Sealed) break;
+    }
+    if (json) printJson(state);
+    else if (state.Sealed) print(`The share is right. ${waitingFor(state)}`);
+    else print(before.Sealed ? 'The seal is open, and the server is starting.' : proofText(state));
+  });
+}
+
+function readShare(): Promise<string> {
+  if (!process.stdin.isTTY) return readText('-');
+  throw new Failure(
+    'Name your key with --identity, or run: lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm unseal',
+    EXIT_USAGE,
+  );
+}
+
+async function decryptShares(path: string, { Slots }: SealState): Promise<readonly string[]> {
+  const identities = await readText(path);
+  const all = Slots.flatMap(({ Custodians = [] }) => Custodians);
+  const shares = await Promise.all(all.map(({ Share }) => decryptWithIdentities(identities, Share)));
+  const own = shares.filter((share) => share !== undefined);
+  if (own.length === 0)
+    throw new Failure(`${path} is not the key of a custodian of this seal. To see them: lockholm seal show`);
+  return own;
+}
+
+const proofText = ({ Slots }: SealState): string =>
+  [
+    'The share is right. The server was open already.',
+    ...Slots.filter(({ Kind }) => Kind === 'quorum').map(
+      (slot) => `${slotText(slot)}; ${slot.Proved ? 'proved to open' : 'more shares are needed to prove it'}`,
+    ),
+  ].join('\n');

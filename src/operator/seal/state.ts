@@ -1,0 +1,100 @@
+/** The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens it. */
+import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+
+const kind = oneOf('file', 'command', 'pkcs11', 'quorum');
+const formerSlot = structure({ Id: text, Kind: kind, Generation: count, OffDisk: flag });
+const slot = structure(
+  {
+    Id: text,
+    Kind: kind,
+    /** The operator declared that a copy of the machine's disks cannot open it. */
+    OffDisk: flag,
+    /** Its program prints one key for all generations. */
+    Fixed: flag,
+    Proved: flag,
+    Threshold: count,
+    /** `Share` is encrypted to `Recipient`. */
+    Custodians: listOf(structure({ Name: text, Recipient: text, Share: text, Received: flag })),
+    /** Why its program failed at the last attempt. */
+    Problem: text,
+  },
+  ['Threshold', 'Custodians', 'Problem'],
+);
+
+export const sealShape = structure(
+  {
+    Path: text,
+    Sealed: flag,
+    Generation: count,
+    Rotating: flag,
+    Rotated: text,
+    Slots: listOf(slot),
+    RemovedSlots: listOf(formerSlot),
+    /** The seals of earlier generations that are still beside this one. */
+    Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
+    OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
+  },
+  ['Rotated', 'OpenedBy'],
+);
+export type SealState = ValueOf<typeof sealShape>;
+export type SlotState = SealState['Slots'][number];
+
+const custodian = structure({
+  Name: { type: 'string', pattern: '[a-z][a-z0-9._@-]{0,63}' },
+  Recipient: { type: 'string', pattern: 'age1[a-z0-9]{1,2000}' },
+});
+export const newSlotShape = structure(
+  { Kind: kind, OffDisk: flag, Threshold: count, Custodians: { ...listOf(custodian), max: 24 } },
+  ['OffDisk', 'Threshold', 'Custodians'],
+);
+export type NewSlot = ValueOf<typeof newSlotShape>;
+
+export type SealChange =
+  | { readonly change: 'add'; readonly slot: NewSlot }
+  | { readonly change: 'remove'; readonly id: string }
+  | { readonly change: 'rotate' };
+
+/**
+ * - `prepare`: builds the changed seal and proves that it opens, but writes nothing.
+ * - `apply`: writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
+ * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
+ */
+export type SealRequest =
+  | { readonly call: 'describe' }
+  | { readonly call: 'share'; readonly share: string }
+  | ({ readonly call: 'prepare' } & SealChange)
+  | { readonly call: 'apply' }
+  | { readonly call: 'finish-rotation'; readonly families: readonly string[] };
+
+/** Resolves with the state after the call. Rejects with ServiceError `SealException`, with advice for the operator. */
+export type CallSeal = (request: SealRequest) => Promise<SealState>;
+
+/** Describes a slot, as in "2 of ana, ben, cho". */
+export function slotInWords({ Kind, Threshold, Custodians = [] }: NewSlot): string {
+  if (Kind === 'file') return 'anyone who can read the seal';
+  if (Kind === 'quorum') return `${Threshold} of ${Custodians.map(({ Name }) => Name).join(', ')}`;
+  return Kind === 'command'
+    ? 'anyone who can run the program of the setting seal-command'
+    : 'anyone with the device and the PIN of the setting seal-pkcs11';
+}
+
+/** Says what a sealed server waits for. */
+export function waitingFor({ Slots }: SealState): string {
+  const ways = Slots.map(({ Id, Threshold, Custodians = [], Problem = 'its program has not finished' }) => {
+    if (Threshold === undefined) return `the slot ${Id} (${Problem})`;
+    const missing = Custodians.filter(({ Received }) => !Received).map(({ Name }) => Name);
+    const needed = Threshold - (Custodians.length - missing.length);
+    return `${needed} more of ${missing.join(', ')} to run \`lockholm unseal\``;
+  });
+  return `The server is sealed. It waits for ${ways.join(', or for ')}.`;
+}
+
+/** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
+export const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
+
+/** Returns the slots that open anything here: the current ones, those removed since the rotation, and retired ones. */
+export const openingSlots = ({ Slots, RemovedSlots, Retired, Generation }: SealState) => [
+  ...Slots,
+  ...RemovedSlots.filter((each) => each.Generation === Generation),
+  ...Retired.flatMap((each) => each.Slots),
+];

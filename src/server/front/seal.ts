@@ -1,0 +1,64 @@
+/** The front's calls to the supervisor about the seal, and the start that rotates it. */
+import { ServiceError } from '../../core/errors.ts';
+import { BackupError } from '../../operator/backup/errors.ts';
+import { hsmFamilies, replaceKeys } from '../../operator/seal/rotation.ts';
+import type { CallSeal, SealRequest, SealState } from '../../operator/seal/state.ts';
+import { encodeServerEvent } from '../../operator/server-event.ts';
+import { openRows } from '../../platform/database/rows.ts';
+import type { SealAnswer } from '../ipc.ts';
+import { dropStoredAuthority } from '../tls/stored-authority.ts';
+import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
+import type { Unsealed } from './unseal.ts';
+
+/** Matches the supervisor's answers to their calls. */
+export class SealClient {
+  readonly #send: (id: number, request: SealRequest) => void;
+  readonly #waiting = new Map<number, (answer: SealAnswer) => void>();
+  #lastId = 0;
+
+  constructor(send: (id: number, request: SealRequest) => void) {
+    this.#send = send;
+  }
+
+  readonly call: CallSeal = async (request) => {
+    const id = ++this.#lastId;
+    const answer = await new Promise<SealAnswer>((resolve) => {
+      this.#waiting.set(id, resolve);
+      this.#send(id, request);
+    });
+    this.#waiting.delete(id);
+    if ('problem' in answer) throw new ServiceError('SealException', answer.problem);
+    return answer.state;
+  };
+
+  answered(id: number, answer: SealAnswer): void {
+    this.#waiting.get(id)?.(answer);
+  }
+}
+
+/** Journals which slot opened the seal, unless it was the file. */
+export async function recordOpening({ OpenedBy }: SealState, { events }: StoreAndJournal): Promise<void> {
+  if (OpenedBy === undefined || OpenedBy.Slot === 'file') return;
+  const facts = { slot: OpenedBy.Slot, custodians: [...OpenedBy.Custodians] };
+  await events.journal.append(encodeServerEvent(events, 'SealOpened', facts));
+}
+
+/** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
+export async function rotateSeal(
+  { Generation, Retired }: SealState,
+  { log }: StartContext,
+  { store, audit }: StoreAndJournal,
+  { domain, authenticator, restore, declarations }: Unsealed,
+): Promise<readonly string[]> {
+  if (restore !== undefined)
+    throw new BackupError(
+      'target',
+      `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
+    );
+  log.info('the seal is being rotated', { generation: Generation });
+  await declarations.close();
+  await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit: () => audit.finish() });
+  const rows = await openRows(domain.guardedStore, authenticator);
+  await dropStoredAuthority(rows);
+  return hsmFamilies(rows);
+}

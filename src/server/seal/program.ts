@@ -1,0 +1,71 @@
+/** Runs the program that prints the key of a slot. Only the settings name it, never the seal or a call. */
+import { spawn } from 'node:child_process';
+import { printable } from '../../core/printable.ts';
+import type { ProgramSlot } from '../../engine/seal/document.ts';
+import { SealError } from '../../engine/seal/file.ts';
+import type { Settings } from '../settings/settings.ts';
+
+export type SealSettings = Pick<Settings, 'sealCommand' | 'sealPkcs11'>;
+
+const TIMEOUT_MS = 30_000;
+const MIN_KEY_SIZE = 32;
+const MAX_KEY_SIZE = 4096;
+/** EX_NOPERM of sysexits.h. It means that a credential was refused, and that another attempt may lock it. */
+const EXIT_DENIED = 77;
+
+function commandOf(kind: ProgramSlot['kind'], { sealCommand }: SealSettings): readonly [string, ...string[]] {
+  if (kind === 'command' && sealCommand !== null) return ['/bin/sh', '-c', sealCommand];
+  throw new SealError('unavailable', `the setting seal-${kind} is missing`);
+}
+
+/** Returns the key for a salt. The caller erases it. Rejects with SealError, `denied` if it MUST NOT be retried. */
+export async function runSlotProgram(
+  kind: ProgramSlot['kind'],
+  settings: SealSettings,
+  salt: string,
+  signal?: AbortSignal,
+): Promise<Buffer> {
+  const [file, ...args] = commandOf(kind, settings);
+  const child = spawn(file, args, {
+    env: { ...process.env, LOCKHOLM_SEAL_SALT: salt },
+    stdio: ['ignore', 'pipe', 'pipe'],
+    detached: true,
+  });
+  const key = Buffer.alloc(MAX_KEY_SIZE);
+  let size = 0;
+  let errors = '';
+  const { promise, resolve } = Promise.withResolvers<number | string>();
+  child.stdout.on('data', (chunk: Buffer) => {
+    if (size + chunk.length > MAX_KEY_SIZE) resolve(`printed more than ${MAX_KEY_SIZE} bytes`);
+    else size += chunk.copy(key, size);
+    chunk.fill(0);
+  });
+  child.stderr.on('data', (chunk: Buffer) => {
+    errors = (errors + chunk.toString()).slice(-300);
+  });
+  child.on('error', ({ message }) => resolve(`cannot be started: ${message}`));
+  child.on('close', (code, killedBy) => resolve(code ?? `ended with ${killedBy}`));
+  const timer = setTimeout(resolve, TIMEOUT_MS, `did not finish in ${TIMEOUT_MS / 1000} seconds`);
+  const abort = (): void => resolve('was stopped');
+  signal?.addEventListener('abort', abort);
+  const end = await promise;
+  clearTimeout(timer);
+  signal?.removeEventListener('abort', abort);
+  if (end === 0 && size >= MIN_KEY_SIZE) return key.subarray(0, size);
+
+  key.fill(0);
+  if (typeof end === 'string') killGroup(child.pid);
+  for (const stream of [child.stdout, child.stderr]) stream.destroy();
+  const what =
+    end === 0 ? `printed fewer than ${MIN_KEY_SIZE} bytes` : typeof end === 'number' ? `exited with ${end}` : end;
+  const reason = printable(errors.trim().split('\n').at(-1) ?? '');
+  throw new SealError(end === EXIT_DENIED ? 'denied' : 'unavailable', `its program ${what}${reason && `: ${reason}`}`);
+}
+
+function killGroup(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, 'SIGKILL');
+  } catch {
+    // The group has ended already.
+  }
+}

@@ -1,0 +1,36 @@
+/** The settings of the seal: docs/operate/seals.md. */
+import { join } from 'node:path';
+import { type Parser, path } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+
+const optionalText: Parser<string | null> = (raw) => {
+  if (typeof raw !== 'string') throw new NotAllowed('text');
+  return raw === '' ? null : raw;
+};
+
+export const sealRows: readonly SettingRow[] = [
+  row('seal', {
+    takes: '<file>',
+    description: 'the file that unlocks the data; keep it on another disk than the data',
+    default: (data) => join(data, 'seal'),
+    defaultText: '<data>/seal',
+    parse: path,
+  }),
+  row('sealCommand', {
+    takes: '<command>',
+    description: 'a shell command that prints the key of the seal’s command slot',
+    default: '',
+    defaultText: 'none',
+    parse: optionalText,
+    reloads: true,
+  }),
+  row('sealPkcs11', {
+    takes: '<uri>',
+    description: 'the PKCS#11 URI of the device and key of the seal’s pkcs11 slot',
+    default: '',
+    defaultText: 'none',
+    parse: optionalText,
+    reloads: true,
+  }),
+];
