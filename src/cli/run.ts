@@ -1,8 +1,6 @@
-import type { SealState } from '../operator/seal/state.ts';
-import { showRotated, waitForRotation } from './seal/rotate.ts';
-import { showChanged } from './seal/show.ts';
 import type { Command } from 'commander';
 import { parseSignedFile } from '../operator/custodians/documents.ts';
+import type { SealState } from '../operator/seal/state.ts';
 import { needsReview } from '../platform/service/custodians/actions.ts';
 import { readText } from './custodians/files.ts';
 import { callOperator } from './operator-client.ts';
@@ -11,6 +9,8 @@ import { print, printFacts, printJson, printNotice } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 import { submitFinding } from './review.ts';
+import { showRotated, waitForRotation } from './seal/rotate.ts';
+import { showChanged } from './seal/show.ts';
 
 type Output = Readonly<Record<string, unknown>>;
 type FollowUp = (output: Output, data: string) => Promise<void> | void;

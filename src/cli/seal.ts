@@ -6,6 +6,9 @@ import { registerShare } from './seal/share.ts';
 import { registerShow } from './seal/show.ts';
 
 export function registerSeal(program: Command): void {
-  const seal = program.command('seal').description('choose what opens the data: a file, a program, a device or a quorum');
-  for (const register of [registerShow, registerAdd, registerRemove, registerRotate, registerShare]) register(seal);
+  const seal = program
+    .command('seal')
+    .description('choose what opens the data: a file, a program, a device or a quorum');
+  for (const register of [registerShow, registerAdd, registerRemove, registerRotate, registerShare])
+    register(seal);
 }

@@ -1,4 +1,3 @@
-import { sealAdvice } from './seal/show.ts';
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
@@ -7,6 +6,7 @@ import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
+import { sealAdvice } from './seal/show.ts';
 import { lockholmVersion } from './version.ts';
 
 interface Options {

@@ -13,11 +13,17 @@ export function registerUnseal(program: Command): void {
   const command = program
     .command('unseal')
     .description('send a custodian’s share, to open a sealed server or to prove a new quorum')
-    .option('--identity <file>', 'a key from age-keygen (default: read the decrypted share from standard input)', parsePath);
+    .option(
+      '--identity <file>',
+      'a key from age-keygen (default: read the decrypted share from standard input)',
+      parsePath,
+    );
   addServerOptions(command).action(async ({ data, json, identity }: SealOptions & { identity?: string }) => {
     const before = await describeSeal(data);
     let state = before;
-    for (const Share of identity === undefined ? [await readShare()] : await decryptShares(identity, before)) {
+    for (const Share of identity === undefined
+      ? [await readShare()]
+      : await decryptShares(identity, before)) {
       state = await callOperator<SealState>(data, 'Unseal', { Share });
       if (before.Sealed && !state.Sealed) break;
     }

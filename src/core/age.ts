@@ -32,7 +32,10 @@ export async function isAgeRecipient(text: string): Promise<boolean> {
 }
 
 /** Decrypts armored text with a file from age-keygen. Returns undefined if the file has no key for it. */
-export async function decryptWithIdentities(identityFile: string, armored: string): Promise<string | undefined> {
+export async function decryptWithIdentities(
+  identityFile: string,
+  armored: string,
+): Promise<string | undefined> {
   const { Decrypter, armor } = await library();
   try {
     const decrypter = new Decrypter();

@@ -14,6 +14,7 @@ export const programs = [
   'hsm-host/main',
   'volume-host/main',
   'server/front',
+  'server/seal/device-main',
   'services/s3/content/body-worker',
   'operator/backup/repository/main',
   'platform/database/sqlite/worker',

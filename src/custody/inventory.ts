@@ -116,6 +116,7 @@ type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
 
 export const dataFolderFiles: Files = [
   [/^seal(?:\.new|\.generation-[0-9]+(?:\.new)?)?$/, 'seal'],
+  [/^seal-pin-refused$/, noSecret],
   [/^credentials$/, 'access-key-secret'],
   [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
   [/^objects\//, 'key-material'],

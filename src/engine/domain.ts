@@ -73,7 +73,9 @@ export class Domain {
    * does not decrypt, and `stale-domain` if it is older than the current state or differs from it at the same epoch.
    */
   examine(blob: Uint8Array): Loaded {
-    const state = openDomainState(this.#needRoot(), blob) ?? (this.#formerRoot && openDomainState(this.#formerRoot, blob));
+    const state =
+      openDomainState(this.#needRoot(), blob) ??
+      (this.#formerRoot && openDomainState(this.#formerRoot, blob));
     if (state === undefined)
       throw new EngineError('wrong-token', 'the domain state does not open under this seal');
     const loaded = { state, blob: Buffer.from(blob) };
@@ -105,7 +107,11 @@ export class Domain {
     if (this.#formerRoot === undefined || this.state.formerRowKey !== undefined)
       throw new EngineError('refused', 'no rotation of the seal is due');
     const next = this.#withNewDomainKey(0);
-    const keys = { rowKey: newSecret(), formerRowKey: next.rowKey, sessionKeys: next.sessionKeys.slice(0, 1) };
+    const keys = {
+      rowKey: newSecret(),
+      formerRowKey: next.rowKey,
+      sessionKeys: next.sessionKeys.slice(0, 1),
+    };
     return seal(this.#needRoot(), { ...next, ...keys, sealGeneration });
   }
 

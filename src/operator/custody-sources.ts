@@ -1,6 +1,5 @@
 /** Supplies the custody report with facts about this server's machine and backups. */
 
-import { hasKeyInClear, openingSlots, type SealState } from './seal/state.ts';
 import { readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -12,6 +11,7 @@ import { scanAll } from '../platform/database/scan-all.ts';
 import { hsmBackupTable } from '../services/cloudhsm/index.ts';
 import { type BackupRecord, listBackups } from './backup/record.ts';
 import type { ServerFacts } from './parts.ts';
+import { hasKeyInClear, openingSlots, type SealState } from './seal/state.ts';
 
 /** Describes the server's machine, including where the seal and the credentials file are now. */
 export async function machineOf(

@@ -1,6 +1,5 @@
 /** The parts of the server that the operator's operations use. */
 
-import type { CallSeal } from './seal/state.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
@@ -12,6 +11,7 @@ import type { BackupStatus } from './backup/status.ts';
 import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/problems.ts';
+import type { CallSeal } from './seal/state.ts';
 
 export interface OperatorParts extends GateParts {
   readonly engine: Engine;

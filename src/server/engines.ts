@@ -1,12 +1,12 @@
 /** Runs the two engines, and connects them to each other and to the front by socket pairs. */
 import type { ChildProcess } from 'node:child_process';
-import type { Writable } from 'node:stream';
-import type { SealKeys } from '../engine/seal/document.ts';
-import { encodeRootKeys } from '../engine/seal/root-keys.ts';
 import type { Socket } from 'node:net';
+import type { Writable } from 'node:stream';
 import { programFile } from '../core/program-file.ts';
 import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from '../engine/protocol/ipc.ts';
 import type { Log } from '../engine/protocol/log.ts';
+import type { SealKeys } from '../engine/seal/document.ts';
+import { encodeRootKeys } from '../engine/seal/root-keys.ts';
 import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child, type ChildPlan } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
@@ -124,7 +124,9 @@ export class Engines {
 
   #spawnProcess(lane: Lane): ChildProcess {
     const needsSeal = lane === 'slow' && !this.#engines.fast.holdsRoot;
-    return needsSeal || this.#options.isRotating ? startEngine(lane, this.#options.openSeal()) : startEngine(lane);
+    return needsSeal || this.#options.isRotating
+      ? startEngine(lane, this.#options.openSeal())
+      : startEngine(lane);
   }
 
   #receive(lane: Lane, message: FromEngine): void {

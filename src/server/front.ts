@@ -1,7 +1,6 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
 import { ServiceError } from '../core/errors.ts';
-import { SealClient } from './front/seal.ts';
 import { JsonLog } from '../core/log.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
 import { HostClient } from '../hsm-host/client.ts';
@@ -20,6 +19,7 @@ import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
 import { LiveSettings } from './front/live-settings.ts';
+import { SealClient } from './front/seal.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
 import { freezeSettings, type Settings } from './settings/settings.ts';
 import { TlsError } from './tls/tls.ts';

@@ -1,8 +1,9 @@
 /** The messages between supervisor and front over IPC. */
-import type { SealRequest, SealState } from '../operator/seal/state.ts';
+
 import type { Socket } from 'node:net';
 import type { JsonObject } from '../core/json.ts';
 import { type Lane, lanes } from '../engine/protocol/ipc.ts';
+import type { SealRequest, SealState } from '../operator/seal/state.ts';
 
 export { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 export { exitWithParent } from '../engine/protocol/parent.ts';

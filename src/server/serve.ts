@@ -1,7 +1,5 @@
 /** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
-import { encodeDocument } from '../engine/seal/document.ts';
-import { firstSeal } from './seal/changes.ts';
-import { ServerSeal } from './seal/server-seal.ts';
+
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { isatty } from 'node:tty';
@@ -9,6 +7,7 @@ import type { RunningServer } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
+import { encodeDocument } from '../engine/seal/document.ts';
 import { createSealFile, SealError } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
@@ -17,6 +16,8 @@ import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { withDiskSpace } from '../platform/database/disk-space.ts';
 import type { Reloaded } from './ipc.ts';
 import { checkFirstStart, requireSealFolder, requireWholeFolder } from './preflight.ts';
+import { firstSeal } from './seal/changes.ts';
+import { ServerSeal } from './seal/server-seal.ts';
 import { reloadSettings } from './settings/reload.ts';
 import type { Settings } from './settings/settings.ts';
 import { startSupervisor } from './supervisor.ts';
@@ -53,7 +54,10 @@ export async function serve(
   const seal = new ServerSeal(settings.seal, read);
   if (!seal.isOpen && !(await unseal(seal, { ...settings, data }))) {
     unlock();
-    return { ready: new Promise(() => undefined), stopped: Promise.resolve({ exitCode: 0, refusal: undefined }) };
+    return {
+      ready: new Promise(() => undefined),
+      stopped: Promise.resolve({ exitCode: 0, refusal: undefined }),
+    };
   }
   const { promise: ready, resolve } = Promise.withResolvers<string>();
   let refusal: string | undefined;
@@ -79,7 +83,8 @@ export async function serve(
       endpoint,
       data,
       seal: settings.seal,
-      sealBesideData: dirname(settings.seal) === data && seal.describe().Slots.some(({ Kind }) => Kind === 'file'),
+      sealBesideData:
+        dirname(settings.seal) === data && seal.describe().Slots.some(({ Kind }) => Kind === 'file'),
       dev: settings.dev,
       ...(settings.tls === 'auto' && { caBundle: authorityPath(data) }),
     })),

@@ -5,19 +5,19 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { isatty } from 'node:tty';
+import { messageOf } from '../core/errors.ts';
 import type { JsonObject } from '../core/json.ts';
 import { FATAL_EXIT, type Lane, lanes } from '../engine/protocol/ipc.ts';
 import { createLog, type Log } from '../engine/protocol/log.ts';
-import { messageOf } from '../core/errors.ts';
-import type { SealRequest } from '../operator/seal/state.ts';
-import type { ServerSeal } from './seal/server-seal.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
+import type { SealRequest } from '../operator/seal/state.ts';
 import { type BackoffOptions, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
 import { VolumeProcess, type VolumeProcessOptions } from '../volume-host/host-process.ts';
 import { Engines } from './engines.ts';
 import { isFromFront, type Reloaded, type ToFront } from './ipc.ts';
+import type { ServerSeal } from './seal/server-seal.ts';
 
 export interface SupervisorOptions {
   readonly front: {

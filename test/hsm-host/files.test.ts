@@ -1,5 +1,5 @@
 /** The files of the host: docs/formats/hsm-host.md. */
-import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
+
 import assert from 'node:assert/strict';
 import {
   existsSync,
@@ -14,6 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
+import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { hostSecretOf } from '../../src/engine/seal/host-secret.ts';
 import { closeAll, eraseHsmFiles, openHsmFiles } from '../../src/hsm-host/files.ts';
 import { RollbackMarks } from '../../src/hsm-host/rollback-marks.ts';

@@ -1,10 +1,10 @@
-import { newSealKeys } from '../../src/engine/seal/root-keys.ts';
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { newSealKeys } from '../../src/engine/seal/root-keys.ts';
 import { HostProcess } from '../../src/hsm-host/host-process.ts';
 
 test('a second stop interrupts a first one that is waiting for HSMs', { timeout: 30_000 }, async (t) => {

@@ -1,10 +1,11 @@
 /** Tests what the custody report assumes about its own machine. */
-import { describedSeal } from '../support/seal.ts';
+
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { machineOf } from '../../src/operator/custody-sources.ts';
+import { describedSeal } from '../support/seal.ts';
 import { temporaryFolder } from './node.ts';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;

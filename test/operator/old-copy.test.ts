@@ -1,6 +1,6 @@
 /** Sessions that an attacker computes from a copy of the seal and the database. */
 import assert from 'node:assert/strict';
-import { createHmac, createSecretKey, hash, randomBytes } from 'node:crypto';
+import { createHmac, hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { type DomainState, openDomainState, sealDomainState } from '../../src/engine/domain-state.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';

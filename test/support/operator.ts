@@ -2,7 +2,7 @@
  * The operator's service on real engines, store and journal, behind its socket in a data folder, with a clock that
  * tests can move. `call` is what the commands of the command line do.
  */
-import { describedSeal } from './seal.ts';
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -30,6 +30,7 @@ import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import type { OperatorOperation } from '../../src/platform/service/operator/operation.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { startEngines, type TestEngines } from './engines.ts';
+import { describedSeal } from './seal.ts';
 
 export const UID = 4321;
 export const region = assertDefined(parseRegion('us-east-1'), 'Region');

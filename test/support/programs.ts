@@ -39,12 +39,14 @@ const sources = {
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'systemd-analyze': { command: 'apt-get install systemd' },
   'systemd-socket-activate': { command: 'apt-get install systemd' },
+  swtpm: { command: 'apt-get install swtpm' },
   tar: { command: 'apt-get install tar', conda: 'tar' },
   terraform: { command: 'install micromamba, then npm run test:system', conda: 'terraform=1.15.5' },
   'terraform-provider-aws': {
     command: 'install micromamba, then npm run test:system',
     conda: 'terraform-provider-aws=6.46.0',
   },
+  tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
 } satisfies Record<string, Source>;
 

@@ -1,7 +1,8 @@
 /** A supervisor in its own process: `supervisor-fixture.ts <folder> <mode of the front> <drain ms>`. */
-import { ServerSeal } from '../../src/server/seal/server-seal.ts';
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { ServerSeal } from '../../src/server/seal/server-seal.ts';
 import { startSupervisor } from '../../src/server/supervisor.ts';
 import { programEnvironment } from './environment.ts';
 
@@ -14,7 +15,7 @@ const supervisor = startSupervisor({
     env: programEnvironment,
   },
   data: folder,
-  seal: new ServerSeal(join(folder, 'seal'), () => ({ sealCommand: null, sealPkcs11: null })),
+  seal: new ServerSeal(join(folder, 'seal'), () => ({ data: folder, sealCommand: null, sealPkcs11: null })),
   drainMs: Number(drainMs),
   backoff: { firstMs: 20, capMs: 100, stableMs: 60_000 },
   liveness: { everyMs: 500, silentTurns: 2, busyTurns: 1_000 },

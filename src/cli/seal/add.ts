@@ -16,10 +16,15 @@ export function registerAdd(seal: Command): void {
   const command = seal
     .command('add')
     .description('add a slot; command and pkcs11 use the settings seal-command and seal-pkcs11')
-    .addArgument(new Argument('<kind>', 'what opens the slot').choices(['file', 'command', 'pkcs11', 'quorum']))
+    .addArgument(
+      new Argument('<kind>', 'what opens the slot').choices(['file', 'command', 'pkcs11', 'quorum']),
+    )
     .argument('[custodians...]', 'for a quorum: NAME=RECIPIENT, with a public key from age-keygen')
     .option('--threshold <number>', 'for a quorum: how many custodians open it')
-    .option('--off-disk', 'declare to the custody report that a copy of the machine’s disks cannot open the slot');
+    .option(
+      '--off-disk',
+      'declare to the custody report that a copy of the machine’s disks cannot open the slot',
+    );
   addServerOptions(withRequestOptions(command)).action(
     async (Kind: NewSlot['Kind'], custodians: readonly string[], options: Options) => {
       const { data, json, threshold, offDisk } = options;
@@ -41,6 +46,9 @@ export function registerAdd(seal: Command): void {
 function parseCustodian(argument: string) {
   const [, Name, Recipient] = /^([^=]+)=(age1[a-z0-9]+)$/.exec(argument) ?? [];
   if (Name === undefined || Recipient === undefined)
-    throw new Failure('Give each custodian as NAME=RECIPIENT, with a public key that begins with age1.', EXIT_USAGE);
+    throw new Failure(
+      'Give each custodian as NAME=RECIPIENT, with a public key that begins with age1.',
+      EXIT_USAGE,
+    );
   return { Name, Recipient };
 }

@@ -11,8 +11,12 @@ export function registerRemove(seal: Command): void {
     .command('remove')
     .description('remove a slot, if another one is proved to open')
     .argument('<slot>', 'its name in lockholm seal show');
-  addServerOptions(withRequestOptions(command)).action(async (Id: string, options: SealOptions & RequestOptions) => {
-    if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
-    (options.json ? printJson : showChanged)(await callOperator<SealState>(options.data, 'RemoveSealSlot', { Id }));
-  });
+  addServerOptions(withRequestOptions(command)).action(
+    async (Id: string, options: SealOptions & RequestOptions) => {
+      if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
+      (options.json ? printJson : showChanged)(
+        await callOperator<SealState>(options.data, 'RemoveSealSlot', { Id }),
+      );
+    },
+  );
 }

@@ -35,18 +35,26 @@ export function registerRotate(seal: Command): void {
 }
 
 export async function waitForRotation(data: string): Promise<SealState> {
-  printNotice('The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.');
+  printNotice(
+    'The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.',
+  );
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
     const state = await describeSeal(data).catch(() => undefined);
     if (state !== undefined && !state.Rotating && !state.Sealed) return state;
   }
-  throw new Failure('The server has not answered yet. Read its log, and check later with: lockholm seal show');
+  throw new Failure(
+    'The server has not answered yet. Read its log, and check later with: lockholm seal show',
+  );
 }
 
 export function showRotated(state: SealState): void {
   showChanged(state);
   const fixed = state.Slots.filter(({ Fixed }) => Fixed).map(
-    ({ Id }) => [`the key of the slot ${Id}, which also opens the new seal`, 'change it, add the slot again, and rotate'] as const,
+    ({ Id }) =>
+      [
+        `the key of the slot ${Id}, which also opens the new seal`,
+        'change it, add the slot again, and rotate',
+      ] as const,
   );
   print(
     [

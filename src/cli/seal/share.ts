@@ -10,12 +10,15 @@ export function registerShare(seal: Command): void {
     .description('print the encrypted share of a custodian, who decrypts it with age for lockholm unseal')
     .argument('<name>', 'the custodian')
     .option('--slot <slot>', 'the quorum, if there are several (default: the newest with this custodian)');
-  addServerOptions(command).action(async (name: string, { data, json, slot }: SealOptions & { slot?: string }) => {
-    const found = (await describeSeal(data)).Slots.filter(({ Id }) => Id === (slot ?? Id))
-      .flatMap(({ Custodians = [] }) => Custodians)
-      .findLast(({ Name }) => Name === name);
-    if (found === undefined) throw new Failure(`${name} has no share. To see the custodians: lockholm seal show`);
-    if (json) printJson(found);
-    else print(found.Share.trimEnd());
-  });
+  addServerOptions(command).action(
+    async (name: string, { data, json, slot }: SealOptions & { slot?: string }) => {
+      const found = (await describeSeal(data)).Slots.filter(({ Id }) => Id === (slot ?? Id))
+        .flatMap(({ Custodians = [] }) => Custodians)
+        .findLast(({ Name }) => Name === name);
+      if (found === undefined)
+        throw new Failure(`${name} has no share. To see the custodians: lockholm seal show`);
+      if (json) printJson(found);
+      else print(found.Share.trimEnd());
+    },
+  );
 }

@@ -35,7 +35,9 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealSta
   const [only] = Slots.length === 1 ? Slots : [];
   return [
     ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
-      ...(Proved ? [] : [`${Id} is not proved to open: ${Threshold} of its custodians must run lockholm unseal`]),
+      ...(Proved
+        ? []
+        : [`${Id} is not proved to open: ${Threshold} of its custodians must run lockholm unseal`]),
       ...(Problem === undefined ? [] : [`${Id} did not open at the start: ${Problem}`]),
     ]),
     ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'
@@ -44,7 +46,9 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealSta
     ...RemovedSlots.filter((slot) => slot.Generation === Generation).map(
       ({ Id }) => `older copies of the seal still open with the removed slot ${Id}: lockholm seal rotate`,
     ),
-    ...Retired.map(({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`),
+    ...Retired.map(
+      ({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`,
+    ),
   ];
 }
 

@@ -75,7 +75,9 @@ const SLOT_HOLDERS = 'the holders of the seal’s slots';
 /** They count as one party of the operator, whoever else is declared to keep the seal. */
 const slotHolders = (): readonly Fact[] =>
   withBasis(
-    assumed('the custodians of a quorum, and whoever controls the device or service of a slot, can open the seal'),
+    assumed(
+      'the custodians of a quorum, and whoever controls the device or service of a slot, can open the seal',
+    ),
     { fact: 'party', party: SLOT_HOLDERS, kind: 'keeper', owner: OPERATOR },
     { fact: 'keeper', party: SLOT_HOLDERS, secret: SEAL },
   );

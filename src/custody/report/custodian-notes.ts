@@ -4,13 +4,13 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../platform/service/custodians/actions.ts';
 import { noticeTable } from '../../platform/service/custodians/notices.ts';
 import { quorumInWords, type Rules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
+import { toIsoTime } from '../basis.ts';
 import { backupExists } from '../collect/backups.ts';
 import type { Collector } from '../collect/collector.ts';
 import { weakestQuorum } from '../collect/custodians.ts';
 import type { People } from '../collect/people.ts';
-import { exposedAfterRotation } from '../seal-exposures.ts';
-import { toIsoTime } from '../basis.ts';
 import type { Credentials, Machine, Sources } from '../collect/sources.ts';
+import { exposedAfterRotation } from '../seal-exposures.ts';
 import { joinWords, partyWords } from './party-names.ts';
 
 const LISTED = 3;
@@ -20,7 +20,8 @@ export async function custodianNotes(
   { rows, now, approvedActions = () => listActions(rows) }: Sources,
 ): Promise<readonly string[]> {
   const sealed = sealNotes(machine.seal, credentials);
-  if (custodians === undefined) return ['This server has no custodians: its staff need no approvals.', ...sealed];
+  if (custodians === undefined)
+    return ['This server has no custodians: its staff need no approvals.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
   const actions = await approvedActions();
   return [
@@ -64,8 +65,13 @@ function sealNotes(
   credentials: readonly Credentials[],
 ): readonly string[] {
   const slots = [
-    ...listing('The verdicts go by the weakest slot of the seal, and keys in use are in the engine’s memory. The holders of these slots, past or present, count as one party', heldSlots),
-    ...(isDeclaredOffDisk ? ['The operator declared that a copy of the disks cannot open a slot of the seal.'] : []),
+    ...listing(
+      'The verdicts go by the weakest slot of the seal, and keys in use are in the engine’s memory. The holders of these slots, past or present, count as one party',
+      heldSlots,
+    ),
+    ...(isDeclaredOffDisk
+      ? ['The operator declared that a copy of the disks cannot open a slot of the seal.']
+      : []),
   ];
   if (rotated === undefined) return slots;
   const exposed = exposedAfterRotation.map(([what, remedy]) => `${what} (${remedy})`);

@@ -38,7 +38,10 @@ export function fastLane(
     verifyRows: ({ rows }) => ({
       valid: rows.map((row) => {
         const { rowKey, formerRowKey } = domain.state;
-        return rowIsAuthentic(rowKey, row, row.mac) || (formerRowKey !== undefined && rowIsAuthentic(formerRowKey, row, row.mac));
+        return (
+          rowIsAuthentic(rowKey, row, row.mac) ||
+          (formerRowKey !== undefined && rowIsAuthentic(formerRowKey, row, row.mac))
+        );
       }),
     }),
     signingKey(request) {

@@ -80,7 +80,16 @@ export function slowLane(
       const { epoch, keys, current, isDev, rulesSerial = 0, sealGeneration = 1, formerRowKey } = domain.state;
       const domainKeys = [...keys.values()].map(({ id, created }) => ({ id, created }));
       const sessionKeys = domain.state.sessionKeys.map(({ id, created }) => ({ id, created }));
-      return { epoch, domainKeys, currentDomainKey: current.id, sessionKeys, dev: isDev, rulesSerial, sealGeneration, hasFormerRowKey: formerRowKey !== undefined };
+      return {
+        epoch,
+        domainKeys,
+        currentDomainKey: current.id,
+        sessionKeys,
+        dev: isDev,
+        rulesSerial,
+        sealGeneration,
+        hasFormerRowKey: formerRowKey !== undefined,
+      };
     },
     async createMaterial(request) {
       needState();

@@ -2,7 +2,7 @@
 import { createHash, createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
 import { canonicalJson } from '../../core/canonical-json.ts';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../core/gcm.ts';
-import { derive, type Label, kdfLabel } from '../../core/kdf.ts';
+import { derive, kdfLabel, type Label } from '../../core/kdf.ts';
 import { keyHandle } from '../tokens.ts';
 
 /** Binary members are base64, and times are milliseconds since the epoch. */
@@ -15,10 +15,12 @@ export interface FileSlot extends Wrapped {
   readonly kind: 'file';
   readonly key: string;
 }
-/** A program derives the slot's key from the salt. */
+/** A program prints the slot's key. */
 export interface ProgramSlot extends Wrapped {
   readonly id: string;
   readonly kind: 'command' | 'pkcs11';
+  /** In a pkcs11 slot, the slot's key as the device wrapped it. */
+  readonly deviceWrapped?: string;
   /** Whether the program prints the same key for every salt, so that a rotation cannot replace it. */
   readonly isFixed: boolean;
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
@@ -75,7 +77,12 @@ const decode = (text: string): Buffer => Buffer.from(text, 'base64');
 
 /** Each salt is used once, so the nonce is fixed. Erases the plaintext. */
 function wrap(key: KeyObject, label: Label, salt: string, aad: Buffer, plaintext: Buffer): Wrapped {
-  const { ciphertext, tag } = gcmEncrypt(keyHandle(derive(key, label, decode(salt))), FIXED_NONCE, aad, plaintext);
+  const { ciphertext, tag } = gcmEncrypt(
+    keyHandle(derive(key, label, decode(salt))),
+    FIXED_NONCE,
+    aad,
+    plaintext,
+  );
   plaintext.fill(0);
   return { salt, wrapped: Buffer.concat([ciphertext, tag]).toString('base64') };
 }
@@ -102,11 +109,19 @@ export function closeSeal(header: SealHeader, { root, former, hostSecrets }: Sea
     former: former && encode(former),
     hostSecrets: Array.from(hostSecrets, ([family, secret]) => [family, encode(secret)]),
   });
-  return { v: 2, ...header, ...wrap(root, contentLabel, newSalt(), headerData(header), Buffer.from(content)) };
+  return {
+    v: 2,
+    ...header,
+    ...wrap(root, contentLabel, newSalt(), headerData(header), Buffer.from(content)),
+  };
 }
 
 /** Returns `wrong-key` if the key is not the slot's, and `altered` if the seal was edited. */
-export function openSlot(seal: SealDocument, slot: Slot, slotKey: Uint8Array): SealKeys | 'wrong-key' | 'altered' {
+export function openSlot(
+  seal: SealDocument,
+  slot: Slot,
+  slotKey: Uint8Array,
+): SealKeys | 'wrong-key' | 'altered' {
   const raw = unwrap(createSecretKey(slotKey), slotLabel, slot, NO_DATA);
   if (raw === undefined) return 'wrong-key';
   const root = keyHandle(raw);
@@ -140,4 +155,5 @@ export function parseDocument(text: string): SealDocument | 'torn' | 'format' {
 }
 
 /** It detects damage before any slot is tried. */
-const checksumOf = (seal: SealDocument): string => createHash('sha256').update(canonicalJson(seal)).digest('hex');
+const checksumOf = (seal: SealDocument): string =>
+  createHash('sha256').update(canonicalJson(seal)).digest('hex');

@@ -20,7 +20,15 @@ import {
 import { dirname } from 'node:path';
 import { CodedError } from '../../core/errors.ts';
 import { keyHandle } from '../tokens.ts';
-import { closeSeal, newFileSlot, openSlot, parseDocument, type SealDocument, type SealKeys, type Slot } from './document.ts';
+import {
+  closeSeal,
+  newFileSlot,
+  openSlot,
+  parseDocument,
+  type SealDocument,
+  type SealKeys,
+  type Slot,
+} from './document.ts';
 import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
 
 /**
@@ -28,7 +36,15 @@ import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
  * write or replace it. `unavailable`: a system call or a slot's program failed. `denied`: that program's credential was
  * refused. `refused`: a share, a key or a change is wrong. Messages say what to do next.
  */
-export type SealErrorCode = 'exists' | 'missing' | 'torn' | 'format' | 'permissions' | 'unavailable' | 'denied' | 'refused';
+export type SealErrorCode =
+  | 'exists'
+  | 'missing'
+  | 'torn'
+  | 'format'
+  | 'permissions'
+  | 'unavailable'
+  | 'denied'
+  | 'refused';
 
 /** The seal cannot be created or used. The message is written for the operator. */
 export class SealError extends CodedError<SealErrorCode> {
@@ -78,8 +94,13 @@ export function requireReplaceable(path: string): void {
     if (lstatSync(path).isSymbolicLink()) throw new Error('it is a symbolic link');
     accessSync(dirname(path), constants.W_OK);
   } catch (error) {
-    const advice = 'Start the server with a copy in a writable folder, change that, and distribute the result.';
-    throw new SealError('unavailable', `${path} cannot be changed: ${(error as Error).message}. ${advice}`, error);
+    const advice =
+      'Start the server with a copy in a writable folder, change that, and distribute the result.';
+    throw new SealError(
+      'unavailable',
+      `${path} cannot be changed: ${(error as Error).message}. ${advice}`,
+      error,
+    );
   }
 }
 
@@ -116,7 +137,10 @@ function parse(text: Buffer, path: string): SealDocument {
   const parsed = parseSeal(text);
   if ('problem' in parsed) throw invalid(parsed.problem, path);
   const root = keyHandle(parsed.rootKey);
-  return closeSeal({ generation: 1, slots: [newFileSlot(root)], removed: [] }, { root, hostSecrets: new Map() });
+  return closeSeal(
+    { generation: 1, slots: [newFileSlot(root)], removed: [] },
+    { root, hostSecrets: new Map() },
+  );
 }
 
 const invalid = (problem: 'torn' | 'format', path: string): SealError =>
@@ -128,7 +152,8 @@ const invalid = (problem: 'torn' | 'format', path: string): SealError =>
 export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Array): SealKeys {
   const keys = openSlot(seal, slot, slotKey);
   slotKey.fill(0);
-  if (keys === 'wrong-key') throw new SealError('refused', `the key for the slot ${slot.id} is not the one it was made with`);
+  if (keys === 'wrong-key')
+    throw new SealError('refused', `the key for the slot ${slot.id} is not the one it was made with`);
   if (keys === 'altered')
     throw new SealError('torn', 'The seal was edited. Find out who can write to it, and put back your copy.');
   return keys;
@@ -141,7 +166,12 @@ export function openByFile(seal: SealDocument): SealKeys {
   return requireOpened(seal, slot, Buffer.from(slot.key, 'base64'));
 }
 
-function writeSeal(path: string, temporary: string, content: string | Buffer, place: (temporary: string) => void): void {
+function writeSeal(
+  path: string,
+  temporary: string,
+  content: string | Buffer,
+  place: (temporary: string) => void,
+): void {
   try {
     rmSync(temporary, { force: true });
     writeFileSync(temporary, content, { flag: 'wx', mode: PRIVATE, flush: true });

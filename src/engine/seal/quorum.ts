@@ -19,10 +19,22 @@ export async function newQuorumSlot(
     custodians.map(async ({ name, recipient }, i) => {
       const part = assertDefined(parts[i], 'share');
       const line = `lockholm-share-v1 ${id} ${name} ${part.toBase64()}\n`;
-      return { name, recipient, encrypted: await encryptToRecipient(recipient, line), sha256: hash('sha256', part) };
+      return {
+        name,
+        recipient,
+        encrypted: await encryptToRecipient(recipient, line),
+        sha256: hash('sha256', part),
+      };
     }),
   );
-  const slot = { id, kind: 'quorum', threshold, shares, isProved, ...wrapRoot(key, newSalt(), root) } as const;
+  const slot = {
+    id,
+    kind: 'quorum',
+    threshold,
+    shares,
+    isProved,
+    ...wrapRoot(key, newSalt(), root),
+  } as const;
   for (const secret of [key, ...parts]) secret.fill(0);
   return slot;
 }

@@ -26,7 +26,8 @@ export function readRootKeys(fd: number): { readonly root: Buffer; readonly form
   const bytes = Buffer.alloc(2 * ROOT_KEY_SIZE + 1);
   let size = 0;
   for (let read = -1; read !== 0; size += read) read = readSync(fd, bytes, size, bytes.length - size, null);
-  if (size !== ROOT_KEY_SIZE && size !== 2 * ROOT_KEY_SIZE) throw new Error('the root key has the wrong size');
+  if (size !== ROOT_KEY_SIZE && size !== 2 * ROOT_KEY_SIZE)
+    throw new Error('the root key has the wrong size');
   return {
     root: bytes.subarray(0, ROOT_KEY_SIZE),
     former: size > ROOT_KEY_SIZE ? bytes.subarray(ROOT_KEY_SIZE, size) : undefined,

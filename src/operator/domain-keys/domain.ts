@@ -273,10 +273,7 @@ export class Domain {
   async #open(stored: StoredState): Promise<DomainFacts> {
     const { engine } = this.#parts;
     await this.#loadIntoEngine(stored);
-    const { epoch, domainKeys, currentDomainKey, dev, ...facts } = await engine.call(
-      'describeDomain',
-      {},
-    );
+    const { epoch, domainKeys, currentDomainKey, dev, ...facts } = await engine.call('describeDomain', {});
     if (epoch !== stored.epoch) throw alteredState(stored.epoch, epoch);
     return {
       ...stored,

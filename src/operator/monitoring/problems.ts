@@ -19,7 +19,8 @@ export const problemRows = {
     level: 'unready',
     minutes: 2,
     summary: 'The server is sealed, and waits for its custodians or for the program of a slot.',
-    advice: '`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`.',
+    advice:
+      '`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`.',
   },
   Starting: {
     level: 'unready',

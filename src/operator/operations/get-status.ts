@@ -1,4 +1,3 @@
-import { hasKeyInClear, sealShape } from '../seal/state.ts';
 import { dirname } from 'node:path';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
@@ -17,6 +16,7 @@ import {
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
 import { backupStatusShape } from '../backup/status.ts';
 import type { OperatorParts } from '../parts.ts';
+import { hasKeyInClear, sealShape } from '../seal/state.ts';
 
 export type Status = ValueOf<typeof output>;
 
@@ -124,7 +124,11 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         ClientRegion: server.region,
         DataFolder: server.data,
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
-        Seal: { Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '), Path: seal.Path, BesideData: dirname(seal.Path) === server.data && hasKeyInClear(seal) },
+        Seal: {
+          Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '),
+          Path: seal.Path,
+          BesideData: dirname(seal.Path) === server.data && hasKeyInClear(seal),
+        },
         SealState: seal,
         ...state,
         Engines: parts.engines().map(({ lane, session, restarts }) => ({

@@ -11,7 +11,15 @@ import {
 } from '../../platform/service/operator/operation.ts';
 import { structure } from '../../platform/service/operator/shapes.ts';
 import { hsmFamilies } from './rotation.ts';
-import { type CallSeal, type NewSlot, newSlotShape, type SealChange, type SealState, sealShape, slotInWords } from './state.ts';
+import {
+  type CallSeal,
+  type NewSlot,
+  newSlotShape,
+  type SealChange,
+  type SealState,
+  sealShape,
+  slotInWords,
+} from './state.ts';
 
 export interface SealParts {
   readonly seal: CallSeal;
@@ -97,13 +105,16 @@ async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): P
   if (asked.change === 'remove') {
     const slot = Slots.find(({ Id }) => Id === asked.id);
     if (slot === undefined)
-      throw validationError(`There is no slot ${asked.id}. The seal has: ${Slots.map(({ Id }) => Id).join(', ')}.`);
+      throw validationError(
+        `There is no slot ${asked.id}. The seal has: ${Slots.map(({ Id }) => Id).join(', ')}.`,
+      );
     return [`Remove the slot ${slot.Id} from the seal, which lets ${slotInWords(slot)} open it.`];
   }
   const { slot } = asked;
   await checkNewSlot(slot);
   const isReplacing = Slots.some(({ Id }) => Id === slot.Kind);
-  if (!isReplacing && Slots.length >= MAX_SLOTS) throw validationError(`A seal has at most ${MAX_SLOTS} slots.`);
+  if (!isReplacing && Slots.length >= MAX_SLOTS)
+    throw validationError(`A seal has at most ${MAX_SLOTS} slots.`);
   return [
     `Add a ${slot.Kind} slot to the seal, so that ${slotInWords(slot)} can open it, and with it every key of this server.`,
     ...(slot.Custodians ?? []).map(({ Name, Recipient }) => `Encrypt the share of ${Name} to ${Recipient}.`),
@@ -116,7 +127,8 @@ async function checkNewSlot({ Kind, OffDisk, Threshold, Custodians = [] }: NewSl
   if (OffDisk && (Kind === 'file' || Kind === 'quorum'))
     throw validationError('Only a command or pkcs11 slot can be declared off the disk.');
   if (Kind !== 'quorum') {
-    if (Threshold !== undefined || Custodians.length > 0) throw validationError('Only a quorum has custodians.');
+    if (Threshold !== undefined || Custodians.length > 0)
+      throw validationError('Only a quorum has custodians.');
     return;
   }
   if (Threshold === undefined || Threshold < 2 || Threshold > Custodians.length)

@@ -49,7 +49,10 @@ async function replaceMacs(parts: SealRotationParts): Promise<void> {
 }
 
 /** A row that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
-async function replacePage(page: readonly Row[], { store, authenticator, log }: SealRotationParts): Promise<void> {
+async function replacePage(
+  page: readonly Row[],
+  { store, authenticator, log }: SealRotationParts,
+): Promise<void> {
   const facts = page.map(viewRowFacts);
   const [valid, macs] = await Promise.all([authenticator.verify(facts), authenticator.authenticate(facts)]);
   const newMacs = page.flatMap(({ table, id, mac: replaces }, i) => {

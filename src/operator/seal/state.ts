@@ -1,5 +1,13 @@
 /** The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens it. */
-import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import {
+  count,
+  flag,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
 
 const kind = oneOf('file', 'command', 'pkcs11', 'quorum');
 const formerSlot = structure({ Id: text, Kind: kind, Generation: count, OffDisk: flag });
@@ -90,7 +98,8 @@ export function waitingFor({ Slots }: SealState): string {
 }
 
 /** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
-export const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
+export const hasKeyInClear = (state: SealState): boolean =>
+  openingSlots(state).some(({ Kind }) => Kind === 'file');
 
 /** Returns the slots that open anything here: the current ones, those removed since the rotation, and retired ones. */
 export const openingSlots = ({ Slots, RemovedSlots, Retired, Generation }: SealState) => [

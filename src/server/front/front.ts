@@ -1,15 +1,15 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
-import type { CallSeal } from '../../operator/seal/state.ts';
-import { recordOpening, rotateSeal } from './seal.ts';
 import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
+import type { CallSeal } from '../../operator/seal/state.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';
+import { recordOpening, rotateSeal } from './seal.ts';
 import { startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { unseal } from './unseal.ts';
@@ -38,7 +38,11 @@ export class Front {
    * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor restarts the
    * front. On failure it closes everything it opened, then rejects.
    */
-  static async start(live: LiveSettings, { pairs, hsmHost, volumeHost, seal }: Siblings, log: Log): Promise<Front | undefined> {
+  static async start(
+    live: LiveSettings,
+    { pairs, hsmHost, volumeHost, seal }: Siblings,
+    log: Log,
+  ): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
     const opening = {
       settings: live.current,

@@ -1,6 +1,5 @@
 /** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
 
-import { sealOperations } from '../../operator/seal/operations.ts';
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import { backupStatus } from '../../operator/backup/status.ts';
@@ -22,6 +21,7 @@ import { rotateDomainKey } from '../../operator/operations/rotate-domain-key.ts'
 import { orderOperations } from '../../operator/orders/index.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
 import { recordDeclarations } from '../../operator/record-declarations.ts';
+import { sealOperations } from '../../operator/seal/operations.ts';
 import { operatorService } from '../../operator/service.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
 import { HttpListener, type ListenerLimits } from '../../platform/api/http/listener.ts';

@@ -1,6 +1,5 @@
 /** The first step of starting the front, which needs no engine. */
 
-import type { CallSeal } from '../../operator/seal/state.ts';
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import type { Clock } from '../../core/clock.ts';
@@ -8,6 +7,7 @@ import { HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
+import type { CallSeal } from '../../operator/seal/state.ts';
 import { openAudit } from '../../platform/audit/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';

@@ -16,14 +16,17 @@ import { requireOpened, SealError } from '../../engine/seal/file.ts';
 import { newQuorumSlot } from '../../engine/seal/quorum.ts';
 import { newSealKeys } from '../../engine/seal/root-keys.ts';
 import type { NewSlot, SealChange } from '../../operator/seal/state.ts';
-import { runSlotProgram, type SealSettings } from './program.ts';
+import { runSlotProgram, type SealSettings, SLOT_KEY_SIZE } from './program.ts';
 
 export interface OpenSeal {
   readonly seal: SealDocument;
   readonly keys: SealKeys;
 }
 
-export const closed = (header: SealHeader, keys: SealKeys): OpenSeal => ({ seal: closeSeal(header, keys), keys });
+export const closed = (header: SealHeader, keys: SealKeys): OpenSeal => ({
+  seal: closeSeal(header, keys),
+  keys,
+});
 
 /** Rejects with SealError. */
 export function changeSeal(open: OpenSeal, asked: SealChange, settings: SealSettings): Promise<OpenSeal> {
@@ -45,7 +48,7 @@ export async function openByProgram(
   settings: SealSettings,
   signal?: AbortSignal,
 ): Promise<SealKeys> {
-  return requireOpened(seal, slot, await runSlotProgram(slot.kind, settings, slot.salt, signal));
+  return requireOpened(seal, slot, await runSlotProgram(slot, settings, signal));
 }
 
 /** A setting names one program, so a new slot of that kind replaces the old one. */
@@ -64,7 +67,7 @@ async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealS
   return newQuorumSlot({ id: `quorum-${earlier + 1}`, threshold, isProved: false }, custodians, keys.root);
 }
 
-/** Runs the program twice with the slot's salt, to prove that it repeats its key, and once with another salt. */
+/** Runs the program again, to prove that it repeats its key, and a command once more with another salt. */
 async function newProgramSlot(
   { kind, isOffDisk }: Pick<ProgramSlot, 'kind' | 'isOffDisk'>,
   { root }: SealKeys,
@@ -72,11 +75,19 @@ async function newProgramSlot(
 ): Promise<ProgramSlot> {
   const salt = newSalt();
   const printed: Buffer[] = [];
+  const run = async (input: Partial<ProgramSlot>): Promise<Buffer> => {
+    const output = await runSlotProgram({ kind, salt, ...input }, settings);
+    printed.push(output);
+    return output;
+  };
   try {
-    for (const each of [salt, salt, newSalt()]) printed.push(await runSlotProgram(kind, settings, each));
-    const [key, again, other] = printed as [Buffer, Buffer, Buffer];
-    if (!isSameKey(key, again)) throw new Error('its program printed two different keys for the same salt');
-    return { id: kind, kind, isOffDisk, isFixed: isSameKey(key, other), ...wrapRoot(key, salt, root) };
+    const first = await run({});
+    const key = kind === 'command' ? first : first.subarray(0, SLOT_KEY_SIZE);
+    const device = kind === 'command' ? {} : { deviceWrapped: first.toString('base64', SLOT_KEY_SIZE) };
+    if (!isSameKey(key, await run(device)))
+      throw new Error('its program printed two different keys for the same salt');
+    const isFixed = kind === 'command' && isSameKey(key, await run({ salt: newSalt() }));
+    return { id: kind, kind, isOffDisk, isFixed, ...device, ...wrapRoot(key, salt, root) };
   } catch (error) {
     throw new SealError('refused', `The slot ${kind} cannot be created: ${messageOf(error)}.`, error);
   } finally {
@@ -95,10 +106,16 @@ async function removeSlot({ seal, keys }: OpenSeal, id: string, settings: SealSe
     problems.push(`${slot.id}: ${problem}`);
   }
   const advice = problems.join('; ') || 'add another one first';
-  throw new SealError('refused', `The slot ${id} stays, because no other slot is proved to open (${advice}).`);
+  throw new SealError(
+    'refused',
+    `The slot ${id} stays, because no other slot is proved to open (${advice}).`,
+  );
 }
 
-function withoutSlot({ slots, removed, generation }: SealHeader, id: string): Pick<SealHeader, 'slots' | 'removed'> {
+function withoutSlot(
+  { slots, removed, generation }: SealHeader,
+  id: string,
+): Pick<SealHeader, 'slots' | 'removed'> {
   const gone = slots.filter((slot) => slot.id === id).map((slot) => formerSlot(slot, generation));
   return { slots: slots.filter((slot) => slot.id !== id), removed: [...removed, ...gone] };
 }
@@ -111,10 +128,16 @@ export const formerSlot = (slot: Slot, generation: number): SealHeader['removed'
 });
 
 /** Returns why the slot cannot be relied on now, or undefined if it can. */
-async function problemOf(seal: SealDocument, slot: Slot, settings: SealSettings): Promise<string | undefined> {
+async function problemOf(
+  seal: SealDocument,
+  slot: Slot,
+  settings: SealSettings,
+): Promise<string | undefined> {
   if (slot.kind === 'file') return undefined;
   if (slot.kind === 'quorum')
-    return slot.isProved ? undefined : `${slot.threshold} of its custodians must run \`lockholm unseal\` once`;
+    return slot.isProved
+      ? undefined
+      : `${slot.threshold} of its custodians must run \`lockholm unseal\` once`;
   return openByProgram(seal, slot, settings).then(() => undefined, messageOf);
 }
 
@@ -129,7 +152,10 @@ async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings):
       // Otherwise a changed setting would move the slot to another program unnoticed.
       const problem = await problemOf(seal, slot, settings);
       if (problem !== undefined)
-        throw new SealError('refused', `The slot ${slot.id} does not open (${problem}). Repair or remove it first.`);
+        throw new SealError(
+          'refused',
+          `The slot ${slot.id} does not open (${problem}). Repair or remove it first.`,
+        );
       slots.push(await newProgramSlot(slot, keys, settings));
     }
   }

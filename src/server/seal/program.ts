@@ -1,46 +1,69 @@
 /** Runs the program that prints the key of a slot. Only the settings name it, never the seal or a call. */
+
 import { spawn } from 'node:child_process';
+import { join } from 'node:path';
+import type { Readable } from 'node:stream';
 import { printable } from '../../core/printable.ts';
+import { programFile } from '../../core/program-file.ts';
 import type { ProgramSlot } from '../../engine/seal/document.ts';
 import { SealError } from '../../engine/seal/file.ts';
 import type { Settings } from '../settings/settings.ts';
 
-export type SealSettings = Pick<Settings, 'sealCommand' | 'sealPkcs11'>;
+export type SealSettings = Pick<Settings, 'data' | 'sealCommand' | 'sealPkcs11'>;
 
 const TIMEOUT_MS = 30_000;
-const MIN_KEY_SIZE = 32;
+export const SLOT_KEY_SIZE = 32;
 const MAX_KEY_SIZE = 4096;
 /** EX_NOPERM of sysexits.h. It means that a credential was refused, and that another attempt may lock it. */
-const EXIT_DENIED = 77;
+export const EXIT_DENIED = 77;
 
-function commandOf(kind: ProgramSlot['kind'], { sealCommand }: SealSettings): readonly [string, ...string[]] {
+type Input = Pick<ProgramSlot, 'kind' | 'salt' | 'deviceWrapped'>;
+
+function commandOf(
+  { kind, deviceWrapped }: Input,
+  { data, sealCommand, sealPkcs11 }: SealSettings,
+): readonly [string, ...string[]] {
   if (kind === 'command' && sealCommand !== null) return ['/bin/sh', '-c', sealCommand];
+  if (kind === 'pkcs11' && sealPkcs11 !== null) {
+    const args = [
+      sealPkcs11,
+      join(data, 'seal-pin-refused'),
+      ...(deviceWrapped === undefined ? [] : [deviceWrapped]),
+    ];
+    return [
+      process.execPath,
+      '--disable-sigusr1',
+      '--no-warnings',
+      programFile('server/seal/device-main'),
+      ...args,
+    ];
+  }
   throw new SealError('unavailable', `the setting seal-${kind} is missing`);
 }
 
 /** Returns the key for a salt. The caller erases it. Rejects with SealError, `denied` if it MUST NOT be retried. */
 export async function runSlotProgram(
-  kind: ProgramSlot['kind'],
+  slot: Input,
   settings: SealSettings,
-  salt: string,
   signal?: AbortSignal,
 ): Promise<Buffer> {
-  const [file, ...args] = commandOf(kind, settings);
+  const [file, ...args] = commandOf(slot, settings);
   const child = spawn(file, args, {
-    env: { ...process.env, LOCKHOLM_SEAL_SALT: salt },
-    stdio: ['ignore', 'pipe', 'pipe'],
+    env: { ...process.env, SEAL_SALT: slot.salt },
+    stdio: slot.kind === 'command' ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'ignore', 'pipe', 'pipe'],
     detached: true,
   });
+  const output = (child.stdout ?? child.stdio[3]) as Readable;
   const key = Buffer.alloc(MAX_KEY_SIZE);
   let size = 0;
   let errors = '';
   const { promise, resolve } = Promise.withResolvers<number | string>();
-  child.stdout.on('data', (chunk: Buffer) => {
+  output.on('data', (chunk: Buffer) => {
     if (size + chunk.length > MAX_KEY_SIZE) resolve(`printed more than ${MAX_KEY_SIZE} bytes`);
     else size += chunk.copy(key, size);
     chunk.fill(0);
   });
-  child.stderr.on('data', (chunk: Buffer) => {
+  child.stderr?.on('data', (chunk: Buffer) => {
     errors = (errors + chunk.toString()).slice(-300);
   });
   child.on('error', ({ message }) => resolve(`cannot be started: ${message}`));
@@ -51,15 +74,22 @@ export async function runSlotProgram(
   const end = await promise;
   clearTimeout(timer);
   signal?.removeEventListener('abort', abort);
-  if (end === 0 && size >= MIN_KEY_SIZE) return key.subarray(0, size);
+  if (end === 0 && size >= SLOT_KEY_SIZE) return key.subarray(0, size);
 
   key.fill(0);
   if (typeof end === 'string') killGroup(child.pid);
-  for (const stream of [child.stdout, child.stderr]) stream.destroy();
+  for (const stream of [output, child.stderr]) stream?.destroy();
   const what =
-    end === 0 ? `printed fewer than ${MIN_KEY_SIZE} bytes` : typeof end === 'number' ? `exited with ${end}` : end;
+    end === 0
+      ? `printed fewer than ${SLOT_KEY_SIZE} bytes`
+      : typeof end === 'number'
+        ? `exited with ${end}`
+        : end;
   const reason = printable(errors.trim().split('\n').at(-1) ?? '');
-  throw new SealError(end === EXIT_DENIED ? 'denied' : 'unavailable', `its program ${what}${reason && `: ${reason}`}`);
+  throw new SealError(
+    end === EXIT_DENIED ? 'denied' : 'unavailable',
+    `its program ${what}${reason && `: ${reason}`}`,
+  );
 }
 
 function killGroup(pid: number | undefined): void {

@@ -56,7 +56,10 @@ export async function waitUntilOpen(
   }
 }
 
-function httpServer(answer: (request: IncomingMessage) => Reply | Promise<Reply>, answered: () => void): Server {
+function httpServer(
+  answer: (request: IncomingMessage) => Reply | Promise<Reply>,
+  answered: () => void,
+): Server {
   const server = createServer({ requestTimeout: TIMEOUT_MS }, async (request, response) => {
     const [status, body] = await answer(request);
     const isText = typeof body === 'string';
@@ -79,7 +82,8 @@ function answerProbe({ url = '' }: IncomingMessage): Reply {
 async function answerOperator(seal: ServerSeal, request: IncomingMessage): Promise<Reply> {
   try {
     if (request.url === '/DescribeSeal') return [200, seal.describe()];
-    if (request.url !== '/Unseal') return [503, { code: 'SealedException', message: waitingFor(seal.describe()) }];
+    if (request.url !== '/Unseal')
+      return [503, { code: 'SealedException', message: waitingFor(seal.describe()) }];
     return [200, await seal.call({ call: 'share', share: await readShare(request) })];
   } catch (error) {
     // The message of a SyntaxError may quote the share.

@@ -1,7 +1,7 @@
 /** The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes. */
 import { existsSync, readFileSync } from 'node:fs';
-import { assertDefined } from '../../core/ids.ts';
 import { messageOf } from '../../core/errors.ts';
+import { assertDefined } from '../../core/ids.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
 import { encodeDocument, type SealDocument, type SealKeys, type Slot } from '../../engine/seal/document.ts';
 import {
@@ -60,14 +60,18 @@ export class ServerSeal {
   async tryPrograms(signal: AbortSignal): Promise<void> {
     const { seal } = this.#loaded;
     for (const slot of seal.slots) {
-      if (slot.kind === 'file' || slot.kind === 'quorum' || this.#problems.get(slot.id)?.code === 'denied') continue;
+      if (slot.kind === 'file' || slot.kind === 'quorum' || this.#problems.get(slot.id)?.code === 'denied')
+        continue;
       if (this.isOpen || signal.aborted) return;
       try {
         this.#opened(await openByProgram(seal, slot, this.#settings(), signal), slot.id);
         this.#problems.delete(slot.id);
       } catch (error) {
         if (signal.aborted) return;
-        this.#problems.set(slot.id, error instanceof SealError ? error : new SealError('unavailable', messageOf(error)));
+        this.#problems.set(
+          slot.id,
+          error instanceof SealError ? error : new SealError('unavailable', messageOf(error)),
+        );
       }
     }
   }
@@ -145,7 +149,8 @@ export class ServerSeal {
 
   async #prepare(change: SealChange): Promise<void> {
     this.#prepared = undefined;
-    if (this.#isRotating) throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
+    if (this.#isRotating)
+      throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
     this.#requireUnchanged();
     const { seal } = this.#loaded;
     // A quorum that opened the seal at this start is proved too.
@@ -181,7 +186,10 @@ export class ServerSeal {
 
   #requireUnchanged(): void {
     if (loadSeal(this.#path).sha256 !== this.#loaded.sha256)
-      throw new SealError('refused', `${this.#path} was replaced after the start. Put it back, or restart the server.`);
+      throw new SealError(
+        'refused',
+        `${this.#path} was replaced after the start. Put it back, or restart the server.`,
+      );
     requireReplaceable(this.#path);
   }
 }

@@ -1,5 +1,7 @@
 /** The settings of the seal: docs/operate/seals.md. */
+
 import { join } from 'node:path';
+import { parseKeyUri } from '../../core/pkcs11-uri.ts';
 import { type Parser, path } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
@@ -7,6 +9,13 @@ import { row, type SettingRow } from './row.ts';
 const optionalText: Parser<string | null> = (raw) => {
   if (typeof raw !== 'string') throw new NotAllowed('text');
   return raw === '' ? null : raw;
+};
+
+const optionalKeyUri: Parser<string | null> = (raw, folder) => {
+  const uri = optionalText(raw, folder);
+  if (uri !== null && parseKeyUri(uri) === undefined)
+    throw new NotAllowed('a URI such as pkcs11:token=LABEL?module-path=/path/module.so&pin-source=/path/pin');
+  return uri;
 };
 
 export const sealRows: readonly SettingRow[] = [
@@ -30,7 +39,7 @@ export const sealRows: readonly SettingRow[] = [
     description: 'the PKCS#11 URI of the device and key of the seal’s pkcs11 slot',
     default: '',
     defaultText: 'none',
-    parse: optionalText,
+    parse: optionalKeyUri,
     reloads: true,
   }),
 ];

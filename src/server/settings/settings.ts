@@ -4,7 +4,7 @@
  * the file, which overrides the default. The result is one frozen value of plain data, because the front gets it as
  * JSON.
  */
-import { sealRows } from './seal.ts';
+
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
@@ -25,6 +25,7 @@ import {
 } from './parsers.ts';
 import { NotAllowed, SettingsError } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
+import { sealRows } from './seal.ts';
 import {
   CONFIG_VARIABLE,
   readYaml,

@@ -156,8 +156,7 @@ async function restorePoint(
       ? []
       : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
   const isNewest = at === undefined && !point.isLone && plan.damage.length === 0;
-  // The seal of the restored point cannot authenticate the points after a rotation.
-  const proofs = [plan.snapshot, plan.target, ...later.filter(({ summary }) => summary.seal === point.seal)].map((archive) => markProof(proofRow(archive)));
+  const proofs = [plan.snapshot, plan.target, ...later].map((archive) => markProof(proofRow(archive)));
   return {
     mark: {
       format: 2,
@@ -227,6 +226,8 @@ async function saveLaterCalls(
   for await (const [head] of readRecords(repository, target)) if (head[0] === 'outbox') restored.add(head[1]);
   const plan = await planRestore(repository);
   if (plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
+  // The seal of the restored point cannot authenticate the points after a rotation.
+  if (plan.target.summary.seal !== point.seal) return [];
   using files = new TargetFiles(join(data, 'later'));
   // The newest point may have a change whose event had not reached the journal yet.
   const outbox = new Map<string, OutboxRow>();

@@ -1,0 +1,35 @@
+/** The subset of PKCS#11 URIs (RFC 7512) that names the key of a seal. */
+
+export interface KeyUri {
+  readonly module: string;
+  readonly token: string;
+  /** The key's label. */
+  readonly object: string;
+  readonly pinFile: string;
+  /** See `TokenSettings`. */
+  readonly parameters: string | undefined;
+  readonly generatesIv: boolean;
+}
+
+const ATTRIBUTES = ['token', 'object', 'module-path', 'pin-source', 'x-parameters', 'x-generates-iv'];
+
+/** Returns undefined if an attribute is missing, repeated or unknown. `pin-value` is unknown: settings are not secret. */
+export function parseKeyUri(uri: string): KeyUri | undefined {
+  if (!uri.startsWith('pkcs11:')) return undefined;
+  const found = new Map<string, string>();
+  for (const attribute of uri.slice('pkcs11:'.length).split(/[;?&]/)) {
+    const [name = '', ...value] = attribute.trim().split('=');
+    if (!ATTRIBUTES.includes(name) || found.has(name)) return undefined;
+    try {
+      found.set(name, decodeURIComponent(value.join('=')));
+    } catch {
+      return undefined;
+    }
+  }
+  const [token, object = 'lockholm-seal', module, source, parameters, iv] = ATTRIBUTES.map((name) =>
+    found.get(name),
+  );
+  const pinFile = source?.replace(/^file:/, '');
+  if (!token || !object || !module?.startsWith('/') || !pinFile?.startsWith('/')) return undefined;
+  return { module, token, object, pinFile, parameters, generatesIv: iv === 'true' };
+}
