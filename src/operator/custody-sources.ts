@@ -32,7 +32,7 @@ export async function machineOf(
   };
 }
 
-/** A program or a PIN may be anywhere, so its slot counts as a file on the data disk unless it is declared off it. */
+/** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
   const { Path: path, Slots, RemovedSlots, Retired, Rotated } = state;
   const disks = await Promise.all([path, ...Retired.map(({ Path }) => Path)].map(diskOf));
@@ -47,7 +47,7 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
     path,
     isThere: sealDisk !== undefined && !needsQuorum,
     inDataFolder: isInClear && dirname(path) === data,
-    onDataDisk: (isInClear && isOnDataDisk) || programs.some(({ OffDisk }) => !OffDisk),
+    onDataDisk: isOnDataDisk && (isInClear || programs.some(({ OffDisk }) => !OffDisk)),
     ...(needsQuorum && { needsQuorum }),
     ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
     ...(programs.some(({ OffDisk }) => OffDisk) && { isDeclaredOffDisk: true }),

@@ -1,4 +1,5 @@
 /** `seal rotate` on a server with backups, an unattended HSM and custodians. The tests run in order. */
+import { HsmUser } from '../support/cloudhsm.ts';
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -27,8 +28,7 @@ const { path, kms, s3 } = site;
 const data = path('data');
 
 async function run(...args: readonly string[]): Promise<string> {
-  const env = { AWS_SHARED_CREDENTIALS_FILE: path('credentials'), AWS_CONFIG_FILE: path('data/config') };
-  const { code, stdout, stderr } = await lockholm([...args, '--data', data], { env, cwd: path('') });
+  const { code, stdout, stderr } = await lockholm([...args, '--data', data]);
   assert.equal(code, 0, stderr);
   return stdout;
 }
@@ -53,11 +53,11 @@ const ciphertexts: string[] = [];
 async function encryptUnder(KeyId: string): Promise<void> {
   ciphertexts.push((await kms('Encrypt', { KeyId, Plaintext: 'a2VwdA==' })).CiphertextBlob);
 }
+const connected = () => until(
+    async () => (await kms('DescribeCustomKeyStores')).CustomKeyStores[0].ConnectionState === 'CONNECTED');
 async function nothingIsLost(): Promise<void> {
   await site.use('data');
-  await until(
-    async () => (await kms('DescribeCustomKeyStores')).CustomKeyStores[0].ConnectionState === 'CONNECTED',
-  );
+  await connected();
   for (const CiphertextBlob of ciphertexts) {
     await until(
       async () => !/CloudHsm|Unavailable/.test((await site.call('kms:Decrypt', { CiphertextBlob })).text),
@@ -67,8 +67,19 @@ async function nothingIsLost(): Promise<void> {
   assert.equal(succeeded(await s3('GET', '/files/before')), 'kept');
 }
 
-await run('key-store', 'create', 'store', '--unattended', '--secrets', path('secrets'));
-const [{ CustomKeyStoreId }] = (await kms('DescribeCustomKeyStores')).CustomKeyStores;
+const user = new HsmUser(site.server());
+const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+await user.join(cluster, hsm);
+await (await user.login(cluster, hsm)).call('createUser', { user: 'kmsuser', role: 1, password: 'kms-password' });
+user.close();
+const { CustomKeyStoreId } = await kms('CreateCustomKeyStore', {
+  CustomKeyStoreName: 'store',
+  CloudHsmClusterId: cluster,
+  TrustAnchorCertificate: user.ca.certificate,
+  KeyStorePassword: 'kms-password',
+});
+await kms('ConnectCustomKeyStore', { CustomKeyStoreId });
+await connected();
 for (const input of [{}, { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId }])
   await encryptUnder((await kms('CreateKey', input)).KeyMetadata.KeyId);
 succeeded(await s3('PUT', '/files/before', { body: 'kept' }));

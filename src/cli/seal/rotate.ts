@@ -1,13 +1,14 @@
+import type { Status } from '../../operator/operations/get-status.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { exposedAfterRotation } from '../../custody/seal-exposures.ts';
 import type { SealState } from '../../operator/seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { callOperator } from '../operator-client.ts';
+import { askServer, callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { describeSeal, type SealOptions, showChanged } from './show.ts';
+import { type SealOptions, showChanged } from './show.ts';
 
 const POLL_MS = 200;
 /** The server has no socket while it rotates, so this command cannot distinguish that from a crash. */
@@ -39,8 +40,8 @@ export async function waitForRotation(data: string): Promise<SealState> {
     'The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.',
   );
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
-    const state = await describeSeal(data).catch(() => undefined);
-    if (state !== undefined && !state.Rotating && !state.Sealed) return state;
+    const status = await askServer<Status>(data, 'GetStatus').catch(() => undefined);
+    if (status?.SealState.Rotating === false && status.Endpoint !== '') return status.SealState;
   }
   throw new Failure(
     'The server has not answered yet. Read its log, and check later with: lockholm seal show',
@@ -61,7 +62,7 @@ export function showRotated(state: SealState): void {
       '',
       'An old copy of seal and data opens no secret that is created from now on.',
       'It still has these, and so can read new data under them:',
-      ...[...fixed, ...exposedAfterRotation].map(([what, remedy]) => `  - ${what}\n      ${remedy}`),
+      ...[...fixed, ...exposedAfterRotation].map(([what, remedy]) => `  - ${what}: ${remedy}`),
     ].join('\n'),
   );
 }

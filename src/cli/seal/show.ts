@@ -18,13 +18,13 @@ export function registerShow(seal: Command): void {
   );
 }
 
-export function showSeal(state: SealState): void {
+function showSeal(state: SealState, ...more: readonly string[]): void {
   const { Path, Sealed, Generation, Rotated, Slots } = state;
   printFacts([
     ['seal', `${Path}, generation ${Generation}${Rotated === undefined ? '' : ` since ${Rotated}`}`],
     ['state', Sealed ? waitingFor(state) : 'open'],
     ['slots', ...Slots.map(slotText)],
-    ['to do', ...sealAdvice(state)],
+    ['to do', ...more, ...sealAdvice(state)],
   ]);
 }
 
@@ -53,7 +53,5 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealSta
 }
 
 /** Shows the result of adding or removing a slot. */
-export function showChanged(state: SealState): void {
-  showSeal(state);
-  printFacts([['copy', 'no backup has the seal: replace your copy of it now']]);
-}
+export const showChanged = (state: SealState): void =>
+  showSeal(state, 'replace your copy of the seal now, because no backup has it');

@@ -70,7 +70,7 @@ function folders(people: People, { host, seal }: Machine): readonly Fact[] {
   ];
 }
 
-const SLOT_HOLDERS = 'the holders of the seal’s slots';
+const SLOT_HOLDERS = 'slot-holders';
 
 /** They count as one party of the operator, whoever else is declared to keep the seal. */
 const slotHolders = (): readonly Fact[] =>
