@@ -29,6 +29,14 @@ groups:
           summary: More than 1% of calls fail through a fault of the server.
           description: The dashboard shows their operations and error codes, and the log has the cause of each. If engine queues
             are long, the server is overloaded.
+      - alert: LockholmSealed
+        expr: lockholm_problem{kind="Sealed"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The server is sealed, and waits for its custodians or for the program of a slot.
+          description: "`lockholm seal show` says what it waits for. Custodians send their shares with `lockholm unseal`."
       - alert: LockholmStarting
         expr: lockholm_problem{kind="Starting"} == 1
         for: 10m

@@ -1,5 +1,5 @@
 /** `seal rotate` on a server with backups, an unattended HSM and custodians. The tests run in order. */
-import { HsmUser } from '../support/cloudhsm.ts';
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,6 +17,7 @@ import { viewRowFacts } from '../../src/platform/audit/views/view-rows.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import { startSite, until } from '../backup/site.ts';
 import { credentialsIn, succeeded } from '../support/any-service.ts';
+import { HsmUser } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runFile } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
@@ -53,8 +54,10 @@ const ciphertexts: string[] = [];
 async function encryptUnder(KeyId: string): Promise<void> {
   ciphertexts.push((await kms('Encrypt', { KeyId, Plaintext: 'a2VwdA==' })).CiphertextBlob);
 }
-const connected = () => until(
-    async () => (await kms('DescribeCustomKeyStores')).CustomKeyStores[0].ConnectionState === 'CONNECTED');
+const connected = () =>
+  until(
+    async () => (await kms('DescribeCustomKeyStores')).CustomKeyStores[0].ConnectionState === 'CONNECTED',
+  );
 async function nothingIsLost(): Promise<void> {
   await site.use('data');
   await connected();
@@ -70,7 +73,11 @@ async function nothingIsLost(): Promise<void> {
 const user = new HsmUser(site.server());
 const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
 await user.join(cluster, hsm);
-await (await user.login(cluster, hsm)).call('createUser', { user: 'kmsuser', role: 1, password: 'kms-password' });
+await (await user.login(cluster, hsm)).call('createUser', {
+  user: 'kmsuser',
+  role: 1,
+  password: 'kms-password',
+});
 user.close();
 const { CustomKeyStoreId } = await kms('CreateCustomKeyStore', {
   CustomKeyStoreName: 'store',
@@ -133,7 +140,7 @@ test('the repository continues, and each point opens with the seal of its time',
     await assert.rejects(start(other), /not the one that this database was made with/);
     await (await start(seal)).stop();
   }
-  await run('backup', 'verify', path('repo'));
+  assert.equal((await lockholm(['backup', 'verify', path('repo')])).code, 0);
   await site.operator('PruneBackup');
   await assert.rejects(site.restore('pruned', before), /no point/);
 });

@@ -14,7 +14,10 @@ import { ServerSeal } from '../../src/server/seal/server-seal.ts';
 import { readVectors } from '../support/vectors.ts';
 import { shareOf, twoOfThree } from './commands.ts';
 
-type Vector = { seal: SealDocument } & Record<'rootKey' | 'formerKey' | 'family' | 'hostSecret' | 'commandOutput', string>;
+type Vector = { seal: SealDocument } & Record<
+  'rootKey' | 'formerKey' | 'family' | 'hostSecret' | 'commandOutput',
+  string
+>;
 const { slots: vector } = readVectors<{ slots: Vector }>('seal-file');
 const SALTED = 'echo "secret $SEAL_SALT"';
 
@@ -39,7 +42,8 @@ async function change(asked: SealChange) {
 }
 const add = (slot: NewSlot) => change({ change: 'add', slot });
 const remove = (id: string) => change({ change: 'remove', id });
-const send = async (name: string) => seal.call({ call: 'share', share: await shareOf(name, seal.describe()) });
+const send = async (name: string) =>
+  seal.call({ call: 'share', share: await shareOf(name, seal.describe()) });
 async function rotate(...families: string[]) {
   await change({ change: 'rotate' });
   await seal.call({ call: 'finish-rotation', families });
@@ -48,9 +52,14 @@ async function rotate(...families: string[]) {
 test('a seal of version 2 has the documented format', () => {
   writeFileSync(path, JSON.stringify(vector.seal));
   const { seal: read } = loadSeal(path);
-  for (const keys of [openByFile(read), requireOpened(read, read.slots[1] ?? assert.fail(), Buffer.from(vector.commandOutput))])
+  for (const keys of [
+    openByFile(read),
+    requireOpened(read, read.slots[1] ?? assert.fail(), Buffer.from(vector.commandOutput)),
+  ])
     assert.deepEqual(
-      [keys.root.export(), keys.former?.export(), hostSecretOf(keys, vector.family)].map((key) => key?.toString('hex')),
+      [keys.root.export(), keys.former?.export(), hostSecretOf(keys, vector.family)].map((key) =>
+        key?.toString('hex'),
+      ),
       [vector.rootKey, vector.formerKey, vector.hostSecret],
     );
 });
@@ -63,7 +72,10 @@ test('a damaged seal is refused, and so is one with a planted slot', async () =>
     writeFileSync(path, damaged);
     assert.throws(load, { code: 'torn', message: /damaged/ });
   }
-  writeFileSync(path, encodeDocument({ ...read, slots: [...read.slots, newFileSlot(openByFile(read).root)] }));
+  writeFileSync(
+    path,
+    encodeDocument({ ...read, slots: [...read.slots, newFileSlot(openByFile(read).root)] }),
+  );
   assert.throws(load, /was edited/);
 });
 
@@ -104,7 +116,10 @@ test('a slot is removed only while another one is proved to open', async () => {
   await assert.rejects(remove('file'), /2 of its custodians must run.*is not the one/);
   await assert.rejects(rotate(), /slot command does not open/);
   await send('cho');
-  assert.deepEqual((await remove('file')).Slots.map(({ Id }) => Id), ['quorum-1', 'command']);
+  assert.deepEqual(
+    (await remove('file')).Slots.map(({ Id }) => Id),
+    ['quorum-1', 'command'],
+  );
 });
 
 test('a wrong share is named, and the right ones are kept', async () => {
@@ -115,8 +130,14 @@ test('a wrong share is named, and the right ones are kept', async () => {
   seal = load();
   await send('ana');
   const share = await shareOf('cho', seal.describe());
-  await assert.rejects(seal.call({ call: 'share', share: share.replace(' cho ', ' ben ') }), /share of ben is wrong/);
-  await assert.rejects(seal.call({ call: 'share', share: share.replace(/ \S+\n/, ' AAAA') }), /share of cho is wrong/);
+  await assert.rejects(
+    seal.call({ call: 'share', share: share.replace(' cho ', ' ben ') }),
+    /share of ben is wrong/,
+  );
+  await assert.rejects(
+    seal.call({ call: 'share', share: share.replace(/ \S+\n/, ' AAAA') }),
+    /share of cho is wrong/,
+  );
   assert.equal(seal.isOpen, false);
   await send('ben');
   assert.ok(seal.keys().root.equals(root));
@@ -132,7 +153,8 @@ test('a program that exits with 77 is tried once', async () => {
 });
 
 test('rotations keep the host secrets of existing HSM families only', async () => {
-  const secrets = () => ['old', 'later', 'new'].map((family) => hostSecretOf(seal.keys(), family).toString('hex'));
+  const secrets = () =>
+    ['old', 'later', 'new'].map((family) => hostSecretOf(seal.keys(), family).toString('hex'));
   const first = secrets();
   await rotate('old');
   const second = secrets();
@@ -150,7 +172,9 @@ test('a seal that was replaced under the running server is not changed', async (
 
 test('the custody report goes by the weakest slot, also a removed or retired one', async () => {
   const facts = async () => {
-    const { isThere, onDataDisk } = (await machineOf({ data, seal: (call) => seal.call(call), endpoint: () => '' }, '::1')).seal;
+    const { isThere, onDataDisk } = (
+      await machineOf({ data, seal: (call) => seal.call(call), endpoint: () => '' }, '::1')
+    ).seal;
     return { isThere, onDataDisk };
   };
   const weak = { isThere: true, onDataDisk: true };
@@ -177,6 +201,11 @@ test('the URI of a device has no PIN, and absolute paths', () => {
   const uri = 'pkcs11:token=my%20seal?module-path=/m.so&pin-source=file:/pin';
   const { token, object, pinFile } = parseKeyUri(uri) ?? assert.fail();
   assert.deepEqual([token, object, pinFile], ['my seal', 'lockholm-seal', '/pin']);
-  for (const wrong of [`${uri}&pin-value=1234`, `${uri}&token=other`, uri.replace('/m.so', 'm.so'), `${uri}%`])
+  for (const wrong of [
+    `${uri}&pin-value=1234`,
+    `${uri}&token=other`,
+    uri.replace('/m.so', 'm.so'),
+    `${uri}%`,
+  ])
     assert.equal(parseKeyUri(wrong), undefined);
 });

@@ -120,7 +120,8 @@ test('two of three custodians unseal a server, which is alive and not ready unti
   );
   const old = await shareOf('cho', await sealWhen(data, () => true));
   await site.shell(blocks('Rotate', 'sh'));
-  const isOpenOnDisk = async () => /a thief of the disk +yes, has the key/.test(await site.shell('lockholm custody report'));
+  const isOpenOnDisk = async () =>
+    /a thief of the disk +yes, has the key/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   rmSync(join(data, 'seal.generation-1'));
   assert.ok(!(await isOpenOnDisk()));

@@ -1,7 +1,7 @@
-import type { Status } from '../../operator/operations/get-status.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { exposedAfterRotation } from '../../custody/seal-exposures.ts';
+import type { Status } from '../../operator/operations/get-status.ts';
 import type { SealState } from '../../operator/seal/state.ts';
 import { type RequestOptions, withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
