@@ -99,6 +99,15 @@ groups:
         annotations:
           summary: The TLS certificate in use is expired or otherwise invalid, so clients refuse to connect.
           description: Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.
+      - alert: LockholmSealSlotFailing
+        expr: lockholm_problem{kind="SealSlotFailing"} == 1
+        for: 90m
+        labels:
+          severity: critical
+        annotations:
+          summary: The program or device of a slot does not open the seal, so the next start may stay sealed.
+          description: "`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it
+            works, or until another slot is added and proved."
       - alert: LockholmKeyStoreUnusable
         expr: lockholm_problem{kind="KeyStoreUnusable"} == 1
         for: 5m

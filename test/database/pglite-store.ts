@@ -213,6 +213,13 @@ async function apply(tx: Transaction, change: StoreChange): Promise<CommitResult
     await put(tx, row);
     await record(row, row.version);
   }
+  for (const { table, id, mac, replaces } of change.newMacs ?? [])
+    await tx.query('UPDATE stored_row SET mac = $1 WHERE tbl = $2 AND id = $3 AND mac = $4', [
+      mac,
+      table,
+      id,
+      replaces,
+    ]);
   for (const ref of change.delete ?? []) {
     const done = await tx.query('DELETE FROM stored_row WHERE tbl = $1 AND id = $2 AND version = $3', [
       ref.table,

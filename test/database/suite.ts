@@ -41,6 +41,25 @@ function versions(store: () => Store): void {
     assert.deepEqual(found.map(({ id }) => id).sort(), ['a', 'c']);
   });
 
+  it('replaces a MAC without a new version, unless the row has another one by then', async () => {
+    const [replaces, other, mac] = [Buffer.of(1), Buffer.of(2), Buffer.of(3)];
+    await store().commit({
+      put: [
+        { ...row('a'), mac: replaces },
+        { ...row('b'), mac: other },
+      ],
+    });
+    await store().commit({ newMacs: ['a', 'b', 'gone'].map((id) => ({ table: 'key', id, replaces, mac })) });
+    const found = await store().scan('key', '', { limit: 10 });
+    assert.deepEqual(
+      found.map((each) => [each.version, ...each.mac]),
+      [
+        [1, 3],
+        [1, 2],
+      ],
+    );
+  });
+
   it('keeps what was committed, byte for byte', async () => {
     const content = randomBytes(300);
     await store().commit({ put: [{ ...row('a/b'), content, mac: new Uint8Array(0) }] });

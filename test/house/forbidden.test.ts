@@ -23,6 +23,8 @@ const rules: readonly Rule[] = [
       'services/s3/envelope/',
       'volume-host/store/cipher.ts',
       'server/tls/',
+      'server/seal/device-main.ts',
+      'pkcs11/',
       'core/import-wrapping.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],

@@ -5,6 +5,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { schedule } from '../../src/platform/database/job-runner.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
+import { describedSeal } from '../support/seal.ts';
 
 let operator: TestOperator;
 let attempts = 0;
@@ -39,6 +40,7 @@ test('status reports the processes, locations, uptime and versions', async () =>
     ClientRegion: 'us-east-1',
     DataFolder: data,
     Seal: { Kind: 'file', Path: `${data}/seal`, BesideData: true },
+    SealState: await describedSeal(`${data}/seal`)({ call: 'describe' }),
     Sealed: false,
     Accounts: 0,
     Jobs: { Running: 0, Clock: 'trusted', Held: [] },

@@ -125,6 +125,9 @@ test('two of three custodians unseal a server, which is alive and not ready unti
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   rmSync(join(data, 'seal.generation-1'));
   assert.ok(!(await isOpenOnDisk()));
+  const asTenant =
+    'AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config lockholm custody report';
+  assert.match(await site.shell(asTenant), /count\s+as\s+one\s+party:\s+quorum-1/);
 
   const admin = `127.0.0.1:${await freePort()}`;
   const unseal = async () => {
@@ -254,11 +257,14 @@ test('another KMS seals the data, and the server opens when its key is enabled a
   const KeyId = (await site.shell(`${blocks('Another KMS', 'sh')}echo "$key"`)).trim();
   site.configure(blocks('Another KMS', 'yaml'));
   await site.shell(`${blocks('A program', 'sh')}lockholm seal remove file`);
+  await anyCaller(other)('kms:DisableKey', { KeyId });
+  const failing = await site.shell('lockholm seal show --check || lockholm status --check || true');
+  assert.match(failing, /command does not open.*SealSlotFailing/s);
   const enable = async () => {
     assert.match(await problemOf(site.data), /DisabledException/);
     succeeded(await anyCaller(other)('kms:EnableKey', { KeyId }));
   };
-  await site.restart(enable, () => anyCaller(other)('kms:DisableKey', { KeyId }));
+  await site.restart(enable);
 });
 
 test('a new folder on a mounted secret never has a file slot, and its seal may be a readable link', async (t) => {

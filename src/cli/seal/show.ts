@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { type SealState, type SlotState, slotInWords, waitingFor } from '../../operator/seal/state.ts';
+import { EXIT_FAILURE } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -12,10 +13,15 @@ export interface SealOptions {
 export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});
 
 export function registerShow(seal: Command): void {
-  const command = seal.command('show').description('show the slots of the seal, any of which opens it');
-  addServerOptions(command).action(async ({ data, json }: SealOptions) =>
-    (json ? printJson : showSeal)(await describeSeal(data)),
-  );
+  const command = seal
+    .command('show')
+    .description('show the slots of the seal, any of which opens it')
+    .option('--check', 'run the program of each slot now, and exit with 1 if one fails');
+  addServerOptions(command).action(async ({ data, json, check }: SealOptions & { check?: boolean }) => {
+    const state = await callOperator<SealState>(data, 'DescribeSeal', check ? { Check: true } : {});
+    (json ? printJson : showSeal)(state);
+    if (check && state.Slots.some(({ Problem }) => Problem !== undefined)) process.exitCode = EXIT_FAILURE;
+  });
 }
 
 function showSeal(state: SealState, ...more: readonly string[]): void {
@@ -38,7 +44,7 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealSta
       ...(Proved
         ? []
         : [`${Id} is not proved to open: ${Threshold} of its custodians must run lockholm unseal`]),
-      ...(Problem === undefined ? [] : [`${Id} did not open at the start: ${Problem}`]),
+      ...(Problem === undefined ? [] : [`${Id} does not open: ${Problem}`]),
     ]),
     ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'
       ? [`if ${only.Id} stops working, all data is lost: lockholm seal add quorum`]

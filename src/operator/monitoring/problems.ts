@@ -75,6 +75,14 @@ export const problemRows = {
     advice:
       'Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.',
   },
+  SealSlotFailing: {
+    level: 'critical',
+    minutes: 90,
+    summary: 'The program or device of a slot does not open the seal, so the next start may stay sealed.',
+    advice:
+      '`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it works, ' +
+      'or until another slot is added and proved.',
+  },
   KeyStoreUnusable: {
     level: 'critical',
     minutes: 5,

@@ -9,7 +9,7 @@ import {
   type OperatorOperation,
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
-import { structure } from '../../platform/service/operator/shapes.ts';
+import { flag, structure } from '../../platform/service/operator/shapes.ts';
 import { hsmFamilies } from './rotation.ts';
 import {
   type CallSeal,
@@ -45,12 +45,12 @@ export function sealOperations({ seal, rows }: SealParts): readonly OperatorOper
   return [
     operatorOperation({
       name: 'DescribeSeal',
-      input: structure({}),
+      input: structure({ Check: flag }, ['Check']),
       output: sealShape,
       readOnly: true,
       approval: 'none',
       audit: [],
-      run: () => seal({ call: 'describe' }),
+      run: ({ Check }) => seal({ call: Check ? 'check' : 'describe' }),
     }),
     operatorOperation({
       name: 'Unseal',

@@ -63,12 +63,14 @@ export type SealChange =
   | { readonly change: 'rotate' };
 
 /**
+ * - `check`: runs the program of each slot, and records its problem.
  * - `prepare`: builds the changed seal and proves that it opens, but writes nothing.
  * - `apply`: writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
  * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
  */
 export type SealRequest =
   | { readonly call: 'describe' }
+  | { readonly call: 'check' }
   | { readonly call: 'share'; readonly share: string }
   | ({ readonly call: 'prepare' } & SealChange)
   | { readonly call: 'apply' }

@@ -7,13 +7,12 @@ import { hsmStates } from '../../hsm/protocol/values.ts';
 import { oldestVolumeCapture } from '../../operator/backup/volumes/captures.ts';
 import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
-import type { SealState } from '../../operator/seal/state.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
 import { type Monitoring, measureDisks, type StoredState } from './monitoring.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
-type Source = Monitoring & Inspection<StoredState> & { readonly sealState: SealState };
+type Source = Monitoring & Inspection<StoredState>;
 
 /** A metric that is read at each scrape. If its name ends in `_total`, it is a counter. */
 interface Row {
@@ -104,15 +103,11 @@ const rows: Readonly<Record<string, Row>> = {
     'Age of the oldest content that a restore would give to a volume.',
     ({ state, clock }) => Math.max(0, clock.now() - oldestVolumeCapture(state?.volumes ?? [])) / 1000,
   ),
-  seal_slots: by('kind', 'Slots that open the seal.', ({ sealState }) =>
-    ['file', 'command', 'pkcs11', 'quorum'].map((each) => [
-      each,
-      sealState.Slots.filter(({ Kind }) => Kind === each).length,
-    ]),
-  ),
-  seal_generation: single(
-    '1, plus the number of rotations of the seal.',
-    ({ sealState }) => sealState.Generation,
+  seal_slots: by('kind', 'Slots that open the seal.', ({ state }) =>
+    countStates(
+      ['file', 'command', 'pkcs11', 'quorum'],
+      state?.seal.Slots.map(({ Kind }) => ({ state: Kind })),
+    ),
   ),
   start_time_seconds: single('When the front started.', ({ started }) => started / 1000),
   resident_memory_bytes: single('Memory of the front.', () => process.memoryUsage.rss()),
@@ -129,8 +124,7 @@ export function startMetrics(server: Monitoring): () => Promise<Registry> {
     registers: [lasting],
   }).set({ version: lockholmVersion() }, 1);
   return async () => {
-    const sealState = await server.seal({ call: 'describe' });
-    const source = { ...server, ...(await server.monitor.inspect()), sealState };
+    const source = { ...server, ...(await server.monitor.inspect()) };
     const registry = Registry.merge([lasting]);
     for (const [name, { help, label, read }] of Object.entries(rows)) {
       const options = {

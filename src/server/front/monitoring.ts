@@ -1,4 +1,5 @@
 /** Connects each kind of problem (operator/monitoring/problems.ts) to the part of the server that detects it. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../core/clock.ts';
 import { listBackups } from '../../operator/backup/record.ts';
@@ -6,6 +7,7 @@ import { type CapturedDisk, capturedTimes } from '../../operator/backup/volumes/
 import { journalPath, objectsPath } from '../../operator/data-files.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
+import type { SealState } from '../../operator/seal/state.ts';
 import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
 import { isReviewOverdue, listActions } from '../../platform/service/custodians/actions.ts';
 import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';
@@ -29,6 +31,7 @@ export interface StoredState extends HsmInventory {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
   readonly backedUp: number;
   readonly overdueReviews: number;
+  readonly seal: SealState;
   readonly volumes: readonly CapturedDisk[];
   /** Undefined if no volume has needed the host yet. */
   readonly volumeHost: Partial<VolumeReply<'status'>> | undefined;
@@ -37,6 +40,7 @@ export interface StoredState extends HsmInventory {
 const LOW_BYTES = 50 * 1024 ** 3;
 /** A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late. */
 const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
+const SEAL_CHECK_MS = 3_600_000;
 const HOST_WAIT_MS = 1000;
 const CLUSTER_NOTICE_MS = 90 * DAY_MS;
 
@@ -56,6 +60,12 @@ export function startMonitoring(server: Monitored) {
   const failures = new FailedAuthentication(storage.events, log);
   services.pipeline.onUnauthenticated = (head, sourceIp, code) => failures.add(head, sourceIp, code);
   closing.defer(() => failures.flush());
+  // A failure is recorded in the seal's state.
+  const sealCheck = setInterval(
+    () => server.seal({ call: 'check' }).catch(() => undefined),
+    SEAL_CHECK_MS,
+  ).unref();
+  closing.defer(() => clearInterval(sealCheck));
   const monitor = new Monitor(detectorsOf(server, disks, failures), () => readState(server), log);
   return { ...server, monitor, disks, failures };
 }
@@ -82,6 +92,8 @@ function detectorsOf(
     HsmTampered: () => listed(cloudHsm.reconciler.tampered),
     ClusterUnavailable: () => listed(cloudHsm.reconciler.degraded),
     CertificateUnusable: () => tls?.validity.problem(clock.now()),
+    SealSlotFailing: (stored) =>
+      listed(stored?.seal.Slots.filter(({ Problem }) => Problem !== undefined).map(({ Id }) => Id) ?? []),
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
     UploadsRefused: () => services.s3.disk.problem,
     VolumesFailing: (stored) => listed(stored?.volumeHost?.problems ?? []),
@@ -128,12 +140,13 @@ function detectorsOf(
   };
 }
 
-async function readState({ clock, unsealed, services }: Monitored): Promise<StoredState> {
+async function readState({ seal, clock, unsealed, services }: Monitored): Promise<StoredState> {
   const newest = (await listBackups(unsealed.rows)).findLast(
     ({ value }) => value.status === 'Complete' && value.kind === undefined,
   );
   return {
     ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
+    seal: await seal({ call: 'describe' }),
     overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
       .length,
     volumes: await capturedTimes(unsealed.rows),

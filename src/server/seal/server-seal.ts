@@ -56,18 +56,19 @@ export class ServerSeal {
     return this.#held ?? openByFile(loadSeal(this.#path).seal);
   }
 
-  /** Tries each slot that has a program, except those whose credential was refused. */
-  async tryPrograms(signal: AbortSignal): Promise<void> {
+  /** Tries each slot that has a program, except those whose credential was refused, and records its problem. */
+  async tryPrograms(signal?: AbortSignal): Promise<void> {
     const { seal } = this.#loaded;
+    const wasOpen = this.isOpen;
     for (const slot of seal.slots) {
       if (slot.kind === 'file' || slot.kind === 'quorum' || this.#problems.get(slot.id)?.code === 'denied')
         continue;
-      if (this.isOpen || signal.aborted) return;
+      if (this.isOpen !== wasOpen || signal?.aborted) return;
       try {
         this.#opened(await openByProgram(seal, slot, this.#settings(), signal), slot.id);
         this.#problems.delete(slot.id);
       } catch (error) {
-        if (signal.aborted) return;
+        if (signal?.aborted) return;
         this.#problems.set(
           slot.id,
           error instanceof SealError ? error : new SealError('unavailable', messageOf(error)),
@@ -81,6 +82,7 @@ export class ServerSeal {
     if (request.call !== 'describe')
       await this.#calls.run(async () => {
         if (request.call === 'share') return this.#addShare(request.share);
+        if (request.call === 'check') return this.tryPrograms();
         if (request.call === 'prepare') return this.#prepare(request);
         return request.call === 'apply' ? this.#apply() : this.#finishRotation(request.families);
       });
@@ -163,13 +165,14 @@ export class ServerSeal {
   #apply(): void {
     const next = assertDefined(this.#prepared, 'prepared seal');
     this.#prepared = undefined;
-    const { generation } = this.#loaded.seal;
+    const { generation, slots: before } = this.#loaded.seal;
     if (next.seal.generation > generation) {
       this.#requireUnchanged();
       replaceSealFile(retiredPath(this.#path, generation), readFileSync(this.#path));
     }
     this.#write(next);
-    this.#problems.clear();
+    for (const id of this.#problems.keys())
+      if (!before.some((slot) => slot.id === id && next.seal.slots.includes(slot))) this.#problems.delete(id);
   }
 
   #finishRotation(families: readonly string[]): void {

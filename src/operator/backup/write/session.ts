@@ -75,13 +75,17 @@ export async function openSession(
       'target',
       'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
     );
-  if (head !== undefined && !(await isOwnPast(head, parts)))
+  if (head !== undefined && !(await isOwnPast(head, parts))) {
+    // Such a point is not authenticated, so it must not be able to stop the server.
+    if (isOfEarlierSeal(head.summary, source))
+      throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
     throw new BackupError(
       'behind',
       `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
         'Another server has replaced it, or its data folder is an old copy. Restore the repository into a new folder; ' +
         'to keep this state instead, give it a new repository',
     );
+  }
   for (const name of await listUploads(repository)) await repository.remove(name);
   const onDataDisk = await repository.isOnDiskOf(source.data);
   let snapshots = await listSnapshots(repository, source);
