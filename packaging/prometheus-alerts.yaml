@@ -117,6 +117,15 @@ groups:
           summary: A custom key store has failed to connect, so its keys cannot be used.
           description: "`lockholm status` shows the error code. The tenant disconnects the store, follows
             docs/use/custom-key-store.md for that code, and connects it again."
+      - alert: LockholmDeviceUnusable
+        expr: lockholm_problem{kind="DeviceUnusable"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The device of an HSM cluster is absent, fails or has no valid PIN, so its keys cannot be used.
+          description: "`lockholm status` shows the cause, and `lockholm hsm device check` probes the device. Calls resume
+            automatically once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`."
       - alert: LockholmUploadsRefused
         expr: lockholm_problem{kind="UploadsRefused"} == 1
         for: 1m

@@ -22,7 +22,7 @@ export interface HsmHostParts {
   start(flags: Flags): Promise<ServedHsms>;
 }
 
-const KEYS = ['data', 'seal', 'listen'];
+const KEYS = ['data', 'seal', 'listen', 'devices'];
 
 export function registerHsmHost(program: Command, { flags, start }: HsmHostParts): void {
   const command = program

@@ -10,12 +10,18 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       `  ${HsmId} at ${Address}: ${Command === undefined && Problem !== undefined ? `${State}. ${Problem}` : State}`,
       ...(Command === undefined ? [] : [`    ${Command}`]),
     ]),
+    ...(cluster.Device === undefined
+      ? []
+      : [`  keys in the device ${cluster.Device}, and in no backup of Lockholm`]),
     ...backupText(cluster).map((line) => `  ${line}`),
   ]);
 
 function backupText(cluster: ShownCluster): readonly string[] {
   const { ClusterId, Changed, MissingKeys, Problem, HsmBackupCreated: created } = cluster;
-  if (!Changed && MissingKeys === 0) return created === undefined ? [] : [`all in its backup of ${created}`];
+  if (!Changed && MissingKeys === 0)
+    return created === undefined
+      ? []
+      : [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}`];
   return [
     created === undefined ? 'IN NO BACKUP' : `CHANGED since its newest backup, of ${created}`,
     ...missingKeys(cluster),

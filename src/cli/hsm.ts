@@ -11,6 +11,8 @@ import { registerBackup } from './hsm/backup.ts';
 import { registerZeroize as registerClusterZeroize } from './hsm/cluster/zeroize.ts';
 import { registerDecrypt } from './hsm/crypto/decrypt.ts';
 import { registerEncrypt } from './hsm/crypto/encrypt.ts';
+import { registerDeviceCheck } from './hsm/device/check.ts';
+import { registerDeviceLogin } from './hsm/device/login.ts';
 import { registerInfo } from './hsm/info.ts';
 import { registerDelete as registerKeyDelete } from './hsm/key/delete.ts';
 import { registerExportToKms } from './hsm/key/export-to-kms.ts';
@@ -51,6 +53,9 @@ export function registerHsm(program: Command): void {
   registerBackup(hsm);
   registerMode(hsm);
   registerTamperAnswer(hsm);
+  const device = hsm.command('device').description('PKCS#11 devices that hold the keys of a cluster');
+  registerDeviceCheck(device);
+  registerDeviceLogin(device);
   registerUsers(hsm.command('user').description('administrators and crypto users'));
   registerMembers(hsm.command('member').description('list and approve the HSMs of a cluster'));
   registerKeys(hsm.command('key').description('the keys of a crypto user'));

@@ -12,6 +12,7 @@ export const programs = [
   'engine/main',
   'hsm/main',
   'hsm-host/main',
+  'hsm-host/broker/main',
   'volume-host/main',
   'server/front',
   'server/seal/device-main',

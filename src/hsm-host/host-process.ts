@@ -14,14 +14,14 @@ import type { BackoffOptions } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness } from '../platform/processes/liveness.ts';
 import { makePair } from '../platform/processes/socket-pair.ts';
+import type { OwnMachine } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 export interface HostProcessOptions {
   readonly data: string;
   /** Throws if the seal cannot be opened now. */
   sealKeys(): SealKeys;
-  /** For HSMs on a machine of their own: its id, and the address that the HSMs listen on. */
-  readonly machine?: { readonly id: string; readonly address: string };
+  readonly machine?: OwnMachine;
   /** Takes the server's end of each new pair, which is paused. */
   onPair(socket: Socket): void;
   /** The host cannot run, so the server must stop. */
@@ -154,10 +154,10 @@ export class HostProcess {
 const { NODE_COMPILE_CACHE } = process.env;
 
 function startHost({ data, machine }: HostProcessOptions) {
-  const standalone = machine === undefined ? [] : [machine.id, machine.address];
-  return spawn(process.execPath, ['--disable-sigusr1', MAIN, data, ...standalone], {
+  return spawn(process.execPath, ['--disable-sigusr1', MAIN, data], {
     env: {
       TZ: 'UTC',
+      ...(machine !== undefined && { MACHINE: JSON.stringify(machine) }),
       ...(NODE_COMPILE_CACHE !== undefined && { NODE_COMPILE_CACHE }),
     },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

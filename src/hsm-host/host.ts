@@ -7,16 +7,25 @@ import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, routesOf } from '../hsm/protocol/link.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { BackupFiles } from './backup-files.ts';
+import { BrokerProcess } from './broker/process.ts';
+import type { Device } from './devices.ts';
 import { eraseHsmFiles, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { type RunRequest, toFront, toHost } from './messages.ts';
 import { PeerSockets } from './peer-sockets.ts';
 import { RollbackMarks } from './rollback-marks.ts';
 
+/** The settings of a host that runs on a machine of its own. */
+export interface OwnMachine {
+  readonly id: string;
+  /** All HSMs listen on it, each on its own port. */
+  readonly address: string;
+  readonly devices: readonly Device[];
+}
+
 export interface HostOptions {
   readonly data: string;
-  /** For HSMs on a machine of their own: its id, and the address that all HSMs listen on, each on its own port. */
-  readonly machine?: { readonly id: string; readonly address: string };
+  readonly machine?: OwnMachine;
   readonly log: Log;
   /** Requests the host secret. The answer arrives through `HostedHsm.start` or `HostedHsm.startFailed`. */
   requestSecret(hsmId: string, family: string): void;
@@ -35,6 +44,8 @@ export class Host {
   readonly #work = new TaskQueue();
   /** Polls for the approval of an HSM that joins, keyed by cluster. */
   readonly #approvalPolls = new Map<string, NodeJS.Timeout>();
+  /** Keyed by cluster. Its HSMs share a broker, so that a PIN is tried once for all of them. */
+  readonly #brokers = new Map<string, BrokerProcess>();
   #front: Link<typeof toFront> | undefined;
 
   constructor(options: HostOptions) {
@@ -97,6 +108,24 @@ export class Host {
   async stop(): Promise<void> {
     for (const poll of this.#approvalPolls.values()) clearTimeout(poll);
     await Promise.all([...this.#hsms.values()].map((hsm) => hsm.stop()));
+    for (const broker of this.#brokers.values()) broker.kill();
+  }
+
+  #connectBroker(request: RunRequest): Promise<Socket> {
+    const { clusterId } = request;
+    const device = this.#deviceOf(request);
+    const broker = this.#brokers.get(clusterId) ?? new BrokerProcess(clusterId, this.#options.log);
+    this.#brokers.set(clusterId, broker);
+    return broker.connect(device);
+  }
+
+  /** A module is code, so a server on another machine, which may be hostile, never chooses one. */
+  #deviceOf({ device }: RunRequest): Device {
+    const given = (): Device[] => (device?.settings === undefined ? [] : [JSON.parse(device.settings)]);
+    const devices = this.#options.machine?.devices ?? given();
+    const found = devices.find(({ name, account }) => name === device?.name && account === device.account);
+    if (found !== undefined) return found;
+    throw new HsmError('device', 'the setting devices of its machine has no such device for this account');
   }
 
   #require(hsmId: string): HostedHsm {
@@ -120,6 +149,7 @@ export class Host {
       log,
       marks: this.#marks,
       requestSecret,
+      connectBroker: (current) => this.#connectBroker(current),
       changed: (changed) => this.#changed(changed),
       peerLost: (hsmId, otherId) => {
         const [one, other] = [this.#hsms.get(hsmId), this.#hsms.get(otherId)];
@@ -136,6 +166,7 @@ export class Host {
     if (hsm !== undefined) {
       this.#peers.remove(hsm);
       await hsm.stop();
+      if (this.#membersWith(hsm).length === 0) this.#brokers.delete(hsm.request.clusterId);
     }
     eraseHsmFiles(this.#options.data, hsmId);
     await this.#marks.remove(hsmId);

@@ -30,6 +30,8 @@ export interface HostedHsmParts {
   /** The status has changed. */
   changed(hsm: HostedHsm): void;
   peerLost(hsmId: string, otherId: string): void;
+  /** Resolves with a socket to the broker of the HSM's cluster. Rejects with HsmError `device`. */
+  connectBroker(request: RunRequest): Promise<Socket>;
 }
 
 const MAIN = programFile('hsm/main');
@@ -116,6 +118,7 @@ export class HostedHsm {
       keys: known?.keys ?? 0,
       exports: known?.exports ?? 0,
       activated: known?.activated ?? false,
+      deviceProblem: known?.deviceProblem ?? '',
     };
   }
 
@@ -269,6 +272,8 @@ export class HostedHsm {
     const link: HostLink = new HostLink(kept, {
       mark: (mark: Mark) => this.#parts.marks.set(this.id, mark),
       changed: () => this.checkHealth(),
+      broker: async () =>
+        child?.send({ type: 'broker' } satisfies ToHsm, await this.#parts.connectBroker(this.request)),
       failed: (error) => this.#parts.log('hsm-request-failed', { hsm: this.id, ...errorOrigin(error) }),
       closed: () => child?.kill(),
     });
@@ -281,12 +286,20 @@ export class HostedHsm {
   }
 
   #startRequest() {
-    const { clusterId, bootstrap, mode, members } = this.request;
+    const { clusterId, bootstrap, mode, members, device } = this.request;
     const { records, tag } = this.#parts.marks.get(this.id);
     const others = members
       .filter((id) => id !== this.id)
       .map((hsmId) => ({ hsmId, changes: this.#parts.marks.get(hsmId).changes }));
-    return { clusterId, hsmId: this.id, bootstrap, mode, mark: { records, tag }, others };
+    return {
+      clusterId,
+      hsmId: this.id,
+      bootstrap,
+      mode,
+      mark: { records, tag },
+      others,
+      device: device?.name,
+    };
   }
 
   #ended(code: number | null, livedMs: number): void {

@@ -1,18 +1,19 @@
 /**
  * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox forbids,
- * and passes them the descriptors and sockets. It holds no key. Arguments: the data folder; for HSMs on a machine of
- * their own also the machine's id and the address that the HSMs listen on.
+ * and passes them the descriptors and sockets. It holds no key. Its argument is the data folder. On a machine of its
+ * own, the variable MACHINE has its settings as JSON.
  */
 import type { Socket } from 'node:net';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import { createLog, errorOrigin } from '../engine/protocol/log.ts';
 import { exitWithParent } from '../engine/protocol/parent.ts';
-import { Host } from './host.ts';
+import { Host, type OwnMachine } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 exitWithParent();
 const log = createLog('hsm-host');
-const [, , data = '', id, address] = process.argv;
+const [, , data = ''] = process.argv;
+const { MACHINE } = process.env;
 const host = open();
 
 process.on('message', (message: ToHsmHost, handle: unknown) => {
@@ -43,7 +44,7 @@ function open(): Host {
   try {
     return new Host({
       data,
-      ...(id !== undefined && address !== undefined && { machine: { id, address } }),
+      ...(MACHINE !== undefined && { machine: JSON.parse(MACHINE) as OwnMachine }),
       log,
       requestSecret: (hsmId, family) => send({ type: 'secret-wanted', hsmId, family }),
     });

@@ -10,6 +10,7 @@ import {
   FrameError,
   flag,
   list,
+  optional,
   struct,
   text,
   u8,
@@ -73,6 +74,7 @@ const status = {
   keys: u32,
   exports: u32,
   activated: flag,
+  deviceProblem: text,
 } as const;
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;
@@ -86,6 +88,8 @@ export const toHost = {
    * - `members`: all HSMs of the cluster, including this one.
    * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
+   * - `device`: the device that holds the cluster's keys, and the cluster's account. `settings` is the JSON of its
+   *   entry in the server's setting `devices`. A host on another machine ignores that, and has its own setting.
    */
   run: define(
     1,
@@ -101,6 +105,7 @@ export const toHost = {
       members: list(id('hsm')),
       backupId: id('backup', true),
       clusterCertificate: text,
+      device: optional(struct({ name: text, account: text, settings: optional(text) })),
     }),
     empty,
   ),

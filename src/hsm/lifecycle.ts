@@ -2,6 +2,7 @@
  * The states of an HSM (protocol/values.ts, hsmStates) and the data it holds in each. Only `open` holds keys, so
  * leaving it drops them.
  */
+import type { Socket } from 'node:net';
 import type { HostRequest, Mark } from './client/host-link.ts';
 import type { AuditLog } from './files/audit-log.ts';
 import type { Store } from './files/store.ts';
@@ -58,10 +59,17 @@ interface Open {
   readonly hsm: Hsm;
 }
 
-export interface LifecycleHooks {
+export interface HostHooks {
   /** Sends a rollback mark to the host. */
   mark(mark: Mark): Promise<unknown>;
   changed(state: HsmState): void;
+  /** The status has changed, but not the state. */
+  deviceChanged?(): void;
+  /** Resolves with a socket to the broker of the cluster's device. */
+  connectBroker(): Promise<Socket>;
+}
+
+export interface LifecycleHooks extends HostHooks {
   /** Another program changed `what`. `isRollback`: the files were replaced by older copies. */
   tampered(what: string, isRollback: boolean): HsmError;
 }
@@ -143,6 +151,11 @@ export class Lifecycle {
       peers,
       sessions,
       mark: (mark) => this.#hooks.mark(mark),
+      device: {
+        name: parts.start.device,
+        connect: () => this.#hooks.connectBroker(),
+        changed: () => this.#hooks.deviceChanged?.(),
+      },
     });
     this.#current = { kind: 'open', state: 'opening', reason: '', parts, hsm };
     this.watch.begin({ store: vault.store, audit });

@@ -13,10 +13,11 @@ import { HsmError } from './protocol/errors.ts';
 import { toHost, toHsm } from './protocol/host-messages.ts';
 import { descriptors, type FromHsm, HOST_SECRET_SIZE, type ToHsm } from './protocol/ipc.ts';
 import { Link, routesOf } from './protocol/link.ts';
-import { hsmStates } from './protocol/values.ts';
+import { type HsmState, hsmStates } from './protocol/values.ts';
 import { HsmStateMachine } from './state-machine.ts';
 
 const log = createLog('hsm');
+const BROKER_MS = 2_000;
 
 if (process.channel === undefined) throw new Error('only a host can start an HSM');
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined);
@@ -25,6 +26,11 @@ run(log, readHostSecret());
 
 function run(log: Log, hostSecret: KeyObject): void {
   let host: Link<typeof toHost> | undefined;
+  /** Those who wait for a socket to the broker. Any of the sockets will do. */
+  const wantBroker = new Set<(socket: Socket) => void>();
+  // Fails if the host has ended; this process then ends too.
+  const report = (state: HsmState): void =>
+    void host?.call('changed', { state: hsmStates.indexOf(state) }).catch(() => undefined);
   const machine: HsmStateMachine = new HsmStateMachine({
     files: descriptors,
     hostSecret,
@@ -35,9 +41,18 @@ function run(log: Log, hostSecret: KeyObject): void {
     },
     changed: (state) => {
       clients.refresh();
-      // Fails if the host has ended; this process then ends too.
-      host?.call('changed', { state: hsmStates.indexOf(state) }).catch(() => undefined);
+      report(state);
     },
+    deviceChanged: () => report(machine.state),
+    connectBroker: () =>
+      new Promise((resolve, reject) => {
+        const fail = (error: unknown): void => {
+          if (wantBroker.delete(resolve)) reject(error);
+        };
+        wantBroker.add(resolve);
+        host?.call('broker', {}).catch(fail);
+        setTimeout(() => fail(new HsmError('unavailable', 'no broker was started')), BROKER_MS).unref();
+      }),
     peerLost: (hsmId) => send({ type: 'peer-lost', hsmId }),
   });
   const clients = new ClientConnections(machine, log);
@@ -52,7 +67,11 @@ function run(log: Log, hostSecret: KeyObject): void {
     const socket = handle as Socket;
     if (message.type === 'client') clients.attach(socket);
     else if (message.type === 'peer') machine.attachPeer(socket, message.hsmId, message.server);
-    else if (host === undefined) host = hostLink(socket, machine);
+    else if (message.type === 'broker') {
+      const [waiting] = wantBroker;
+      if (waiting !== undefined && wantBroker.delete(waiting)) waiting(socket);
+      else socket.destroy();
+    } else if (host === undefined) host = hostLink(socket, machine);
     else socket.destroy();
   });
   send({ type: 'ready' });

@@ -15,7 +15,7 @@ import {
   wrapsFor,
 } from './bootstrap.ts';
 import { newKey } from './certificates.ts';
-import type { HostReply, HostRequest, Mark } from './client/host-link.ts';
+import type { HostReply, HostRequest } from './client/host-link.ts';
 import { AuditLog } from './files/audit-log.ts';
 import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './files/open-store.ts';
 import { Store, type StoreFiles } from './files/store.ts';
@@ -23,7 +23,7 @@ import { isAuthentic, type Superblock } from './files/superblock.ts';
 import { tamperAnswerFor } from './files/tamper-watch.ts';
 import { type Change, Vault } from './files/vault.ts';
 import { ExportReceipts } from './keys/export-receipts.ts';
-import { type HsmParts, Lifecycle, type StartRequest } from './lifecycle.ts';
+import { type HostHooks, type HsmParts, Lifecycle, type StartRequest } from './lifecycle.ts';
 import { PeerLinks } from './members/peer-links.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from './members/replica.ts';
 import { type Hsm, valueAt } from './operations/operation.ts';
@@ -38,13 +38,10 @@ import type { Sessions } from './users/sessions.ts';
 import { checkCredentials } from './users/users.ts';
 import { WrongCredentials } from './users/wrong-credentials.ts';
 
-export interface HsmStateMachineOptions {
+export interface HsmStateMachineOptions extends HostHooks {
   readonly files: StoreFiles & { readonly audit: number };
   readonly hostSecret: KeyObject;
   readonly log: Log;
-  /** Sends a rollback mark to the host. */
-  mark(mark: Mark): Promise<unknown>;
-  changed(state: HsmState): void;
   peerLost(hsmId: string): void;
 }
 
@@ -69,8 +66,7 @@ export class HsmStateMachine {
   constructor(options: HsmStateMachineOptions) {
     this.#options = options;
     this.#lifecycle = new Lifecycle({
-      mark: (mark) => options.mark(mark),
-      changed: (state) => options.changed(state),
+      ...options,
       tampered: (what, isRollback) => (isRollback ? this.#rolledBack() : this.#tampered(what)),
     });
   }
@@ -209,6 +205,7 @@ export class HsmStateMachine {
   describe(): HostReply<'describe'> {
     return describe(this, {
       hsm: this.#lifecycle.open?.hsm,
+      deviceProblem: this.state === 'active' ? (this.#lifecycle.open?.device.problem ?? '') : '',
       facts: this.facts,
       peers: this.#lifecycle.parts?.peers,
     });

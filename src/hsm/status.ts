@@ -19,6 +19,7 @@ interface MachineStatus {
 }
 interface StatusSources {
   readonly hsm: UnlockedHsm | undefined;
+  readonly deviceProblem: string;
   readonly facts: Superblock | undefined;
   readonly peers: PeerLinks | undefined;
 }
@@ -29,7 +30,7 @@ const unwrappedIn = ({ vault }: UnlockedHsm): number =>
 /** Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory. */
 export function describe(
   { state, reason, mode, identity, exports }: MachineStatus,
-  { hsm, facts, peers }: StatusSources,
+  { hsm, deviceProblem, facts, peers }: StatusSources,
 ): HostReply<'describe'> {
   return {
     state: hsmStates.indexOf(state),
@@ -48,5 +49,6 @@ export function describe(
     keys: hsm?.vault.count('key') ?? 0,
     exports: hsm === undefined ? exports.kept : hsm.vault.count('export') + unwrappedIn(hsm),
     activated: (hsm?.cluster.unlockKey.length ?? 0) > 0,
+    deviceProblem,
   };
 }

@@ -8,6 +8,7 @@ import type { Mark } from './client/host-link.ts';
 import type { AuditLog } from './files/audit-log.ts';
 import type { ValueOf } from './files/objects.ts';
 import type { Vault } from './files/vault.ts';
+import { Device, type DeviceHooks } from './keys/device.ts';
 import { Keys } from './keys/keys.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { PeerLinks } from './members/peer-links.ts';
@@ -117,10 +118,11 @@ export class UnlockedHsm {
 interface OpenParts extends Pick<UnlockedHsmParts, 'ids' | 'audit' | 'peers' | 'sessions'> {
   /** Sends a rollback mark to the host. */
   readonly mark: (mark: Mark) => Promise<unknown>;
+  readonly device: DeviceHooks;
 }
 
 /** Creates the services that operations use, and starts signing the audit log. The vault must already be loaded. */
-export function openHsm(vault: Vault, { mark, ...parts }: OpenParts): Hsm {
+export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hsm {
   const { audit, peers, sessions } = parts;
   const rollbackMark = new RollbackMark(
     () => ({ ...vault.store.log.end, changes: vault.sequence(vault.hsmId) }),
@@ -131,15 +133,17 @@ export function openHsm(vault: Vault, { mark, ...parts }: OpenParts): Hsm {
   vault.changed = (kind, id) => {
     if (kind === 'member') peers.closeUnapproved();
     if (kind === 'key' && vault.get('key', id) === undefined) hsm.uses.end(id);
+    if (kind === 'device') device.changed();
     // A session ends when its user's password changes, whichever member changed it.
     if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
   };
   audit.signWith((signed) => signWith(hsm.identity.key)(signed));
-  return { hsm, users: new Users(hsm), keys: new Keys(hsm) };
+  return { hsm, users: new Users(hsm), keys: new Keys(hsm), device: new Device(hsm, device) };
 }
 
-/** Writes the counts that are only in memory to the audit log. */
-export function closeHsm({ hsm, users }: Hsm): void {
+/** Writes the counts that are only in memory to the audit log, and leaves the device. */
+export function closeHsm({ hsm, users, device }: Hsm): void {
+  device.close();
   hsm.uses.close();
   users.close();
 }

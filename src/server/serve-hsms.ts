@@ -25,7 +25,9 @@ import type { Settings } from './settings/settings.ts';
 const log = createLog('hsm-machine');
 
 /** Prepares and locks the data folder, then listens for a server. On failure it rejects without starting any HSM. */
-export async function serveHsms(settings: Pick<Settings, 'data' | 'seal' | 'listen'>): Promise<ServedHsms> {
+export async function serveHsms(
+  settings: Pick<Settings, 'data' | 'seal' | 'listen' | 'devices'>,
+): Promise<ServedHsms> {
   const { path: data } = await openDataFolder(settings.data);
   if (existsSync(storePath(data)))
     throw new DataFolderError(
@@ -44,7 +46,7 @@ export async function serveHsms(settings: Pick<Settings, 'data' | 'seal' | 'list
   const host: HostProcess = new HostProcess({
     data,
     sealKeys,
-    machine: { id, address: settings.listen.host },
+    machine: { id, address: settings.listen.host, devices: settings.devices },
     onPair: (pair) => listener.join(pair),
     onFatal: (refusal) => void stop({ exitCode: 1, refusal }),
     log,

@@ -17,7 +17,15 @@ test('the status of unknown HSMs is ignored', async () => {
   await waitFor('the machine', async () => client.machineId);
   const said = { running: true, problem: '', state: 0, mode: 0, reason: '', csr: '', clusterCertificate: '' };
   const also = { trustAnchor: '', certificate: '', identity: Buffer.alloc(0), changes: 0, saved: 0 };
-  const more = { members: [], online: [], users: 0, keys: 0, exports: 0, activated: false };
+  const more = {
+    members: [],
+    online: [],
+    users: 0,
+    keys: 0,
+    exports: 0,
+    activated: false,
+    deviceProblem: '',
+  };
   for (const hsmId of ['hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb']) {
     await host.call('status', { ...said, ...also, ...more, hsmId });
     assert.equal(client.status(hsmId), undefined);

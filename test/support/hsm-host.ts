@@ -81,6 +81,7 @@ export class HostedHsm {
         this.mark = mark;
       },
       changed: () => undefined,
+      broker: () => Promise.reject(new Error('this host has no devices')),
       failed: () => undefined,
       closed: () => undefined,
     });

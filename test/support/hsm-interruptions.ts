@@ -58,6 +58,7 @@ export class LocalHsm {
       },
       changed: () => undefined,
       peerLost: () => undefined,
+      connectBroker: () => Promise.reject(new Error('this host has no devices')),
     });
   }
 

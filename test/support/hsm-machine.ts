@@ -18,11 +18,19 @@ export interface HsmMachine {
 }
 
 /** `data` may be the folder of an earlier process. */
-export async function startHsmMachine(data: string, listen = 'localhost:0'): Promise<HsmMachine> {
-  const child = spawn(process.execPath, [lockholmMain, 'hsm-host', '--data', data, '--listen', listen], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: programEnvironment,
-  });
+export async function startHsmMachine(
+  data: string,
+  listen = 'localhost:0',
+  args: readonly string[] = [],
+): Promise<HsmMachine> {
+  const child = spawn(
+    process.execPath,
+    [lockholmMain, 'hsm-host', '--data', data, '--listen', listen, ...args],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: programEnvironment,
+    },
+  );
   const exited = once(child, 'exit');
   let output = '';
   const address = await new Promise<string>((resolve, reject) => {

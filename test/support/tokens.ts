@@ -24,7 +24,7 @@ export interface TestToken extends Disposable {
 const PIN = 'pin-of-the-test-token';
 const LABEL = 'lockholm-test';
 
-function findModule(name: string): string {
+export function findModule(name: string): string {
   const folders = ['/usr/lib', '/usr/lib64', '/usr/lib/x86_64-linux-gnu', '/usr/lib/aarch64-linux-gnu'];
   const found = folders.map((folder) => join(folder, name)).find((path) => existsSync(path));
   if (found === undefined) throw new Error(`${name} is in none of ${folders.join(', ')}`);

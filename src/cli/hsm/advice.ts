@@ -22,6 +22,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
     'An HSM restored from a backup has no certificate yet: unlock it with --identity.',
   unavailable:
     'For the HSMs’ addresses: aws cloudhsmv2 describe-clusters. For their state: lockholm hsm info',
+  device: 'On the machine of the HSMs, its operator can probe it: lockholm hsm device check',
   busy: 'Try again in a moment.',
   tampered: 'To see how it responded: lockholm hsm info, and lockholm hsm audit list',
   internal: 'See the server log for details.',

@@ -6,6 +6,7 @@ export const HSM_USER = 'LOCKHOLM_HSM_USER';
 export const HSM_PASSWORD = 'LOCKHOLM_HSM_PASSWORD';
 export const HSM_NEW_PASSWORD = 'LOCKHOLM_HSM_NEW_PASSWORD';
 export const HSM_UNLOCK_CODE = 'LOCKHOLM_HSM_UNLOCK_CODE';
+export const HSM_DEVICE_PIN = 'LOCKHOLM_HSM_DEVICE_PIN';
 
 export const hsmVariables: readonly string[] = [
   HSM_ADDRESSES,
@@ -15,4 +16,5 @@ export const hsmVariables: readonly string[] = [
   HSM_PASSWORD,
   HSM_NEW_PASSWORD,
   HSM_UNLOCK_CODE,
+  HSM_DEVICE_PIN,
 ];

@@ -6,14 +6,16 @@ import * as kms from '../../core/shapes/kms.ts';
 import { randomPassword } from '../../hsm/client/password.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
+import { PIN_HELP } from '../hsm/device/login.ts';
 import { readAnchor } from '../hsm/selection.ts';
 import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { writeState } from '../user-state.ts';
-import { adminSessions, PASSWORD_HELP } from './cluster.ts';
+import { adminSessions, describeCluster, PASSWORD_HELP } from './cluster.ts';
 import { connectStore } from './connect.ts';
-import { type ClusterOptions, findOrCreateCluster, setUpCluster } from './new-cluster.ts';
+import { type ClusterOptions, findOrCreateCluster, requireDevice, setUpCluster } from './new-cluster.ts';
 import { findStore, type Store, storeResult } from './store.ts';
 
 export function registerCreate(keyStore: Command): void {
@@ -33,8 +35,15 @@ export function registerCreate(keyStore: Command): void {
       ).choices(secretsLocations),
     )
     .option('--hsms-on <host>', 'the machine of the HSMs, if you do not reach them on a loopback address')
+    .option(
+      '--device <name>',
+      'generate and use its keys inside this PKCS#11 device: docs/operate/devices.md',
+    )
+    .option('--pin-file <file>', PIN_HELP)
     .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`);
   addTaskOptions(command).action(async (name: string, options: ClusterOptions) => {
+    if (options.pinFile !== undefined && options.device === undefined)
+      throw new Failure('--pin-file needs --device.', EXIT_USAGE);
     const api = await ApiClient.open(options);
     const store = await withTaskLock(api, `the key store ${name}`, (unfinished) =>
       createStore(api, name, options, unfinished),
@@ -43,9 +52,13 @@ export function registerCreate(keyStore: Command): void {
       store.ConnectionState === 'CONNECTED'
         ? `To create a key in it:\n  ${commandLine(options, 'key', 'create', 'my-key', '--key-store', name)}`
         : `To connect it:\n  ${commandLine(options, 'key-store', 'connect', name)}`;
+    const device =
+      options.device === undefined
+        ? ''
+        : `\n\nIts keys are only in the device ${options.device}. No backup of Lockholm has them: back up the device with the tools of its maker.`;
     await finishTask(
       options,
-      storeResult(store, next + secretsText(await readClusterProfile(store.CloudHsmClusterId), api)),
+      storeResult(store, next + device + secretsText(await readClusterProfile(store.CloudHsmClusterId), api)),
     );
   });
 }
@@ -58,8 +71,10 @@ async function createStore(
   unfinished: string,
 ): Promise<Store> {
   const found = await findStore(api, name);
+  if (found !== undefined && options.device !== undefined)
+    requireDevice(await describeCluster(api, found.CloudHsmClusterId), options.device);
   if (found !== undefined && !existsSync(unfinished)) return found;
-  const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name));
+  const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name, options.device));
   const asAdmin = adminSessions(api, name, clusterId, options);
   if (found === undefined) {
     await writeState(unfinished, {});

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import { DEVICE_TAG } from '../../core/device-tag.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { SECRETS_TAG, type SecretsLocation } from '../../core/secrets-tag.ts';
 import * as cloudhsm from '../../core/shapes/cloudhsmv2.ts';
@@ -24,6 +25,7 @@ import {
   updateClusterProfile,
 } from '../hsm/cluster-profile.ts';
 import { withAnyHsm } from '../hsm/connect.ts';
+import { readPin, sendPin } from '../hsm/device/login.ts';
 import { credentials, login } from '../hsm/login.ts';
 import { joiningIdentity } from '../hsm/member/approve.ts';
 import { parseAddress, readAnchor } from '../hsm/selection.ts';
@@ -44,6 +46,8 @@ export interface ClusterOptions extends AdminOptions {
   readonly secrets?: string;
   readonly secretsOn?: SecretsLocation;
   readonly hsmsOn?: string;
+  readonly device?: string;
+  readonly pinFile?: string;
 }
 
 export interface Setup {
@@ -58,7 +62,7 @@ export interface Setup {
 const TAG = 'key-store';
 
 /** Returns the id of the cluster that an earlier run created for the key store, or of a new one. */
-export async function findOrCreateCluster(api: ApiClient, name: string): Promise<string> {
+export async function findOrCreateCluster(api: ApiClient, name: string, device?: string): Promise<string> {
   const clusters = await allPages(async (NextToken) => {
     const page = await api.call(cloudhsm, 'DescribeClusters', NextToken ? { NextToken } : {});
     return [page.Clusters, page.NextToken];
@@ -67,15 +71,30 @@ export async function findOrCreateCluster(api: ApiClient, name: string): Promise
     ({ State, TagList }) =>
       !State?.startsWith('DELETE') && TagList?.some(({ Key, Value }) => Key === TAG && Value === name),
   );
+  if (found !== undefined) requireDevice(found, device);
   showStep(found === undefined ? 'Creating a cluster' : `Continuing with ${found.ClusterId}`);
   if (found !== undefined) return requireClusterId(found.ClusterId);
   const { Cluster } = await api.call(cloudhsm, 'CreateCluster', {
     HsmType: 'hsm2m.medium',
     Mode: 'NON_FIPS',
     SubnetIds: ['subnet-0000000a', 'subnet-0000000b'],
-    TagList: [{ Key: TAG, Value: name }],
+    TagList: [
+      { Key: TAG, Value: name },
+      ...(device === undefined ? [] : [{ Key: DEVICE_TAG, Value: device }]),
+    ],
   });
   return requireClusterId(Cluster?.ClusterId);
+}
+
+/** Throws a Failure unless an existing cluster has the wanted device, so that no software store is mistaken for one. */
+export function requireDevice({ ClusterId, TagList }: cloudhsm.Cluster, wanted: string | undefined): void {
+  const device = TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
+  if (device === wanted) return;
+  throw new Failure(
+    device === undefined
+      ? `The cluster of this key store, ${ClusterId}, was created without a device. Choose another name.`
+      : `The cluster of this key store, ${ClusterId}, was created for another device. Add --device ${device}, or choose another name.`,
+  );
 }
 
 export async function setUpCluster(setup: Setup): Promise<void> {
@@ -83,7 +102,19 @@ export async function setUpCluster(setup: Setup): Promise<void> {
   const cluster = await awaitCluster(api, clusterId, ({ State }) => State !== 'CREATE_IN_PROGRESS');
   if (cluster.State === 'UNINITIALIZED') await initialize(setup, cluster);
   if ((await requireProfile(clusterId)).isActivating) await activate(setup);
+  if (setup.options.device !== undefined) await enterPin(setup);
   await addSecondHsm(setup);
+}
+
+/** The HSM's answer shows that it has the device, whatever the server says. From then on it makes no key in software. */
+async function enterPin({ api, clusterId, options, asAdmin }: Setup): Promise<void> {
+  const pin = await readPin(options.pinFile);
+  showStep(`Logging in to the device ${options.device}`);
+  const device = await asAdmin(({ connection }) => sendPin(connection, pin));
+  if (device !== options.device) throw new Failure(`The HSMs of ${clusterId} use another device, ${device}.`);
+  await awaitCluster(api, clusterId, ({ Hsms = [] }) =>
+    Hsms.every(({ StateMessage }) => !StateMessage?.startsWith('The device')),
+  );
 }
 
 async function createHsm(

@@ -33,6 +33,8 @@ import type {
 import {
   administratorName,
   cryptoUserName,
+  deviceName,
+  devicePinName,
   hsmBackupName,
   hsmName,
   hsmStoreName,
@@ -87,6 +89,8 @@ export class Clusters implements HsmFacts {
     const all = await valuesOf(rows, clusterTable);
     const own = all.find(({ id }) => id === material.clusterId);
     if (own === undefined) return undefined;
+    // All clusters of a family use the one copy in their device, and their backups have none.
+    const isGone = own.device !== undefined && material.erased !== undefined;
     const backups = await valuesOf(rows, hsmBackupTable);
     // A cluster of the same family may have received the material through a backup.
     const family = all.filter(
@@ -100,12 +104,15 @@ export class Clusters implements HsmFacts {
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
-        const isErased = cluster.id === own.id && material.erased !== undefined;
+        const isErased = isGone || (cluster.id === own.id && material.erased !== undefined);
         const members = isErased ? [] : this.#members(cluster, machine);
         const kept = backups.filter((backup) => backup.clusterId === cluster.id);
         return {
           id: cluster.id,
           mode: cluster.start,
+          ...(cluster.device !== undefined && {
+            device: { name: cluster.device, host: this.#hostOf(cluster, machine), isErased },
+          }),
           members,
           savedSecrets: this.#savedSecrets(cluster, all, machine),
           backups: kept
@@ -114,7 +121,8 @@ export class Clusters implements HsmFacts {
               ...backupOf(backup, cluster, this.#hostOf(cluster, machine)),
               ...(copied.has(backup.id) ? { until: undefined } : {}),
             }))
-            .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine))),
+            .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
+            .filter(() => !isGone),
           isRemoteAtLocalAddress: cluster.elsewhere !== undefined && this.#parts.isOtherHere(),
           open: {
             hosts: cluster.elsewhere === undefined ? [machine.host] : (cluster.machineNames ?? []),
@@ -126,7 +134,9 @@ export class Clusters implements HsmFacts {
           store: store?.clusterId === cluster.id ? storeFacts(store) : undefined,
         };
       })
-      .filter(({ members, backups: kept }) => members.length + kept.length > 0);
+      .filter(
+        ({ members, backups: kept, device }) => device !== undefined || members.length + kept.length > 0,
+      );
   }
 
   askExports(again: boolean): Promise<UnreachableClusters> {
@@ -170,6 +180,7 @@ export class Clusters implements HsmFacts {
     const former = clusters.flatMap(({ machineNames = [] }) => machineNames);
     const hosts = [...new Set([...(otherMachine === undefined ? [] : [otherMachine]), ...former])];
     const hsms = clusters.flatMap((cluster) => cluster.hsms.map(({ id }) => hsmName(id)));
+    const devices = [...new Set(clusters.flatMap(({ device }) => device ?? []))];
     return {
       hosts,
       users: hosts.map(hsmHostUser),
@@ -178,11 +189,13 @@ export class Clusters implements HsmFacts {
         ...hsms.map(hsmStoreName),
         ...backups.map(({ id }) => hsmBackupName(id)),
         ...hosts.map(sealPlaceAt),
+        ...devices.map(deviceName),
       ],
       secrets: [
         ...clusters.flatMap(({ id }) => clusterSecrets.map((name) => name(id))),
         ...stores.map(({ id }) => kmsUserName(id)),
         ...hosts.map(sealAtName),
+        ...devices.map(devicePinName),
       ],
     };
   }
@@ -238,6 +251,8 @@ export class Clusters implements HsmFacts {
    * cluster without HSMs, it returns the time of its deletion or last backup.
    */
   #closedSince(cluster: ClusterRecord, members: readonly HsmMember[], backups: readonly BackupRecord[]) {
+    // A device stays usable with its PIN while the HSMs are locked, and after they are deleted.
+    if (cluster.device !== undefined) return undefined;
     if (members.length === 0)
       return cluster.deleted ?? backups.map(({ created }) => created).sort((a, b) => b - a)[0];
     if (cluster.start === 'unattended' || members.some(({ isUnlocked }) => isUnlocked)) return undefined;

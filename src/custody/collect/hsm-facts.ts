@@ -42,6 +42,8 @@ export interface HsmCluster {
   readonly mode: 'attended' | 'unattended';
   /** Whether the HSMs are configured as remote, but their host was reached at a local address. */
   readonly isRemoteAtLocalAddress?: boolean;
+  /** The device that holds the material. `host` is the machine of the HSMs, or undefined if that is unknown. */
+  readonly device?: { readonly name: string; readonly host: string | undefined; readonly isErased: boolean };
   readonly savedSecrets?: readonly SavedSecrets[];
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];

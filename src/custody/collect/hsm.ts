@@ -11,6 +11,8 @@ import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import {
   administratorName,
+  deviceName,
+  devicePinName,
   FRONT,
   hsmBackupName,
   hsmName,
@@ -61,6 +63,7 @@ export function hsmFacts(context: HsmContext, holding: ClusterWithMaterial): rea
     }),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
+    ...deviceFacts(context, holding),
     ...openedFacts(context, holding),
     ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
   ];
@@ -68,6 +71,39 @@ export function hsmFacts(context: HsmContext, holding: ClusterWithMaterial): rea
 
 const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMaterial): HsmUsers =>
   hsmUsers(people, tenant, cluster.id, key.name === undefined || cluster.extractable);
+
+/**
+ * A token in software claims the same as one in hardware, so a device is treated as files on the machine of the HSMs,
+ * encrypted under a PIN that can be guessed unless it is declared strong. The PIN bypasses the HSMs and their users.
+ */
+function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMaterial): readonly Fact[] {
+  if (cluster.device === undefined || cluster.device.isErased) return [];
+  const { people, machine, tenant } = context;
+  const [place, secret] = [deviceName(cluster.device.name), devicePinName(cluster.device.name)];
+  const host = hostOf(context, cluster.device.host);
+  const isHere = host === machine.host;
+  const administrators = [tenant, ...people.of('hsm-administrator')];
+  return [
+    ...withBasis(
+      assumed('the device may be software, with its files on the machine of the HSMs'),
+      { fact: 'place', place, kind: 'hsm', host },
+      { fact: 'stored', secret: material.id, place, under: secret },
+      { fact: 'passphrase', secret },
+    ),
+    ...readers(context, place, isHere, ['thief-of-disk', ...administrators]),
+    ...withBasis(
+      assumed('whoever set up the device or entered its PIN still knows it'),
+      ...[...administrators, ...partiesAtDevice(context, host)].map(
+        (party): FactWithoutBasis => ({ fact: 'keeper', party, secret }),
+      ),
+    ),
+  ];
+}
+
+/** The parties that ever had access to the machine, and so to the PIN in the memory of its HSMs. */
+const partiesAtDevice = (context: HsmContext, host: string): readonly string[] => [
+  ...new Set(accessPeriodsAt([host], context).flatMap(({ partiesWithAccess }) => partiesWithAccess)),
+];
 
 /** Facts about the parties who had access to the machine while the material was open there. */
 function openedFacts(
@@ -152,7 +188,7 @@ const encryptedCopyFacts = (
   return [
     stored(storageKey, unlockName(cluster.id)),
     ...(seal === undefined ? [] : [stored(storageKey, seal)]),
-    stored(material.id, storageKey),
+    stored(cluster.device === undefined ? material.id : devicePinName(cluster.device.name), storageKey),
   ];
 };
 

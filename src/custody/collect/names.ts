@@ -51,6 +51,9 @@ export const SECRETS_COPY = 'secrets-copy';
 export const clusterKeysName = (cluster: string): string => `hsm-keys:${cluster}`;
 export const hsmKeyName = (lineage: string): string => `hsm-key:${lineage}`;
 export const cryptoUserName = (cluster: string): string => `crypto-user:${cluster}`;
+/** The token of a device, as a place, and its PIN. */
+export const deviceName = (device: string): string => `device:${device}`;
+export const devicePinName = (device: string): string => `device-pin:${device}`;
 export const kmsUserName = (store: string): string => `kmsuser:${store}`;
 export const bucketName = (bucket: string): string => `s3://${bucket}`;
 export const objectName = (bucket: string, key: string): string => `s3://${bucket}/${key}`;

@@ -9,7 +9,7 @@ import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { MaterialHistory } from '../collect/key-history.ts';
-import { credentialName, sseS3Name } from '../collect/names.ts';
+import { credentialName, devicePinName, sseS3Name } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
 import { declareSole } from './assumptions.ts';
 import { diskNotes } from './disk-subjects.ts';
@@ -48,6 +48,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
+  ...deviceNotes(collected),
   ...unsavedSecretsNotes(collected),
   ...(isLockedHere(collected)
     ? [
@@ -64,6 +65,16 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       `No HSM of ${cluster} can be asked now which keys left it. Unlock one, or add the receipt of an exported key: lockholm custody receipt add FILE`,
   ),
 ];
+
+const deviceNotes = ({ holdings }: Collected): readonly string[] =>
+  [
+    ...new Set(
+      holdings.flatMap(({ cluster }) => (cluster.device?.isErased === false ? cluster.device.name : [])),
+    ),
+  ].map(
+    (name) =>
+      `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If the PIN cannot be guessed, declare ${devicePinName(name)} strong: docs/operate/devices.md.`,
+  );
 
 /** The server cannot see where a user saved these secrets, so the verdicts rely on what is on record. */
 export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] {

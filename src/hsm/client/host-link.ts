@@ -15,6 +15,8 @@ export interface HostLinkEvents {
   mark(mark: Mark): Promise<void>;
   /** Called when the HSM changes state. `state` indexes hsmStates. */
   changed(state: number): void;
+  /** Sends the HSM a socket to the broker of its device. Rejects with HsmError `device`. */
+  broker(): Promise<void>;
   /** Called when a handler throws anything but an HsmError. The HSM gets no details. */
   failed(error: unknown): void;
   closed(): void;
@@ -32,6 +34,10 @@ export class HostLink {
       },
       changed({ state }) {
         events.changed(state);
+        return {};
+      },
+      async broker() {
+        await events.broker();
         return {};
       },
     });

@@ -7,6 +7,7 @@ import {
   bytes,
   type Field,
   type FieldType,
+  FrameError,
   flag,
   list,
   Reader,
@@ -26,18 +27,33 @@ const privateKey: Field<KeyObject> = {
   },
   read: (reader) => createPrivateKey({ key: Buffer.from(bytes.read(reader)), format: 'der', type: 'pkcs8' }),
 };
-/** An AES key, or an RSA public key. */
-const material: Field<KeyObject> = {
+
+/** A key that a device holds under this label. */
+export interface DeviceKey {
+  readonly type: 'device';
+  readonly label: string;
+}
+export type Material = KeyObject | DeviceKey;
+
+/** The index is stored. */
+const materialTypes: readonly Material['type'][] = ['public', 'secret', 'device'];
+
+/** An RSA public key, an AES key, or the label of an AES key in a device. */
+const material: Field<Material> = {
   write(writer, key) {
-    flag.write(writer, key.type === 'secret');
+    u8.write(writer, materialTypes.indexOf(key.type));
+    if (key.type === 'device') return text.write(writer, key.label);
     const raw = key.type === 'secret' ? key.export() : key.export({ type: 'spki', format: 'der' });
     bytes.write(writer, raw);
     raw.fill(0);
   },
   read(reader) {
-    const secret = flag.read(reader);
+    const type = materialTypes[u8.read(reader)];
+    if (type === undefined) throw new FrameError('an unknown type of material');
+    if (type === 'device') return { type, label: text.read(reader) };
     const raw = Buffer.from(bytes.read(reader));
-    const key = secret ? createSecretKey(raw) : createPublicKey({ key: raw, format: 'der', type: 'spki' });
+    const key =
+      type === 'secret' ? createSecretKey(raw) : createPublicKey({ key: raw, format: 'der', type: 'spki' });
     raw.fill(0);
     return key;
   },
@@ -88,6 +104,8 @@ export const kinds = {
   share: { number: 6, value: struct({}) },
   /** Keyed by `<handle>/<hash of the wrapped bytes>`. Never removed. */
   export: { number: 7, value: struct({ receipt: bytes }) },
+  /** One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was refused. */
+  device: { number: 8, value: struct({ name: text, pin: text }) },
   /** Not replicated: one object with id `identity`. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
   /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */

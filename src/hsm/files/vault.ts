@@ -38,7 +38,7 @@ export class Vault {
   readonly store: Store;
   readonly #objects = new Map<KindName, Map<string, StoredObject>>();
   readonly #sequences = new Map<string, number>();
-  /** Records of deleted keys, which are still to be overwritten. */
+  /** Records of deleted keys and replaced PINs, which are still to be overwritten. */
   readonly #toErase: RecordRef[] = [];
   #clock = 0;
   /** Called after each change of an object. */
@@ -241,7 +241,7 @@ export class Vault {
     const map = this.#objectsOf(kind);
     const before = map.get(meta.id);
     map.set(meta.id, { kind, meta, value, ref });
-    if (kind === 'key' && before?.ref !== undefined && before.value !== undefined)
+    if ((kind === 'key' || kind === 'device') && before?.ref !== undefined && before.value !== undefined)
       this.#toErase.push(before.ref);
     this.changed(kind, meta.id);
   }

@@ -1,6 +1,6 @@
 /** Keys: who may use them, for what, and what the HSM reports about them. */
 import { createCipheriv, createHash, type KeyObject, randomBytes } from 'node:crypto';
-import type { ValueOf } from '../files/objects.ts';
+import type { Material, ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {
   type KeyOrigin,
@@ -26,7 +26,7 @@ export interface NewKey {
   readonly usage: KeyUsage;
   readonly origin: KeyOrigin;
   readonly extractable: boolean;
-  readonly material: KeyObject;
+  readonly material: Material;
 }
 
 /** Looks up keys in the vault and enforces ownership, sharing, usage and quotas. */
@@ -142,6 +142,13 @@ export class Keys {
 /** Keys of key stores cannot be shared: a share would still be valid after the key store is disconnected. */
 export const isShareable = ({ usage }: Key): boolean => keyUsages[usage] !== 'kms';
 
+/** Returns the material of a key that the HSM holds itself. Throws `key-usage` for a key in a device. */
+export function inSoftware({ material }: Key): KeyObject {
+  if (material.type === 'device')
+    throw new HsmError('key-usage', 'the key is in a device, which only encrypts with it');
+  return material;
+}
+
 /** Returns a random key handle of 16 hexadecimal digits. */
 export const newHandle = (): string => randomBytes(HANDLE_SIZE).toString('hex');
 
@@ -158,7 +165,8 @@ export const keyOf = (owner: string, { usage, origin, ...rest }: NewKey): Key =>
 });
 
 /** PKCS #11 v3.1, section 4.10.2 (CKA_CHECK_VALUE) for AES keys. */
-function checkValue(material: KeyObject): Buffer {
+function checkValue(material: Material): Buffer {
+  if (material.type === 'device') return Buffer.alloc(0);
   if (material.type !== 'secret') {
     const der = material.export({ type: 'spki', format: 'der' });
     return createHash('sha256').update(der).digest().subarray(0, 3);

@@ -2,7 +2,7 @@ import { createPublicKey, randomBytes } from 'node:crypto';
 import type { ValueOf } from '../files/objects.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { modes, tamperAnswers } from '../protocol/values.ts';
+import { MAX_PIN, modes, tamperAnswers } from '../protocol/values.ts';
 import { CODE_SIZE, formatCode } from '../unlock/code.ts';
 import { publicUnlockKey, unlockKeyOf } from '../unlock/wraps.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
@@ -15,6 +15,7 @@ type Names =
   | 'confirmUnlockCode'
   | 'setMode'
   | 'setTamperAnswer'
+  | 'setDevicePin'
   | 'zeroize'
   | 'readAudit';
 
@@ -26,7 +27,7 @@ export interface ClusterHooks {
 }
 
 /** Returns the handlers for membership, unlock codes, cluster settings, zeroization and the audit log. */
-export function clusterOperations({ hsm }: Hsm, hooks: ClusterHooks): Operations<Names> {
+export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Operations<Names> {
   const { vault, audit } = hsm;
   const { hsmId } = hsm.parts.ids;
 
@@ -98,6 +99,12 @@ export function clusterOperations({ hsm }: Hsm, hooks: ClusterHooks): Operations
       });
       await change({ tamperAnswer: answer });
       return {};
+    },
+
+    async setDevicePin({ pin }, { user }) {
+      if (pin === '' || pin.length > MAX_PIN) throw new HsmError('refused', 'a PIN has 1 to 256 characters');
+      await device.login(pin, user);
+      return { device: device.name ?? '' };
     },
 
     zeroize({ hsmId: named }, { user }) {

@@ -1,5 +1,13 @@
 import { createHash } from 'node:crypto';
-import { AES_KEY_SIZE, isShareable, type Key, keyOf, type NewKey, newHandle } from '../keys/keys.ts';
+import {
+  AES_KEY_SIZE,
+  inSoftware,
+  isShareable,
+  type Key,
+  keyOf,
+  type NewKey,
+  newHandle,
+} from '../keys/keys.ts';
 import { newAesKey } from '../keys/message-cipher.ts';
 import { parseWrappingKey, unwrapMaterial, wrapMaterial, wrappingUsage } from '../keys/wrapping.ts';
 import type { Opcode } from '../protocol/audit.ts';
@@ -26,14 +34,15 @@ const MAX_PAGE = 500;
 const secretUsages = keyUsages.filter((usage) => usage !== 'public');
 
 /** Returns the handlers that create, find, share, wrap and delete keys. */
-export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
+export function keyOperations({ hsm, users, keys, device }: Hsm): Operations<Names> {
   const { vault, audit } = hsm;
 
   /** Adds a key on all members, or on none. */
-  const add = async (made: NewKey, opcode: Opcode, { user }: Session) => {
+  const add = async (made: NewKey, opcode: Opcode, { user }: Session, handle = newHandle()) => {
+    if (device.name !== undefined && made.material.type === 'secret')
+      throw new HsmError('refused', `this cluster keeps no key outside its device ${device.name}`);
     keys.requireQuota(made.label);
     hsm.requireAllMembers();
-    const handle = newHandle();
     const key = keyOf(user, made);
     const details = { usage: made.usage, extractable: made.extractable, lineage: key.lineage };
     audit.write(opcode, { user, key: handle, details });
@@ -45,6 +54,23 @@ export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
     }
     return { key: keys.info(handle, key) };
   };
+  const generateInDevice = async (made: Omit<NewKey, 'material'>, session: Session) => {
+    if (made.extractable || made.usage === 'wrap')
+      throw new HsmError('refused', 'a key in a device is never extractable, and does not wrap other keys');
+    keys.requireQuota(made.label);
+    hsm.requireAllMembers();
+    const handle = newHandle();
+    const material = await device.generate(handle);
+    try {
+      // The user may have been deleted while the device worked.
+      users.get(session.user);
+      return await add({ ...made, material }, 'GENERATE_KEY', session, handle);
+    } catch (error) {
+      // If this fails too, the device keeps a key that has encrypted nothing.
+      if (vault.get('key', handle) === undefined) await device.destroy(material).catch(() => undefined);
+      throw error;
+    }
+  };
   const stated = (handle: string, { lineage, origin, created }: Key) => ({
     handle,
     lineage,
@@ -54,13 +80,14 @@ export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
 
   return {
     generateKey({ label, usage, extractable }, session) {
-      const chosen = valueAt(secretUsages, usage, 'usage');
-      const material = newAesKey(AES_KEY_SIZE);
-      return add(
-        { label, usage: chosen, origin: 'generated', extractable, material },
-        'GENERATE_KEY',
-        session,
-      );
+      const made = {
+        label,
+        usage: valueAt(secretUsages, usage, 'usage'),
+        origin: 'generated',
+        extractable,
+      } as const;
+      if (device.name !== undefined) return generateInDevice(made, session);
+      return add({ ...made, material: newAesKey(AES_KEY_SIZE) }, 'GENERATE_KEY', session);
     },
 
     findKeys({ label, after, limit }, { user }) {
@@ -73,6 +100,8 @@ export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
     async deleteKey({ handle }, { user }) {
       const key = keys.owned(handle, user);
       const entry = audit.write('DELETE_KEY', { user, key: handle, details: { lineage: key.lineage } });
+      // The device goes first, so that no receipt is signed for a key that it still has.
+      if (key.material.type === 'device') await device.destroy(key.material);
       const away = await hsm.commit(() => {
         for (const sharee of keys.sharees(handle)) vault.remove('share', `${handle}/${sharee}`);
         vault.remove('key', handle);
@@ -111,15 +140,14 @@ export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
     async wrapKey({ handle, wrappingHandle, mechanism }, { user }) {
       const name = valueAt(wrapMechanisms, mechanism, 'mechanism');
       const key = keys.owned(handle, user);
-      if (key.material.type !== 'secret') throw new HsmError('key-usage', 'a public key needs no wrapping');
+      if (key.material.type === 'public') throw new HsmError('key-usage', 'a public key needs no wrapping');
       if (!key.extractable) throw new HsmError('not-extractable', 'the key never leaves the HSMs');
       keys.requireExportQuota(handle);
       // Every member must store the receipt, because any one of them may outlive the others.
       hsm.requireAllMembers();
-      const wrapping = keys.forUse(wrappingHandle, user, wrappingUsage(name));
-      const wrapped = wrapMaterial(name, wrapping.material, key.material);
+      const under = inSoftware(keys.forUse(wrappingHandle, user, wrappingUsage(name)));
+      const wrapped = wrapMaterial(name, under, inSoftware(key));
       const hash = createHash('sha256').update(wrapped).digest('hex');
-      const under = wrapping.material;
       const wrappingKey =
         under.type === 'public'
           ? identityFingerprint(under.export({ type: 'spki', format: 'der' }))
@@ -145,7 +173,7 @@ export function keyOperations({ hsm, users, keys }: Hsm): Operations<Names> {
     unwrapKey({ wrapped, wrappingHandle, mechanism, label, usage, extractable }, session) {
       const name = valueAt(wrapMechanisms, mechanism, 'mechanism');
       const wrapping = keys.forUse(wrappingHandle, session.user, wrappingUsage(name));
-      const material = unwrapMaterial(name, wrapping.material, wrapped);
+      const material = unwrapMaterial(name, inSoftware(wrapping), wrapped);
       const chosen = valueAt(secretUsages, usage, 'usage');
       return add({ label, usage: chosen, origin: 'unwrapped', extractable, material }, 'UNWRAP_KEY', session);
     },

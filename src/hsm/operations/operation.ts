@@ -1,4 +1,5 @@
 /** The handlers of messages, and the audit log entries of refused ones. */
+import type { Device } from '../keys/device.ts';
 import type { Keys } from '../keys/keys.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -11,6 +12,7 @@ export interface Hsm {
   readonly hsm: UnlockedHsm;
   readonly users: Users;
   readonly keys: Keys;
+  readonly device: Device;
 }
 
 /** Handlers by message name. Each gets a session of a role that may send the message. */
@@ -29,6 +31,7 @@ export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   confirmUnlockCode: 'CONFIRM_UNLOCK_CODE',
   setMode: 'SET_MODE',
   setTamperAnswer: 'SET_TAMPER_ANSWER',
+  setDevicePin: 'SET_DEVICE_PIN',
   zeroize: 'ZEROIZE',
   generateKey: 'GENERATE_KEY',
   deleteKey: 'DELETE_KEY',

@@ -1,7 +1,10 @@
 /** Encryption and decryption, as called by custom key stores. Uses are counted instead of audited individually. */
+import { GCM_NONCE_SIZE } from '../../core/gcm.ts';
+import { andThen, type MaybePromise } from '../../core/maybe-promise.ts';
+import type { Material } from '../files/objects.ts';
 import { openData, openMessage, randomBytesOf, sealData, sealMessage } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { MAX_AAD, MAX_PLAINTEXT } from '../protocol/messages.ts';
+import { MAX_AAD, MAX_PLAINTEXT, type ReplyOf } from '../protocol/messages.ts';
 import type { Hsm, Operations } from './operation.ts';
 
 type Names =
@@ -20,9 +23,22 @@ const MAX_RANDOM = 1024;
 const MAX_RANDOM_IVS = 2 ** 28;
 const NOTHING = Buffer.alloc(0);
 
-/** Returns the cryptographic handlers. All are synchronous, because ciphertext buffers are reused between calls. */
-export function useOperations({ hsm, keys }: Hsm): Operations<Names> {
+/**
+ * Returns the cryptographic handlers. With keys in software they are synchronous, because ciphertext buffers are reused
+ * between calls. With keys in a device they MUST copy the bytes of a request that they need after their first step.
+ */
+export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
   const { uses } = hsm;
+
+  const seal = (key: Material, plaintext: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
+    key.type === 'device' ? device.encrypt(key, plaintext, aad) : sealMessage(key, plaintext, aad);
+  const open = (key: Material, sealed: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
+    key.type === 'device' ? device.decrypt(key, sealed, aad) : opened(openMessage(key, sealed, aad));
+  const random = (length: number): MaybePromise<Uint8Array> => {
+    if (length < 1 || length > MAX_RANDOM) throw new HsmError('refused', 'a length is 1 to 1,024 bytes');
+    return device.name === undefined ? randomBytesOf(length) : device.random(length);
+  };
+  const kept = (data: Uint8Array): Uint8Array => (device.name === undefined ? data : Buffer.from(data));
 
   return {
     encrypt({ handle, plaintext, aad }, { user }) {
@@ -30,39 +46,57 @@ export function useOperations({ hsm, keys }: Hsm): Operations<Names> {
       requireSizes(plaintext, aad);
       if (uses.total(handle) >= MAX_RANDOM_IVS)
         throw new HsmError('key-usage', 'the key has reached its limit of uses: create another one');
-      return { ...sealData(material, plaintext, aad), uses: uses.count(handle) };
+      if (material.type !== 'device')
+        return { ...sealData(material, plaintext, aad), uses: uses.count(handle) };
+      return device.encrypt(material, plaintext, aad).then((message) => ({
+        iv: message.subarray(0, GCM_NONCE_SIZE),
+        sealed: message.subarray(GCM_NONCE_SIZE),
+        uses: uses.count(handle),
+      }));
     },
 
     decrypt({ handle, iv, sealed, aad }, { user }) {
       const { material } = keys.forUse(handle, user, 'data');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
-      return { plaintext: opened(openData(material, iv, sealed, aad)), uses: uses.count(handle) };
+      if (iv.length !== GCM_NONCE_SIZE) throw doesNotDecrypt();
+      const result =
+        material.type === 'device'
+          ? device.decrypt(material, Buffer.concat([iv, sealed]), aad)
+          : opened(openData(material, iv, sealed, aad));
+      return andThen<Uint8Array, ReplyOf<'decrypt'>>(result, (plaintext) => ({
+        plaintext,
+        uses: uses.count(handle),
+      }));
     },
 
-    random: ({ length }) => ({ value: randomOf(length) }),
+    random: ({ length }) => andThen(random(length), (value) => ({ value })),
 
     kmsEncrypt({ handle, plaintext, aad }, { user }) {
       const { material } = keys.forUse(handle, user, 'kms');
       requireSizes(plaintext, aad);
-      return { sealed: sealMessage(material, plaintext, aad), uses: uses.count(handle) };
+      return andThen(seal(material, plaintext, aad), (sealed) => ({ sealed, uses: uses.count(handle) }));
     },
 
     kmsDecrypt({ handle, sealed, aad, check }, { user }) {
       const { material } = keys.forUse(handle, user, 'kms');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
-      const plaintext = opened(openMessage(material, sealed, aad));
-      if (!check) return { plaintext, uses: uses.count(handle) };
-      plaintext.fill(0);
-      return { plaintext: NOTHING, uses: 0 };
+      return andThen(open(material, sealed, aad), (plaintext) => {
+        if (!check) return { plaintext, uses: uses.count(handle) };
+        plaintext.fill(0);
+        return { plaintext: NOTHING, uses: 0 };
+      });
     },
 
     kmsGenerateDataKey({ handle, length, aad, withPlaintext }, { user }) {
       const { material } = keys.forUse(handle, user, 'kms');
       requireSizes(NOTHING, aad);
-      const plaintext = randomOf(length);
-      const sealed = sealMessage(material, plaintext, aad);
-      if (!withPlaintext) plaintext.fill(0);
-      return { plaintext: withPlaintext ? plaintext : NOTHING, sealed, uses: uses.count(handle) };
+      const context = kept(aad);
+      return andThen(random(length), (plaintext) =>
+        andThen(seal(material, plaintext, context), (sealed) => {
+          if (!withPlaintext) plaintext.fill(0);
+          return { plaintext: withPlaintext ? plaintext : NOTHING, sealed, uses: uses.count(handle) };
+        }),
+      );
     },
 
     kmsReEncrypt({ handle, sealed, aad, destinationHandle, destinationAad }, { user }) {
@@ -70,10 +104,16 @@ export function useOperations({ hsm, keys }: Hsm): Operations<Names> {
       const destination = keys.forUse(destinationHandle, user, 'kms');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
       requireSizes(NOTHING, destinationAad);
-      const plaintext = opened(openMessage(source.material, sealed, aad));
-      const resealed = sealMessage(destination.material, plaintext, destinationAad);
-      plaintext.fill(0);
-      return { sealed: resealed, uses: uses.count(handle), destinationUses: uses.count(destinationHandle) };
+      const context = kept(destinationAad);
+      return andThen(open(source.material, sealed, aad), (plaintext) => {
+        const sealing = seal(destination.material, plaintext, context);
+        plaintext.fill(0);
+        return andThen(sealing, (resealed) => ({
+          sealed: resealed,
+          uses: uses.count(handle),
+          destinationUses: uses.count(destinationHandle),
+        }));
+      });
     },
   };
 }
@@ -83,12 +123,9 @@ function requireSizes(text: Uint8Array, aad: Uint8Array, limit = MAX_PLAINTEXT):
     throw new HsmError('refused', 'a plaintext has at most 512 KiB, associated data 64 KiB');
 }
 
-function opened(plaintext: Buffer | undefined): Buffer {
-  if (plaintext === undefined) throw new HsmError('invalid-ciphertext', 'the ciphertext does not decrypt');
-  return plaintext;
-}
+const doesNotDecrypt = (): HsmError => new HsmError('invalid-ciphertext', 'the ciphertext does not decrypt');
 
-function randomOf(length: number): Buffer {
-  if (length < 1 || length > MAX_RANDOM) throw new HsmError('refused', 'a length is 1 to 1,024 bytes');
-  return randomBytesOf(length);
+function opened(plaintext: Buffer | undefined): Buffer {
+  if (plaintext === undefined) throw doesNotDecrypt();
+  return plaintext;
 }

@@ -15,6 +15,7 @@
  * - `busy`: there are too many concurrent requests.
  * - `full`: the disk is full or a quota is reached.
  * - `tampered`: stored data was altered.
+ * - `device`: the device that holds the cluster's keys cannot be used.
  */
 import { CodedError } from '../../core/errors.ts';
 export const hsmErrorCodes = [
@@ -36,6 +37,7 @@ export const hsmErrorCodes = [
   'full',
   'tampered',
   'internal',
+  'device',
 ] as const;
 /**
  * Adds the codes that arise on the client side.

@@ -2,7 +2,7 @@
  * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message contains
  * a key in clear; the key of a backup is wrapped like the storage key.
  */
-import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../engine/protocol/codec.ts';
+import { bytes, flag, list, optional, struct, text, u8, u32, u64 } from '../../engine/protocol/codec.ts';
 import { define, empty } from './link.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
@@ -23,6 +23,7 @@ export const toHsm = {
    * - `bootstrap` indexes bootstraps. `mode` applies to the first HSM of a cluster.
    * - `mark`: this HSM's last rollback mark, with `records` 0 if there is none. If its store is older, the HSM halts.
    * - `others`: `changes` from the other members' marks. This HSM is `behind` until it has received that many.
+   * - `device`: the name of the device that holds the cluster's keys.
    */
   start: define(
     1,
@@ -33,6 +34,7 @@ export const toHsm = {
       mode: u8,
       mark: struct(position),
       others: list(struct({ hsmId: text, changes: u64 })),
+      device: optional(text),
     }),
     empty,
   ),
@@ -61,6 +63,8 @@ export const toHsm = {
       keys: u32,
       exports: u32,
       activated: flag,
+      /** Why the cluster's device cannot be used; otherwise empty. */
+      deviceProblem: text,
     }),
   ),
   /** Takes PEM. Fails with `refused` unless the certificate matches the cluster's key and the anchor signed it. */
@@ -102,4 +106,6 @@ export const toHost = {
   mark: define(1, struct({ ...position, changes: u64 }), empty),
   /** The HSM has entered another state; `describe` has the details. */
   changed: define(2, struct({ state: u8 }), empty),
+  /** Requests a socket to the broker of the cluster's device, which arrives over IPC. Fails as `device` if there is none. */
+  broker: define(3, empty, empty),
 } as const;

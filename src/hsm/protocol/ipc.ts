@@ -13,11 +13,13 @@ export const HOST_SECRET_SIZE = 32;
  * Each message carries a paused, unread socket.
  * - `host`: the link of host-messages.ts, sent once.
  * - `client`: a client's connection, on which the HSM terminates TLS.
+ * - `broker`: a link of broker-messages.ts, which the HSM has requested.
  * - `peer`: a connection to the member `hsmId`. If `server` is true, the recipient acts as the TLS server.
  */
 export type ToHsm =
   | { readonly type: 'host' }
   | { readonly type: 'client' }
+  | { readonly type: 'broker' }
   | { readonly type: 'peer'; readonly hsmId: string; readonly server: boolean };
 
 /**

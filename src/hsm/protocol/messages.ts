@@ -131,6 +131,8 @@ export const messages = {
   zeroize: define(25, 'admin', 'active', struct({ hsmId: text }), empty),
   /** Lines of this HSM's audit log from entry `first` on, at most `limit` (protocol/audit.ts). */
   readAudit: define(26, 'user', 'active', struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
+  /** Tries the PIN once on the cluster's device, and stores it if it is right. Returns the name of the device. */
+  setDevicePin: define(29, 'admin', 'active', struct({ pin: text }), struct({ device: text })),
 
   // Keys. `usage` indexes keyUsages.
   generateKey: define(

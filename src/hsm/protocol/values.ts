@@ -68,7 +68,8 @@ export const memberInfo = {
 
 /**
  * `lineage` names the material since it entered the cluster, and every copy has the same. `checkValue`: the first 3
- * bytes of an encrypted zero block; for a public key, of its hash. `exports`: how often the key was wrapped. `uses`:
+ * bytes of an encrypted zero block; for a public key, of its hash; empty for a key in a device.
+ * `exports`: how often the key was wrapped. `uses`:
  * on this HSM, in total.
  */
 export const keyInfo = {
@@ -92,6 +93,8 @@ export const USER_NAME = /^[a-zA-Z0-9_.@-]{1,31}$/;
 export const PASSWORD = /^[\x20-\x7e]{7,32}$/;
 export const LABEL = /^[\x20-\x7e]{1,126}$/;
 export const HANDLE = /^[0-9a-f]{16}$/;
+export const DEVICE_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/;
+export const MAX_PIN = 256;
 export const MAX_USERS = 1024;
 export const MAX_KEYS = 3300;
 export const MAX_EXPORTS = 10_000;

@@ -91,6 +91,14 @@ export const problemRows = {
       '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/use/custom-key-store.md ' +
       'for that code, and connects it again.',
   },
+  DeviceUnusable: {
+    level: 'critical',
+    minutes: 2,
+    summary: 'The device of an HSM cluster is absent, fails or has no valid PIN, so its keys cannot be used.',
+    advice:
+      '`lockholm status` shows the cause, and `lockholm hsm device check` probes the device. Calls resume automatically ' +
+      'once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`.',
+  },
   UploadsRefused: {
     level: 'critical',
     minutes: 1,

@@ -6,6 +6,7 @@ import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
+import type { Device } from '../../hsm-host/devices.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { AccountLog, Journal } from '../audit/contract.ts';
 import type { Audit } from '../audit/open-audit.ts';
@@ -104,6 +105,8 @@ export interface ServiceSettings {
   readonly anonymousRequests: number;
   /** Customer managed KMS keys that an account may have in a Region. */
   readonly keyQuota: number;
+  /** The devices of this machine. */
+  readonly devices: readonly Device[];
   /** Whether AWS's per-second request quotas are enforced. */
   readonly requestQuotas: 'off' | 'aws';
   /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */

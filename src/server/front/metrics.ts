@@ -9,6 +9,7 @@ import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
+import { deviceStates } from '../../services/cloudhsm/index.ts';
 import { type Monitoring, measureDisks, type StoredState } from './monitoring.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
@@ -70,6 +71,9 @@ const rows: Readonly<Record<string, Row>> = {
   ),
   hsms: by('state', 'HSMs of all accounts.', ({ state }) =>
     countStates([...hsmStates, 'unknown'], state?.hsms),
+  ),
+  hsm_devices: by('state', 'HSM clusters with a device, by the state of the device.', ({ state }) =>
+    countStates(deviceStates, state?.devices),
   ),
   key_stores: by('state', 'Custom key stores of all accounts.', ({ state }) =>
     countStates(STORE_STATES, state?.keyStores),

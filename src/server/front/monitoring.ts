@@ -95,6 +95,7 @@ function detectorsOf(
     SealSlotFailing: (stored) =>
       listed(stored?.seal.Slots.filter(({ Problem }) => Problem !== undefined).map(({ Id }) => Id) ?? []),
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
+    DeviceUnusable: (stored) => idsWhere(stored?.devices, ({ state }) => state === 'unusable'),
     UploadsRefused: () => services.s3.disk.problem,
     VolumesFailing: (stored) => listed(stored?.volumeHost?.problems ?? []),
     VolumeNotServed: () => listed([...services.ec2.attachments.failures.keys()]),

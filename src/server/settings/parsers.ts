@@ -1,8 +1,10 @@
 /** Parsers of settings, from the value of a flag, a variable or YAML. Each throws NotAllowed. */
 import { isIP, isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
+import { messageOf } from '../../core/errors.ts';
 import { parseRegion, type Region } from '../../core/ids.ts';
 import { isLoopback } from '../../core/loopback.ts';
+import { type Device, readDevices } from '../../hsm-host/devices.ts';
 import { NotAllowed } from './problems.ts';
 
 /** `folder` is the base of a relative path. */
@@ -27,6 +29,16 @@ export const path: Parser<string> = (raw, folder) => resolve(folder, text(raw, '
 
 /** Like `path`, but returns null for an empty string. */
 export const optionalPath: Parser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
+
+/** Reads the file at a path, so that its content is the setting. An empty string means no devices. */
+export const devices: Parser<readonly Device[]> = (raw, folder) => {
+  const file = optionalPath(raw, folder);
+  try {
+    return file === null ? [] : readDevices(file);
+  } catch (error) {
+    throw new NotAllowed(messageOf(error));
+  }
+};
 
 /** Parses a host name and converts it to lower case. Returns null for an empty string. */
 export const optionalDomain: Parser<string | null> = (raw) => {

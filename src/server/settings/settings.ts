@@ -10,6 +10,7 @@ import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { declaredFacts } from './facts.ts';
 import {
+  devices,
   flag,
   integer,
   issuers,
@@ -296,6 +297,14 @@ export const settingRows: readonly SettingRow[] = [
     default: (data) => join(data, 'hsm-host-key'),
     defaultText: '<data>/hsm-host-key',
     parse: path,
+  }),
+  row('devices', {
+    takes: '<file>',
+    description: 'the PKCS#11 devices that HSM clusters may keep their keys in: docs/operate/devices.md',
+    default: '',
+    defaultText: 'none',
+    parse: devices,
+    needsApproval: true,
   }),
   row('facts', {
     description: 'declared facts for the custody report: docs/operate/operating.md',

@@ -39,6 +39,8 @@ export interface BackupRecord extends AccountRegion {
   readonly initialization: Initialization;
   /** The machine that it is on: see ClusterRecord. */
   readonly elsewhere?: string;
+  /** The device that holds the cluster's keys. The backup has only their labels, and the PIN. */
+  readonly device?: string;
   readonly tags: readonly Tag[];
   /** Set when the backup is READY. */
   readonly content?: BackupContent;
@@ -74,7 +76,7 @@ export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): 
 
 /** Returns the record of a backup in state CREATE_IN_PROGRESS. Throws if the cluster is not initialized. */
 export function newBackup(cluster: ClusterRecord, id: string, created: number): BackupRecord {
-  const { account, region, hsmType, mode, start, family, initialization, elsewhere } = cluster;
+  const { account, region, hsmType, mode, start, family, initialization, elsewhere, device } = cluster;
   if (initialization === undefined) throw new TypeError(`cluster ${cluster.id} has nothing to back up`);
   return {
     account,
@@ -90,6 +92,7 @@ export function newBackup(cluster: ClusterRecord, id: string, created: number): 
     family,
     initialization,
     ...(elsewhere !== undefined && { elsewhere }),
+    ...(device !== undefined && { device }),
     tags: [],
   };
 }

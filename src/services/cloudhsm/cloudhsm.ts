@@ -4,6 +4,7 @@ import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type * as model from '../../core/shapes/cloudhsmv2.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
+import type { Device } from '../../hsm-host/devices.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import type { Backups } from './backups.ts';
@@ -28,6 +29,8 @@ export interface CloudHsm {
   readonly timers: ClusterTimers;
   readonly clock: Clock;
   readonly network: HsmNetwork;
+  /** The devices of the server's own machine. */
+  devices(): readonly Device[];
   /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */
   reconcile(cluster: string): void;
 }

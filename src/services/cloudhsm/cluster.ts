@@ -64,6 +64,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly mode: ClusterMode;
   /** How its HSMs start (docs/use/hsm.md). Once it has HSMs, this follows the mode that they report. */
   readonly start: Mode;
+  /** The device that holds its keys. All clusters of a family have the same. */
+  readonly device?: string;
   /** Subnet by availability zone. */
   readonly subnets: Readonly<Record<string, string>>;
   readonly retentionDays: number;

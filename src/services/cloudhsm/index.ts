@@ -53,5 +53,5 @@ export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
 export type { SavedCluster } from './operator/cluster-backups.ts';
 export type { ClusterImage, ClusterImages, StaleCluster } from './operator/cluster-images.ts';
-export { type HsmInventory, hsmInventory } from './operator/hsm-inventory.ts';
+export { deviceStates, type HsmInventory, hsmInventory } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';

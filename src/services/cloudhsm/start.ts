@@ -25,11 +25,20 @@ export interface CloudHsmParts {
   readonly rows: Rows;
   readonly host: HostClient;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort'>;
+  readonly devices?: CloudHsm['devices'];
   readonly log: ClusterLog;
 }
 
 /** Creates the dependencies of CloudHSM operations, the cluster directory and the reconciler. It starts no HSM. */
-export function bindCloudHsm({ rows, host, settings, log, clock, events: own }: CloudHsmParts) {
+export function bindCloudHsm({
+  rows,
+  host,
+  settings,
+  log,
+  clock,
+  events: own,
+  devices = () => [],
+}: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
     rows,
     clusters: new Clusters(rows),
@@ -39,6 +48,7 @@ export function bindCloudHsm({ rows, host, settings, log, clock, events: own }: 
     timers: clusterTimers,
     clock,
     network: { prefix: settings.hsmNetwork, port: settings.hsmPort },
+    devices,
     reconcile: (cluster) => reconciler.reconcile(cluster),
   };
   const reconciler = new Reconciler(cloudHsm, log);
@@ -67,7 +77,7 @@ export async function startCloudHsm(platform: Platform) {
     cloudHsm,
     clusters: directory,
     reconciler,
-  } = bindCloudHsm({ ...platform, host, settings: live.current });
+  } = bindCloudHsm({ ...platform, host, settings: live.current, devices: () => live.current.devices });
   useClusters(directory);
   platform.closing.defer(() => reconciler.stop());
   platform.onReady(() => void reconciler.reconcileAll());

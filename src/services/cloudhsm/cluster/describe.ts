@@ -1,4 +1,5 @@
 /** Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report. */
+import { DEVICE_TAG } from '../../../core/device-tag.ts';
 import type { Backup, Certificates, Cluster, Hsm, HsmState } from '../../../core/shapes/cloudhsmv2.ts';
 import type { HostClient } from '../../../hsm-host/client.ts';
 import type { BackupRecord } from '../backup.ts';
@@ -46,8 +47,13 @@ export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HostCl
 }
 
 /** Returns the cluster's tags, with the mode tag set to the current mode, which an administrator may have changed. */
-export const tagsOf = ({ tags, start }: ClusterRecord) =>
-  tags.map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag));
+export const tagsOf = ({ tags, start, device }: ClusterRecord) => [
+  ...tags.map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
+  // A cluster that was restored from a backup has a device without having been given the tag.
+  ...(device === undefined || tags.some(({ Key }) => Key === DEVICE_TAG)
+    ? []
+    : [{ Key: DEVICE_TAG, Value: device }]),
+];
 
 function hsmState(
   cluster: ClusterRecord,

@@ -31,6 +31,7 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HostCli
   if (misplaced !== undefined) return shortened(misplaced);
   const status = host.status(hsm.id);
   if (status !== undefined && status.problem !== '') return shortened(status.problem);
+  if (status?.deviceProblem) return shortened(status.deviceProblem);
   const state = host.state(hsm.id);
   if (status === undefined || state === undefined) return 'The HSM is being started.';
   const address = formatAddress(hsm, host);

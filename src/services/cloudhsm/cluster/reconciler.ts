@@ -18,6 +18,7 @@ import {
   type StoredCluster,
 } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
+import { deviceRequest } from '../rules/device.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { isUsable } from './describe.ts';
 import { recordExports } from './exports.ts';
@@ -170,6 +171,7 @@ export class Reconciler {
       members: membersOf(cluster).map(({ id }) => id),
       backupId: hsm.backupId ?? '',
       clusterCertificate: cluster.initialization?.clusterCertificate ?? '',
+      device: deviceRequest(cluster, this.#parts),
     };
   }
 

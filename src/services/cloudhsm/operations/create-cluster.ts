@@ -12,6 +12,7 @@ import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { backupArn, clusterArn, newId } from '../ids.ts';
 import { backupResource } from '../resources.ts';
+import { chosenDevice } from '../rules/device.ts';
 import { requireMachine } from '../rules/machine.ts';
 import {
   MAX_CLUSTERS,
@@ -80,6 +81,7 @@ function newCluster(
         'change that afterwards: lockholm hsm mode.',
     );
   if (source !== undefined) requireMachine(source, parts.host);
+  const device = chosenDevice(TagList, call.account, source, parts);
   const id = newId('cluster');
   return {
     account: call.account,
@@ -95,6 +97,7 @@ function newCluster(
     family: source?.family ?? id,
     ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
     ...(source?.elsewhere !== undefined && { elsewhere: source.elsewhere }),
+    ...(device !== undefined && { device }),
     tags: TagList,
     ...recordSecretsTag(TagList, call.time),
     hsms: [],

@@ -2,12 +2,17 @@
 import { parseCertificate } from '../../../hsm/protocol/chain.ts';
 import type { KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
+import { isUsable } from '../cluster/describe.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
-import { type Initialization, membersOf } from '../cluster.ts';
+import { type ClusterRecord, type Initialization, membersOf } from '../cluster.ts';
+
+export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 
 export interface HsmInventory {
   /** `state` is `unknown` while the HSM does not run. */
   readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
+  /** One for each cluster with a device. `state` is `unknown` while none of its HSMs is active. */
+  readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
   readonly keyStores: readonly { readonly id: string; readonly state: string }[];
   /** The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch. */
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
@@ -26,11 +31,20 @@ export async function hsmInventory(
         isFaulty: hsm.state === 'ACTIVE' && hsmProblem(cluster, hsm, host) !== undefined,
       })),
     ),
+    devices: all
+      .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
+      .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
     keyStores: await Array.fromAsync(keyStores.everywhere(), ({ value: { id, state } }) => ({ id, state })),
     clusters: all.flatMap(({ id, state, initialization }) =>
       state === 'ACTIVE' && initialization !== undefined ? [{ id, expires: expiryOf(initialization) }] : [],
     ),
   };
+}
+
+function deviceState({ hsms }: ClusterRecord, host: CloudHsm['host']): (typeof deviceStates)[number] {
+  const active = hsms.filter((hsm) => isUsable(hsm, host));
+  if (active.length === 0) return 'unknown';
+  return active.some(({ id }) => host.status(id)?.deviceProblem) ? 'unusable' : 'usable';
 }
 
 const expiryOf = ({ clusterCertificate, trustAnchor }: Initialization): number =>

@@ -36,9 +36,11 @@ const cluster = structure(
     State: text,
     /** `attended` or `unattended`. */
     Start: text,
+    /** The device that holds its keys. */
+    Device: text,
     Hsms: listOf(hsm),
   },
-  ['HsmBackupId', 'HsmBackupCreated', 'Problem'],
+  ['Device', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
 );
 const keyStore = structure(
   {
@@ -86,6 +88,7 @@ export async function hsmStatus({ cloudHsm, keyStores, clusterBackups }: HsmStat
 const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   State: clusterState(of, parts.host).State,
   Start: of.start,
+  ...(of.device !== undefined && { Device: of.device }),
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
 });
 
@@ -102,7 +105,9 @@ function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm
 }
 
 function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, parts: CloudHsm): ShownKeyStore {
-  const isServed = of?.hsms.some((each) => isUsable(each, parts.host)) ?? false;
+  const isServed =
+    of?.hsms.some((each) => isUsable(each, parts.host) && !parts.host.status(each.id)?.deviceProblem) ??
+    false;
   return {
     CustomKeyStoreId: store.id,
     CustomKeyStoreName: store.name,

@@ -1,0 +1,48 @@
+import type { Command } from 'commander';
+import type { HsmConnection } from '../../../hsm/client/connection.ts';
+import { HsmError } from '../../../hsm/protocol/errors.ts';
+import { Failure } from '../../failure.ts';
+import { setAnswerAction } from '../answer.ts';
+import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
+import { readSecret } from '../secrets.ts';
+import { HSM_DEVICE_PIN } from '../variables.ts';
+
+export const PIN_HELP = `the PIN of the device, or - for a line of standard input (${HSM_DEVICE_PIN}; default: prompt)`;
+
+export const readPin = (file: string | undefined): Promise<string> =>
+  readSecret({
+    name: 'PIN',
+    option: '--pin-file',
+    file,
+    variable: HSM_DEVICE_PIN,
+    question: 'PIN of the device',
+    twice: false,
+  });
+
+/** Rejects with a Failure if the PIN is wrong, so that the caller does not try it on another HSM. */
+export async function sendPin(connection: HsmConnection, pin: string): Promise<string> {
+  try {
+    return (await connection.call('setDevicePin', { pin })).device;
+  } catch (error) {
+    if (!(error instanceof HsmError) || error.code !== 'wrong-credential') throw error;
+    throw new Failure(
+      `The PIN was tried once: ${error.message}. Check it before you try again, because devices lock or erase themselves.`,
+    );
+  }
+}
+
+export function registerDeviceLogin(device: Command): void {
+  const command = device
+    .command('login')
+    .description('give a cluster the PIN of its device, which its HSMs then store')
+    .option('--pin-file <file>', PIN_HELP);
+  setAnswerAction(addLoginOptions(command), async (options: LoginOptions & { readonly pinFile?: string }) => {
+    const who = await credentials(options);
+    const pin = await readPin(options.pinFile);
+    const name = await withSession(options, who, ({ connection }) => sendPin(connection, pin));
+    return {
+      data: { device: name },
+      text: `The device ${name} accepted the PIN, and the HSMs have stored it.`,
+    };
+  });
+}
