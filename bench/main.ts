@@ -8,7 +8,7 @@ import type { Group } from './groups/group.ts';
 import { hostile } from './groups/hostile.ts';
 import { hsm } from './groups/hsm.ts';
 import { keyPairs } from './groups/key-pairs.ts';
-import { keyStore } from './groups/key-store.ts';
+import { device, keyStore } from './groups/key-store.ts';
 import { kms } from './groups/kms.ts';
 import { log } from './groups/log.ts';
 import { policy } from './groups/policy.ts';
@@ -27,6 +27,7 @@ const groups: readonly Group[] = [
   keyPairs,
   slowCalls,
   keyStore,
+  device,
   hsm,
   s3,
   volumes,

@@ -11,8 +11,15 @@ export const CRYPTO_USER_ROLE = userRoles.indexOf('crypto-user');
 /** Starts Lockholm and returns it with a client that can create clusters. The workbench closes both. */
 export const startWithHsmUser = async (
   bench: Workbench,
+  flags: readonly string[] = [],
 ): Promise<{ readonly server: Server; readonly user: HsmUser }> => {
-  const server = await bench.start(lockholm);
+  const server = await bench.start({
+    ...lockholm,
+    command(...given) {
+      const { program, args } = lockholm.command(...given);
+      return { program, args: [...args, ...flags] };
+    },
+  });
   const user = new HsmUser({
     endpoint: `http://127.0.0.1:${server.port}`,
     data: server.folder,

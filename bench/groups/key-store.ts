@@ -1,8 +1,12 @@
+import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { DEVICE_TAG } from '../../src/core/device-tag.ts';
+import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import type { HsmUser } from '../../test/support/cloudhsm.ts';
+import { createToken, type TestToken } from '../../test/support/tokens.ts';
 import { credentialsIn } from '../contenders/lockholm.ts';
 import { call, type Input, type Target, textIn } from '../requests.ts';
-import { logProgress } from '../workbench.ts';
+import { logProgress, type Workbench } from '../workbench.ts';
 import { kmsOperations, makeKey, makeWorkload } from '../workload.ts';
 import type { Group } from './group.ts';
 import { CRYPTO_USER_ROLE, startWithHsmUser } from './hsm-user.ts';
@@ -10,14 +14,17 @@ import { kmsTrials } from './kms-subjects.ts';
 
 const YARDSTICK = 'default-store';
 const STORE = 'key-store';
+const IN_HSMS = 'virtual-hsms';
+const ON_DEVICE = 'softhsm-store';
 const PASSWORD = 'bench-password-1';
 const CONNECTS_WITHIN_MS = 60_000;
 
 /** Creates a cluster with two HSMs and the user that KMS logs in as. Returns its id. */
-const makeCluster = async (user: HsmUser): Promise<string> => {
-  const { id, hsm } = await user.active();
-  await user.join(id, hsm);
+const makeCluster = async (user: HsmUser, token?: TestToken): Promise<string> => {
+  const { id, hsm } = await user.active(token && { TagList: [{ Key: DEVICE_TAG, Value: ON_DEVICE }] });
   const admin = await user.login(id, hsm);
+  if (token !== undefined) await admin.call('setDevicePin', { pin: token.pin });
+  await user.join(id, hsm);
   await admin.call('createUser', { user: 'kmsuser', role: CRYPTO_USER_ROLE, password: PASSWORD });
   admin.close();
   return id;
@@ -39,7 +46,7 @@ const connected = async (target: Target, CustomKeyStoreId: string): Promise<void
 /** Creates and connects a custom key store. Returns its id. */
 const makeStore = async (target: Target, CloudHsmClusterId: string, user: HsmUser): Promise<string> => {
   const { CustomKeyStoreId } = await call(target, 'CreateCustomKeyStore', {
-    CustomKeyStoreName: 'bench',
+    CustomKeyStoreName: CloudHsmClusterId,
     CloudHsmClusterId,
     TrustAnchorCertificate: user.ca.certificate,
     KeyStorePassword: PASSWORD,
@@ -50,6 +57,33 @@ const makeStore = async (target: Target, CloudHsmClusterId: string, user: HsmUse
   return id;
 };
 
+/** Creates a key in a new store, on `token` if there is one. */
+const makeKeyInStore = async (target: Target, user: HsmUser, token?: TestToken) => {
+  logProgress('a cluster of two HSMs, and a store that is connected to it');
+  const CustomKeyStoreId = await makeStore(target, await makeCluster(user, token), user);
+  return makeKey(target, { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId });
+};
+
+/** Starts a server, and measures the keys that `makeKeys` creates on it, by name. */
+const compare = async (
+  bench: Workbench,
+  flags: readonly string[],
+  makeKeys: (target: Target, user: HsmUser) => Promise<Record<string, string>>,
+) => {
+  const { server, user } = await startWithHsmUser(bench, flags);
+  const { port, pid, folder } = server;
+  const target = { port, credentials: credentialsIn(folder) };
+  const subjects = await Promise.all(
+    Object.entries(await makeKeys(target, user)).map(async ([name, key]) => ({
+      name,
+      pid,
+      target,
+      workload: await makeWorkload(target, key),
+    })),
+  );
+  return kmsTrials(subjects, bench);
+};
+
 /** Compares a key in a custom key store with an ordinary key on the same server. CPU time includes both HSMs. */
 export const keyStore: Group = {
   name: 'key-store',
@@ -57,20 +91,29 @@ export const keyStore: Group = {
   contenders: [STORE],
   ours: [YARDSTICK, STORE],
   operations: kmsOperations,
+  prepare: (bench) =>
+    compare(bench, [], async (target, user) => ({
+      [YARDSTICK]: await makeKey(target),
+      [STORE]: await makeKeyInStore(target, user),
+    })),
+};
+
+/** Compares a store on SoftHSM with one on virtual HSMs. The aim is half the rate. CPU time includes the broker. */
+export const device: Group = {
+  name: 'device',
+  yardstick: IN_HSMS,
+  contenders: [ON_DEVICE],
+  ours: [IN_HSMS, ON_DEVICE],
+  operations: kmsOperations,
   async prepare(bench) {
-    const { server, user } = await startWithHsmUser(bench);
-    const { port, pid, folder } = server;
-    const target = { port, credentials: credentialsIn(folder) };
-    logProgress(`${STORE}: a cluster of two HSMs, and a store that is connected to it`);
-    const CustomKeyStoreId = await makeStore(target, await makeCluster(user), user);
-    const inStore = await makeKey(target, { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId });
-    const keys = [
-      [YARDSTICK, await makeKey(target)],
-      [STORE, inStore],
-    ] as const;
-    const subjects = await Promise.all(
-      keys.map(async ([name, key]) => ({ name, pid, target, workload: await makeWorkload(target, key) })),
-    );
-    return kmsTrials(subjects, bench);
+    const token = await bench.attempt(ON_DEVICE, async () => createToken('softhsm'));
+    if (token === undefined) return [];
+    bench.closing(() => token[Symbol.dispose]());
+    const devices = `${token.pinFile}.yaml`;
+    writeFileSync(devices, JSON.stringify({ [ON_DEVICE]: { ...token.settings, account: FIRST_ACCOUNT } }));
+    return compare(bench, ['--devices', devices], async (target, user) => ({
+      [IN_HSMS]: await makeKeyInStore(target, user),
+      [ON_DEVICE]: await makeKeyInStore(target, user, token),
+    }));
   },
 };

@@ -220,3 +220,12 @@ test('replaced changes count as known, also after a restart', () => {
   third.vault.advanceSequences(two.vault.sequences);
   assert.equal(third.vault.store.log.end.records, records, 'nothing new is not written');
 });
+
+test('an HSM still knows its last change after another member has deleted that key', () => {
+  const { vault, reopen } = begin('a');
+  vault.put('key', '01', newKey());
+  vault.receive(changeOf({ kind: 5, id: '01', clock: 9, removed: true, content: none }));
+  assert.equal(vault.count('erased'), 1);
+  // Otherwise the other member would know a later change of this HSM, which halts it as rolled back.
+  assert.equal(reopen().sequence('a'), 1);
+});

@@ -51,6 +51,22 @@ test('a key whose CreateKey succeeded is not deleted', async () => {
   assert.deepEqual(await kms.rows.scan(jobTable, 'drop-orphan-key/', { limit: 1 }), []);
 });
 
+test('a key that the HSMs could not erase when its KMS key was destroyed is erased later', async (t) => {
+  const { kms } = store;
+  const KeyId = await store.createKey(id);
+  const before = (await keys()) ?? 0;
+  await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  t.mock.method(kms.kms.backend, 'destroy', async () => undefined, { times: 1 });
+  kms.clock.time += 7 * 86_400_000 + 1;
+  await kms.guard().acknowledgeClock(kms.clock.time);
+  await kms.runJobs();
+  assert.equal((await kms.error('DescribeKey', { KeyId })).code, 'NotFoundException');
+  assert.equal(await keys(), before);
+  kms.clock.time += 60_001;
+  await kms.runJobs();
+  assert.equal(await keys(), before - 1);
+});
+
 test('the deletion waits until the store is connected, and is dropped if the store is deleted', async () => {
   const { kms } = store;
   const [found] = await kms.rows.scan(keyStoreTable, '', { limit: 1 });

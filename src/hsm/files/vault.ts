@@ -40,6 +40,8 @@ export class Vault {
   readonly #sequences = new Map<string, number>();
   /** Records of deleted keys and replaced PINs, which are still to be overwritten. */
   readonly #toErase: RecordRef[] = [];
+  /** Whether one of those records may be the only trace of its origin's position. */
+  #mustSaveSequences = false;
   #clock = 0;
   /** Called after each change of an object. */
   changed: (kind: KindName, id: string) => void = () => undefined;
@@ -203,6 +205,11 @@ export class Vault {
    */
   #erase(): void {
     try {
+      if (this.#mustSaveSequences) {
+        const held = encodeValue('sequences', { clock: this.#clock, held: this.sequences });
+        this.#write(this.#changeOf('sequences', 'held', held, false, ''));
+        this.#mustSaveSequences = false;
+      }
       for (let ref = this.#toErase[0]; ref !== undefined; ref = this.#toErase[0]) {
         const erased = encodeValue('erased', {});
         this.#write(this.#changeOf('erased', String(ref.offset), erased, false, ''));
@@ -241,8 +248,10 @@ export class Vault {
     const map = this.#objectsOf(kind);
     const before = map.get(meta.id);
     map.set(meta.id, { kind, meta, value, ref });
-    if ((kind === 'key' || kind === 'device') && before?.ref !== undefined && before.value !== undefined)
+    if ((kind === 'key' || kind === 'device') && before?.ref !== undefined && before.value !== undefined) {
       this.#toErase.push(before.ref);
+      this.#mustSaveSequences ||= before.meta.origin !== meta.origin;
+    }
     this.changed(kind, meta.id);
   }
 

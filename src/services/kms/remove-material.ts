@@ -12,6 +12,8 @@ import type { When } from './new-material.ts';
 import { relatedKeys, replaceWithRelatedKeys } from './related-keys.ts';
 import { withoutMaterial } from './rules/imported-material.ts';
 
+const RETRY_MS = 60_000;
+
 /**
  * Removes the material from its backend at once, and returns the change that deletes its token and updates its lineage.
  */
@@ -26,7 +28,10 @@ export async function dropMaterial(
   const erasure = handle && (await kms.backend.destroy(handle));
   const stored = await kms.rows.get(materialTable, materialRowId(key.value, id));
   const deletion = stored === undefined ? {} : materialTable.delete(stored);
-  return joinChanges(deletion, await recordDestroyed(kms.rows, key, id, why, when, erasure));
+  // If no HSM or device could erase the key, a job does so later.
+  const isLeft = handle?.backend === 'hsm' && erasure === undefined;
+  const retry = isLeft ? kms.timers.dropOrphanAt(handle.store, key.value.id, when.time + RETRY_MS) : {};
+  return joinChanges(deletion, retry, await recordDestroyed(kms.rows, key, id, why, when, erasure));
 }
 
 /** Like `dropMaterial`, for imported material of a key that continues to exist. The change also updates the key. */

@@ -52,7 +52,8 @@ export interface StoreJobs {
 
 const schedule = schedulerOf<KeyJobs & StoreJobs>();
 const ofKey = ({ account, region, id }: KeyRecord) => ({ account, region, keyId: id });
-const ofStore = ({ account, region, id }: KeyStoreRecord) => ({ account, region, storeId: id });
+type StoreName = Pick<KeyStoreRecord, 'account' | 'region' | 'id'>;
+const ofStore = ({ account, region, id }: StoreName) => ({ account, region, storeId: id });
 
 export type Timers = typeof timers;
 export const timers = {
@@ -67,7 +68,7 @@ export const timers = {
   dropImportKeyAt: (key: KeyRecord, publicKeyHash: string, due: number) =>
     schedule('drop-import-key', key.id, { ...ofKey(key), publicKeyHash }, due),
   /** Schedules the deletion of the HSM key for `keyId`, which happens only if that KMS key does not exist. */
-  dropOrphanAt: (store: KeyStoreRecord, keyId: string, due: number) =>
+  dropOrphanAt: (store: StoreName, keyId: string, due: number) =>
     schedule('drop-orphan-key', store.id, { ...ofStore(store), keyId }, due),
   /** Schedules the next try to connect the store, for its current `attempt`. */
   connectAt: (store: KeyStoreRecord, due: number) =>

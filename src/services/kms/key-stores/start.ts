@@ -42,6 +42,6 @@ export const keyStoreJobs = (parts: StoreParts, { keys }: Kms) =>
     'connect-key-store': { destructive: false, run: (job) => connectStore(job, parts) },
     // Not marked destructive: a request triggers the disconnect, so it does not depend on the clock.
     'disconnect-key-store': { destructive: false, run: (job) => disconnectStore(job, parts) },
-    // Not destructive: the key was never used.
+    // Not destructive: its KMS key does not exist.
     'drop-orphan-key': { destructive: false, run: (job) => dropOrphan(job, keys, parts) },
   });

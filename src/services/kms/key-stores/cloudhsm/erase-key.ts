@@ -35,7 +35,7 @@ export async function eraseKey(
 const ORPHAN_RETRY_MS = 3_600_000;
 const PAGE = 10;
 
-/** Deletes the key that the HSMs generated for a KMS key whose creation then failed. */
+/** Deletes the key that the HSMs generated for a KMS key whose creation then failed, or that they missed the deletion of. */
 export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StoreParts): Promise<void> {
   const { storeId, keyId } = timer;
   const id = assertDefined(parseKeyId(keyId), 'key id');
