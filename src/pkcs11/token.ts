@@ -29,12 +29,17 @@ export interface TokenInfo {
 /** CK_TOKEN_INFO has 208 bytes. */
 const TOKEN_INFO_SIZE = 256;
 const TOKEN_FLAGS = 12;
-const refusedPin: readonly (Result | undefined)[] = [
-  'CKR_PIN_INCORRECT',
-  'CKR_PIN_INVALID',
-  'CKR_PIN_LEN_RANGE',
-  'CKR_PIN_EXPIRED',
-  'CKR_PIN_LOCKED',
+/** Any other failure of C_Login may have counted as a wrong PIN, since modules differ in how they report one. */
+const pinNotChecked: readonly (Result | undefined)[] = [
+  'CKR_DEVICE_ERROR',
+  'CKR_DEVICE_MEMORY',
+  'CKR_DEVICE_REMOVED',
+  'CKR_HOST_MEMORY',
+  'CKR_SESSION_CLOSED',
+  'CKR_SESSION_HANDLE_INVALID',
+  'CKR_TOKEN_NOT_PRESENT',
+  'CKR_USER_ALREADY_LOGGED_IN',
+  'CKR_USER_PIN_NOT_INITIALIZED',
 ];
 
 /** A token that is present. A process opens one at a time. All methods throw Pkcs11Error. */
@@ -79,7 +84,7 @@ export class Pkcs11Token {
     try {
       this.#module.C_Login(wordAt(session), BigInt(CKU_USER), pin, BigInt(pin.length));
     } catch (error) {
-      if (!(error instanceof Pkcs11Error && refusedPin.includes(error.result))) throw error;
+      if (!(error instanceof Pkcs11Error) || pinNotChecked.includes(error.result)) throw error;
       const message = `the token ${this.info.label} refused the PIN (${error.result})`;
       throw new Pkcs11Error('wrong-pin', message, error.result);
     }

@@ -209,8 +209,8 @@ test('the custody report counts the token for a thief of the disk, unless its PI
     return run(`lockholm custody ask thief-of-disk ${alias} --json || true`);
   };
   await run('lockholm key-store disconnect vault');
-  assert.match(await thief('vault', 'alias/payroll'), /"Ability": "alone"[\s\S]*device-pin:safe/);
-  assert.doesNotMatch(await thief('vault2', 'alias/payroll2'), /"Ability": "alone"/);
+  assert.match(await thief('vault', 'alias/payroll'), /"Ability": "yes"[\s\S]*The key is in device:safe/);
+  assert.match(await thief('vault2', 'alias/payroll2'), /"Ability": "with others"/);
   assert.match(
     await run('lockholm custody report alias/payroll'),
     /in the device safe,\s+and\s+in\s+no\s+backup/,
