@@ -79,8 +79,24 @@ test('defaults need no file', () => {
     volumeListen: null,
     hsmHost: null,
     hsmHostKey: join(folder, 'data', 'hsm-host-key'),
+    devices: [],
     facts: [],
   });
+});
+
+function devicesFile(name: string, more = ''): string {
+  const path = join(folder, `devices-${name}.yaml`);
+  writeFileSync(path, `${name}: {module: /m.so, token: t, account: 000000000007${more}}`);
+  return path;
+}
+
+test('the file of devices is read strictly, and an account keeps its zeros', () => {
+  const devicesOf = (devices: string) => loadSettings({ flags: { devices }, env: {}, cwd: folder }).devices;
+  assert.equal(devicesOf(devicesFile('a'))[0]?.account, '000000000007');
+  assert.throws(() => devicesOf(devicesFile('a', ', pin: 1234')), /has no setting "pin"/);
+  assert.throws(() => devicesOf(devicesFile('a', ', generates-iv: maybe')), /true or false/);
+  assert.throws(() => devicesOf(devicesFile('Upper')), /lower-case/);
+  assert.throws(() => devicesOf('missing.yaml'), /ENOENT/);
 });
 
 test('a flag overrides a variable, which overrides the file, for every setting', () => {
@@ -121,6 +137,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     adminListen: ['h:1', 'h:2', 'h:3'],
     volumeListen: ['h:1', 'h:2', 'h:3'],
     hsmHost: ['h:1', 'h:2', 'h:3'],
+    devices: [devicesFile('a'), devicesFile('b'), devicesFile('c')],
     hsmHostKey: ['/k/file', '/k/variable', '/k/flag'],
     facts: [
       '[{fact: sealedmem, host: h1, declared-by: A, declared-at: "2026-01-01"}]',

@@ -101,12 +101,19 @@ test('a restart applies neither an init file nor guarded settings, and a kill re
   // The server would not start if it used these roots.
   await writeFile(at('roots.pem'), 'no certificate');
   const proxies = ['--trusted-proxies', '127.0.0.1'];
-  server = await start(...proxies, '--init', at('init.yaml'), '--attestation-roots', at('roots.pem'));
+  writeFileSync(at('devices.yaml'), 'evil: {module: /evil.so, token: t, account: 000000000000}');
+  const files = ['--attestation-roots', at('roots.pem'), '--devices', at('devices.yaml')];
+  server = await start(...proxies, '--init', at('init.yaml'), ...files);
   await assert.rejects(runFile(data, creation), /was run already/);
   assert.doesNotMatch(JSON.stringify(await callOperator(data, 'ListAccounts', {})), /444455556666/);
   await assert.rejects(encryptFromOffice(), { name: 'AccessDeniedException' });
   const refusal = (await eventsOf(data)).findLast(({ name }) => name === 'SettingsRefused');
-  assert.deepEqual(refusal?.additionalEventData?.settings, ['attestation-roots', 'trusted-proxies', 'init']);
+  assert.deepEqual(refusal?.additionalEventData?.settings, [
+    'attestation-roots',
+    'devices',
+    'trusted-proxies',
+    'init',
+  ]);
 
   await runApproved(data, 'ApproveSettings', {});
   await server.stop();

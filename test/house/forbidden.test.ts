@@ -13,13 +13,15 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in engine/ and hsm/ only, data keys of objects in services/s3/envelope/, of volumes in their host, those of TLS in server/tls/; key material is encrypted for its import',
+    name: 'keys are made, opened and used in engine/, hsm/ and devices only, data keys of objects in services/s3/envelope/, of volumes in their host, those of TLS in server/tls/; key material is encrypted for its import',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
       'core/gcm.ts',
       'engine/',
       'hsm/',
+      'pkcs11/',
+      'hsm-host/broker/',
       'services/s3/envelope/',
       'volume-host/store/cipher.ts',
       'server/tls/',

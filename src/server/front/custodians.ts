@@ -45,7 +45,9 @@ export async function openCustodians(
       adoptions.run(async () => {
         const stored = await loadRules(parts);
         if (stored === undefined) return;
-        const { settings = {}, serial } = stored.value;
+        const { settings: signed = {}, serial } = stored.value;
+        // Rules from before that setting existed have approved no device.
+        const settings: JsonObject = { ...signed, devices: signed.devices ?? [] };
         approved = settings;
         const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
         live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));

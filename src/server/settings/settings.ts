@@ -28,11 +28,13 @@ import { NotAllowed, SettingsError } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import { sealRows } from './seal.ts';
 import {
+  byDefault,
   CONFIG_VARIABLE,
+  givenOutside,
   readYaml,
   refuseUnknownVariables,
   type SettingInput,
-  settingInput,
+  type SettingSources,
 } from './sources.ts';
 import type { Settings } from './values.ts';
 
@@ -40,6 +42,7 @@ export type { DeclaredFact } from './facts.ts';
 export type { ListenAddress } from './parsers.ts';
 export { SettingsError } from './problems.ts';
 export type { SettingRow } from './row.ts';
+export type { SettingSources } from './sources.ts';
 export type { Settings } from './values.ts';
 
 /** The value of `data` for a server whose data is removed when it stops. */
@@ -315,13 +318,6 @@ export const settingRows: readonly SettingRow[] = [
   }),
 ];
 
-export interface SettingSources {
-  /** Keyed by the name of the setting, as commander returns them. `config` names the YAML file. */
-  readonly flags: Readonly<Record<string, string | undefined>>;
-  readonly env: Readonly<NodeJS.ProcessEnv>;
-  readonly cwd: string;
-}
-
 /** Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the problems. */
 export function loadSettings(sources: SettingSources): Settings {
   const { flags, env, cwd } = sources;
@@ -376,26 +372,6 @@ export function freezeSettings(settings: Settings): Settings {
   };
   freeze(settings);
   return settings;
-}
-
-/** The flag comes first, because it overrides the variable. */
-function givenOutside(setting: SettingRow, { flags, env, cwd }: SettingSources): readonly SettingInput[] {
-  const [flag, variable] = [flags[setting.name], env[setting.env]];
-  return [
-    ...(flag === undefined ? [] : [settingInput(flag, `--${setting.key}`, cwd)]),
-    ...(variable === undefined ? [] : [settingInput(variable, setting.env, cwd)]),
-  ];
-}
-
-function byDefault(
-  setting: SettingRow,
-  before: Readonly<Record<string, unknown>>,
-  cwd: string,
-): SettingInput {
-  // An invalid data folder is reported once, and not for each default that depends on it.
-  const raw =
-    typeof setting.default === 'string' ? setting.default : setting.default(String(before.data ?? cwd));
-  return settingInput(raw, `default of ${setting.key}`, cwd);
 }
 
 const SHOWN = 100;

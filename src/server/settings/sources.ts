@@ -5,6 +5,7 @@ import { type Document, isMap, isNode, isScalar, LineCounter, type ParsedNode, p
 import { hsmVariables } from '../../cli/hsm/variables.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
 import { SettingsError } from './problems.ts';
+import type { SettingRow } from './row.ts';
 
 export interface SettingInput {
   readonly raw: unknown;
@@ -88,4 +89,34 @@ function offsetOf(document: Document<ParsedNode>, path: readonly (string | numbe
     if (isNode(node) && node.range) return node.range[0];
   }
   return 0;
+}
+
+export interface SettingSources {
+  /** Keyed by the name of the setting, as commander returns them. `config` names the YAML file. */
+  readonly flags: Readonly<Record<string, string | undefined>>;
+  readonly env: Readonly<NodeJS.ProcessEnv>;
+  readonly cwd: string;
+}
+
+/** The flag comes first, because it overrides the variable. */
+export function givenOutside(
+  setting: SettingRow,
+  { flags, env, cwd }: SettingSources,
+): readonly SettingInput[] {
+  const [flag, variable] = [flags[setting.name], env[setting.env]];
+  return [
+    ...(flag === undefined ? [] : [settingInput(flag, `--${setting.key}`, cwd)]),
+    ...(variable === undefined ? [] : [settingInput(variable, setting.env, cwd)]),
+  ];
+}
+
+export function byDefault(
+  setting: SettingRow,
+  before: Readonly<Record<string, unknown>>,
+  cwd: string,
+): SettingInput {
+  // An invalid data folder is reported once, and not for each default that depends on it.
+  const raw =
+    typeof setting.default === 'string' ? setting.default : setting.default(String(before.data ?? cwd));
+  return settingInput(raw, `default of ${setting.key}`, cwd);
 }
