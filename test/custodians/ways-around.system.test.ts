@@ -101,7 +101,7 @@ test('a restart applies neither an init file nor guarded settings, and a kill re
   // The server would not start if it used these roots.
   await writeFile(at('roots.pem'), 'no certificate');
   const proxies = ['--trusted-proxies', '127.0.0.1'];
-  writeFileSync(at('devices.yaml'), 'evil: {module: /evil.so, token: t, account: 000000000000}');
+  await writeFile(at('devices.yaml'), 'evil: {module: /evil.so, token: t, account: 000000000000}');
   const files = ['--attestation-roots', at('roots.pem'), '--devices', at('devices.yaml')];
   server = await start(...proxies, '--init', at('init.yaml'), ...files);
   await assert.rejects(runFile(data, creation), /was run already/);
