@@ -192,7 +192,10 @@ test('a PIN that has changed is tried once by the whole cluster, even across a r
   assert.deepEqual(brokers(), []);
   await run('lockholm hsm unlock');
   await waitFor('the refusal', () =>
-    encrypt('alias/payroll').then(assert.fail, (e: Error) => /no valid PIN/.test(e.message)),
+    encrypt('alias/payroll').then(
+      () => false,
+      (e: Error) => /no valid PIN/.test(e.message),
+    ),
   );
   assert.equal(spy.wrongPins(), 2);
   await run('echo another-pin | lockholm hsm device login --pin-file -');
