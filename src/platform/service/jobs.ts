@@ -10,7 +10,7 @@ export const schedulerOf =
   <Kind extends keyof Jobs & string>(kind: Kind, id: string, payload: Jobs[Kind], due: number): RowsChange =>
     schedule({ id, kind, due, payload: payload as JsonObject });
 
-interface Handler<Payload> extends Pick<JobHandler, 'destructive'> {
+interface Handler<Payload> extends Pick<JobHandler, 'destructive' | 'isSerial'> {
   run(payload: Payload, time: { readonly now: number; readonly due: number }): Promise<void>;
 }
 
@@ -19,8 +19,8 @@ export const handlersOf = <Jobs>(
   handlers: { readonly [Kind in keyof Jobs]: Handler<Jobs[Kind]> },
 ): Readonly<Record<string, JobHandler>> =>
   Object.fromEntries(
-    Object.entries<Handler<unknown>>(handlers).map(([kind, { destructive, run }]): [string, JobHandler] => [
+    Object.entries<Handler<unknown>>(handlers).map(([kind, { run, ...rest }]): [string, JobHandler] => [
       kind,
-      { destructive, run: ({ payload, due }, { now }) => run(payload, { now, due }) },
+      { ...rest, run: ({ payload, due }, { now }) => run(payload, { now, due }) },
     ]),
   );

@@ -10,7 +10,8 @@ import { release, snapshotTable } from '../ec2/index.ts';
 
 /** Ids are those of `blockRowId`. docs/formats/volume-capture.md describes the checksum. */
 export const blockTable = defineTable<{
-  readonly checksum: string;
+  /** It is absent from before the block is written until the write is durable. */
+  readonly checksum?: string;
   readonly salt: string;
   readonly time: number;
 }>({

@@ -2,8 +2,8 @@
  * Makes the volume host agree with the rows. An attachment is committed before it is exported, and leaves its row only
  * after its export has ended.
  */
-import { messageOf } from '../../core/errors.ts';
-import type { AccountRegion } from '../../core/ids.ts';
+import { messageOf, ServiceError } from '../../core/errors.ts';
+import { type AccountRegion, assertDefined } from '../../core/ids.ts';
 import { deriveBlocks } from '../../core/kdf.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
@@ -12,12 +12,15 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
+import { VolumeError } from '../../volume-host/errors.ts';
 import { type Named, scheduleFor } from './cleanup.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, findVolume, rowId } from './resources.ts';
 import { type Attachment, deviceTable, GIB, type VolumeRecord, volumeTable } from './tables.ts';
 
 export const SALT_SIZE = 32;
+/** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
+const MAX_ATTACHMENTS = 128;
 const RETRY_MS = { first: 1000, max: 60_000 } as const;
 
 export const deviceRowId = (
@@ -28,6 +31,8 @@ export const deviceRowId = (
 export class Attachments {
   readonly #platform: Platform;
   readonly #failures = new Map<string, string>();
+  /** The account of each AttachVolume that is running. */
+  readonly #reserved = new Set<{ readonly account: string }>();
   #retryMs: number = RETRY_MS.first;
   #timer: NodeJS.Timeout | undefined;
   #isRunning = false;
@@ -52,18 +57,46 @@ export class Attachments {
     clearTimeout(this.#timer);
   }
 
+  /** Rejects if the account cannot have another attachment. Dispose of the result after the commit. */
+  async reserve(account: string): Promise<Disposable> {
+    const running = [...this.#reserved].filter((each) => each.account === account).length;
+    const reservation = { account };
+    this.#reserved.add(reservation);
+    using unlessKept = new DisposableStack();
+    unlessKept.defer(() => this.#reserved.delete(reservation));
+    if (running + (await this.#platform.rows.count(deviceTable, `${account}/`)) >= MAX_ATTACHMENTS)
+      throw new ServiceError(
+        'AttachmentLimitExceeded',
+        `An account can have ${MAX_ATTACHMENTS} attached volumes.`,
+      );
+    return unlessKept.move();
+  }
+
   /** Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. */
-  async serve(id: string, attachment: Attachment, key: Uint8Array | undefined) {
+  async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined) {
+    const { rows, volumeHost } = this.#platform;
+    const { id } = volume;
     const salt = Buffer.from(attachment.salt, 'base64');
-    const psk = deriveBlocks(key ?? salt, 'lockholm/volume-attachment/1', salt, 1);
-    const address = await this.#platform.volumeHost.call('attach', {
-      id,
-      attachment: attachment.id,
-      key,
-      psk,
-    });
+    const secret = key ?? (await this.#secretOf(attachment));
+    const psk = deriveBlocks(secret, 'lockholm/volume-attachment/1', salt, 1);
+    const address = await volumeHost.call('attach', { id, attachment: attachment.id, key, psk });
+    // A host that has restarted does not know which attachments have ended.
+    const current = (await findVolume(rows, volume, id))?.value.attachment;
+    if (current?.id !== attachment.id || current.state !== 'attached') {
+      await volumeHost.call('detach', { attachment: attachment.id });
+      throw new VolumeError('state', 'the attachment has ended');
+    }
     this.#failures.delete(id);
     return { ...address, psk };
+  }
+
+  /**
+   * Replaces the data key of an unencrypted volume, so that a copy of the database does not open the live volume. No
+   * table has this name, so the MAC is stored nowhere.
+   */
+  async #secretOf({ id }: Attachment): Promise<Uint8Array> {
+    const rows = [{ table: 'attachment-secret', id, version: 1, content: new Uint8Array() }];
+    return assertDefined((await this.#platform.engine.call('authenticateRows', { rows })).macs[0], 'MAC');
   }
 
   /** Commits a change and completes it. If that fails or the server stops, a job completes it and reports errors. */
@@ -137,7 +170,7 @@ export class Attachments {
       if (backup.isSuspended(volume.account)) throw new Error('The account is suspended.');
       if (volume.state !== 'ready') throw new Error('The volume has no content.');
       using key = await openKey(this.#platform, volume.dataKey, arnOf(volume));
-      (await this.serve(volume.id, attachment, key.bytes)).psk.fill(0);
+      (await this.serve(volume, attachment, key.bytes)).psk.fill(0);
     } catch (error) {
       const reason = messageOf(error);
       if (this.#failures.get(volume.id) !== reason)

@@ -59,7 +59,8 @@ export const ec2Service = defineService({
 
 // What other folders may use.
 
-export { release, scheduleFor, Undo } from './cleanup.ts';
+export { release, Undo } from './cleanup.ts';
+export { claimToken } from './client-token.ts';
 export { getVolumeConnection } from './connection.ts';
 export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
@@ -74,7 +75,6 @@ export {
   backedUpPoolTable,
   GIB,
   type Provenance,
-  requestTable,
   type SnapshotRecord,
   snapshotTable,
 } from './tables.ts';

@@ -12,17 +12,21 @@ import { type ImageRecord, requestTable } from './tables.ts';
 /** A copy records its progress this often, and lets other jobs run. */
 const SLICE_MS = 10_000;
 
-/** No job waits for a trusted clock, because none removes anything that a volume or snapshot still needs. */
+/**
+ * No job waits for a trusted clock, because none removes anything that a volume or snapshot still needs. Those that wait
+ * for the volume host are serial, or a tenant's copies could occupy the whole runner and delay the deletion of keys.
+ */
 export const volumeJobs = (ec2: Ec2) =>
   handlersOf<VolumeJobs>({
     'release-images': {
       destructive: false,
+      isSerial: true,
       async run({ images, grants }) {
         await retireGrants(ec2, grants);
         for (const id of images) await ec2.volumeHost.call('remove', { id });
       },
     },
-    'settle-volume': { destructive: false, run: (volume) => ec2.attachments.settle(volume) },
+    'settle-volume': { destructive: false, isSerial: true, run: (volume) => ec2.attachments.settle(volume) },
     'forget-volume-request': {
       destructive: false,
       async run(request) {
@@ -30,7 +34,7 @@ export const volumeJobs = (ec2: Ec2) =>
         if (found) await ec2.rows.commit(requestTable.delete(found));
       },
     },
-    'copy-image': { destructive: false, run: (image) => continueCopy(ec2, image) },
+    'copy-image': { destructive: false, isSerial: true, run: (image) => continueCopy(ec2, image) },
   });
 
 type Outcome = { readonly next: number } | Pick<ImageRecord, 'state' | 'stateMessage'>;

@@ -4,6 +4,7 @@ import { ServiceError } from '../../core/errors.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
+import type { VolumeRequest } from '../../volume-host/messages.ts';
 import { scheduleFor, sourceImageOf, type Undo } from './cleanup.ts';
 import type { Ec2 } from './ec2.ts';
 import { incorrectState } from './errors.ts';
@@ -74,34 +75,41 @@ export async function newImage(
   };
 }
 
+/** Clones the image of a row. If the row was deleted meanwhile, it rejects with a conflict, so that the call runs again. */
+export async function cloneImage(
+  { rows, volumeHost }: Ec2,
+  source: Stored<ImageRecord>,
+  clone: Omit<VolumeRequest<'clone'>, 'source'>,
+): Promise<void> {
+  try {
+    await volumeHost.call('clone', { ...clone, source: source.value.id });
+  } catch (error) {
+    await rows.commit(resourceOf(source.value.id).table.expect(source));
+    throw error;
+  }
+}
+
 /** Under the source's KMS key, the image shares its data key and blocks. Under another, a job copies them. */
 async function createContent(
   ec2: Ec2,
   call: ServiceCall,
   undo: Undo,
-  { id, size, keyArn, source: stored, isUpload }: ImageRequest,
+  { id, size, keyArn, source, isUpload }: ImageRequest,
 ): Promise<Pick<ImageRecord, 'pool' | 'state' | 'dataKey' | 'copy'>> {
-  const { volumeHost } = ec2;
-  const source = stored?.value;
-  const sourceKey = source?.dataKey;
+  const sourceKey = source?.value.dataKey;
   if (source && sourceKey?.keyArn === keyArn) {
     const dataKey = sourceKey && (await inheritKey(ec2, call, sourceKey, id));
     await undo.addImages(id);
-    await volumeHost.call('clone', {
-      id,
-      source: source.id,
-      frozen: id.startsWith('snap-') && !isUpload,
-      size: size * GIB,
-    });
-    return { pool: source.pool, state: 'ready', ...(dataKey && { dataKey }) };
+    await cloneImage(ec2, source, { id, frozen: id.startsWith('snap-') && !isUpload, size: size * GIB });
+    return { pool: source.value.pool, state: 'ready', ...(dataKey && { dataKey }) };
   }
   const dataKey = keyArn === undefined ? undefined : await newImageKey(ec2, call, keyArn, id);
   const grants = source ? await undo.createGrants(call.caller, sourceKey, dataKey) : [];
   await undo.addImages(id, sourceImageOf(id));
-  await volumeHost.call('create', { id, pool: id, size: size * GIB, encrypted: dataKey !== undefined });
+  await ec2.volumeHost.call('create', { id, pool: id, size: size * GIB, encrypted: dataKey !== undefined });
   const empty = { pool: id, ...(dataKey && { dataKey }) };
   if (!source) return { ...empty, state: 'ready' };
   // The job reads a clone, so that the source can be deleted meanwhile.
-  await volumeHost.call('clone', { id: sourceImageOf(id), source: source.id, frozen: true, size: undefined });
+  await cloneImage(ec2, source, { id: sourceImageOf(id), frozen: true, size: undefined });
   return { ...empty, state: 'pending', copy: { grants, next: 0, ...(sourceKey && { sourceKey }) } };
 }

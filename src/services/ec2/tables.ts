@@ -60,7 +60,7 @@ export interface Attachment {
   readonly device: string;
   readonly time: number;
   readonly state: 'attached' | 'detaching';
-  /** The pre-shared key is derived from these random bytes, in base64, and the data key. */
+  /** The pre-shared key is derived from these random bytes, in base64, and the data key or a secret of the engine. */
   readonly salt: string;
   readonly grants: readonly Grant[];
   /** The ARNs of the users and roles that have fetched the pre-shared key. */

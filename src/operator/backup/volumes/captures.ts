@@ -4,6 +4,7 @@ import { createHash, hash, randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, DAY_MS } from '../../../core/clock.ts';
+import { accountRegionPrefix } from '../../../core/ids.ts';
 import type { Log } from '../../../core/log.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
@@ -13,7 +14,7 @@ import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { backedUpPoolTable, type Disk, findDisk, listDisks } from '../../../services/ec2/index.ts';
 import type { VolumeClient } from '../../../volume-host/client.ts';
-import type { VolumeError } from '../../../volume-host/errors.ts';
+import { VolumeError } from '../../../volume-host/errors.ts';
 import { MAX_PAGE } from '../../../volume-host/messages.ts';
 import {
   CAPTURES_FOLDER,
@@ -67,6 +68,7 @@ export class Captures {
       const byPool = new Map(all.map((each) => [each.pool, each]));
       const current = new Set<Capture | undefined>();
       const failed: string[] = [];
+      let isHostDown = false;
       const isDue = async ({ kind }: Disk, last: Capture) =>
         kind === 'volume'
           ? renew || clock.now() - last.time >= DAY_MS
@@ -75,10 +77,13 @@ export class Captures {
         const last = byDisk.get(disk.id);
         try {
           if (last && !(await isDue(disk, last))) current.add(last);
+          // Each attempt would wait for the host, and delay the backup of the keys by that much.
+          else if (isHostDown) throw new VolumeError('unavailable', 'the volume host does not answer');
           else byPool.set(disk.pool, await this.#capture(disk.id, last ?? byPool.get(disk.pool)));
         } catch (error) {
           this.#parts.signal.throwIfAborted();
-          if ((await findDisk(rows, disk.arn)) === undefined) continue;
+          isHostDown ||= error instanceof VolumeError && error.code === 'unavailable';
+          if ((await findDisk(rows, accountRegionPrefix(disk) + disk.id)) === undefined) continue;
           // One damaged volume must not stop the backup of the others, or of the keys.
           log.error('a volume or snapshot was not captured for the backup', { id: disk.id, error });
           failed.push(disk.id);

@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto';
+import type { CompleteSnapshotRequest } from '../../../core/shapes/ebs.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { snapshotTable } from '../../ec2/index.ts';
 import { hostFailure, invalid } from '../errors.ts';
@@ -13,28 +15,44 @@ export const completeSnapshot = operation('CompleteSnapshot', {
   accepts: 'all',
   audit: ['SnapshotId', 'ChangedBlocksCount'],
   readOnly: false,
-  async run({ SnapshotId: id, ChangedBlocksCount, Checksum }, call, found, ec2) {
+  async run(input, call, found, ec2) {
     const { value } = found;
     if (value.state === 'ready') return COMPLETED;
-    const digest = createHash('sha256');
-    let count = 0;
     await withDataKey(ec2, call, value, async (key) => {
-      for await (const { value: block } of blocksOf(ec2.rows, found.id)) {
-        digest.update(maskChecksum(key, block.salt, block.checksum), 'base64');
-        count += 1;
-      }
+      // The first check leaves a wrong upload writable. The second finds the writes that came in between.
+      await requireMatchingBlocks(ec2.rows, found.id, input, key);
+      await ec2.volumeHost.call('freeze', { id: value.id }).catch(hostFailure(value.id));
+      await requireMatchingBlocks(ec2.rows, found.id, input, key);
     });
-    if (count !== ChangedBlocksCount)
-      throw invalid(
-        'INVALID_PARAMETER_VALUE',
-        `ChangedBlocksCount is ${ChangedBlocksCount}, but the number of blocks written is ${count}.`,
-      );
-    if (Checksum !== undefined && Checksum !== digest.digest('base64'))
-      throw invalid('INVALID_PARAMETER_VALUE', 'The checksum does not match the blocks that were written.');
-    await ec2.volumeHost.call('freeze', { id }).catch(hostFailure(id));
     await call.commit(
       joinChanges(snapshotTable.update(found, { ...value, state: 'ready' }), watchUpload(value, call.time)),
     );
     return COMPLETED;
   },
 });
+
+async function requireMatchingBlocks(
+  rows: Rows,
+  snapshotRow: string,
+  { ChangedBlocksCount, Checksum }: CompleteSnapshotRequest,
+  key: Uint8Array | undefined,
+): Promise<void> {
+  const digest = createHash('sha256');
+  let count = 0;
+  for await (const { id, value: block } of blocksOf(rows, snapshotRow)) {
+    if (block.checksum === undefined)
+      throw invalid(
+        'INVALID_BLOCK',
+        `The write of block ${Number(id.split('/').at(-1))} has not succeeded. Wait for it, or repeat it.`,
+      );
+    digest.update(maskChecksum(key, block.salt, block.checksum), 'base64');
+    count += 1;
+  }
+  if (count !== ChangedBlocksCount)
+    throw invalid(
+      'INVALID_PARAMETER_VALUE',
+      `ChangedBlocksCount is ${ChangedBlocksCount}, but the number of blocks written is ${count}.`,
+    );
+  if (Checksum !== undefined && Checksum !== digest.digest('base64'))
+    throw invalid('INVALID_PARAMETER_VALUE', 'The checksum does not match the blocks that were written.');
+}

@@ -1,10 +1,14 @@
 import { hash, randomUUID } from 'node:crypto';
+import { TaskQueue } from '../../../core/task-queue.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { BLOCK_SIZE } from '../../../volume-host/layout.ts';
 import { snapshotTable } from '../../ec2/index.ts';
 import { hostFailure, invalid } from '../errors.ts';
 import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
 import { blockRowId, blockTable, maskChecksum } from '../uploads.ts';
+
+/** The writers of one block take turns, so that its row describes the last write. */
+const writers = new TaskQueue();
 
 /** EBS direct APIs reference, "PutSnapshotBlock". */
 export const putSnapshotBlock = operation('PutSnapshotBlock', {
@@ -24,19 +28,20 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
     // SDKs sign this header instead of the body.
     if (hash('sha256', data, 'base64') !== Checksum)
       throw invalid('INVALID_BLOCK', 'The checksum is not the SHA-256 of the block.');
-    const [rowId, salt] = [blockRowId(found.id, index), randomUUID()];
-    // The row is read first, so that the loser of two concurrent writes repeats its write too.
-    const before = await ec2.rows.get(blockTable, rowId);
-    const checksum = await withDataKey(ec2, call, found.value, async (key) => {
-      await ec2.volumeHost.call('writeBlock', { id, index, key, data }).catch(hostFailure(id));
-      return maskChecksum(key, salt, Checksum);
-    });
-    await call.commit(
-      joinChanges(
-        snapshotTable.expect(found),
-        blockTable.upsert(rowId, before, { checksum, salt, time: call.time }),
-      ),
-    );
+    const rowId = blockRowId(found.id, index);
+    const write = async (key: Uint8Array | undefined) => {
+      const { rows, volumeHost } = ec2;
+      // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other content.
+      const begun = { salt: randomUUID(), time: call.time };
+      const before = await rows.get(blockTable, rowId);
+      await rows.commit(joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)));
+      const own = await rows.get(blockTable, rowId);
+      await volumeHost.call('writeBlock', { id, index, key, data }).catch(hostFailure(id));
+      const written = { ...begun, checksum: maskChecksum(key, begun.salt, Checksum) };
+      return blockTable.upsert(rowId, own, written);
+    };
+    const change = await writers.run(() => withDataKey(ec2, call, found.value, write), rowId);
+    await call.commit(joinChanges(snapshotTable.expect(found), change));
     return { Checksum, ChecksumAlgorithm };
   },
 });

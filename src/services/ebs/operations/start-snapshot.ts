@@ -1,6 +1,3 @@
-import { hash } from 'node:crypto';
-import { DAY_MS } from '../../../core/clock.ts';
-import { ServiceError } from '../../../core/errors.ts';
 import type { StartSnapshotRequest, StartSnapshotResponse } from '../../../core/shapes/ebs.ts';
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -8,16 +5,15 @@ import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { BLOCK_SIZE, MAX_IMAGE_SIZE } from '../../../volume-host/layout.ts';
 import {
   chooseKey,
+  claimToken,
   type Ec2,
   GIB,
   newId,
   newImage,
-  requestTable,
   reserveStorage,
   resolveKey,
   rowId,
   type SnapshotRecord,
-  scheduleFor,
   snapshotResource,
   snapshotTable,
   snapshotTarget,
@@ -42,18 +38,13 @@ export const startSnapshot = operation('StartSnapshot', {
   audit: ['VolumeSize', 'ParentSnapshotId', 'Tags', 'Description', 'ClientToken', 'Encrypted', 'Timeout'],
   readOnly: false,
   async run(input, call, planned, ec2) {
-    const { account, region, time } = call;
-    const token = input.ClientToken && `upload-${hash('sha256', input.ClientToken)}`;
-    const inputHash = hash('sha256', JSON.stringify(input));
-    const earlier = token && (await findEarlier(ec2, call, token, inputHash));
-    if (earlier) return responseOf(earlier, input);
-    const request = token
-      ? [
-          requestTable.insert(rowId(call, token), { volumeId: planned.id, inputHash }),
-          scheduleFor('forget-volume-request', { account, region, id: token }, time + DAY_MS),
-        ]
-      : [];
-    const snapshot = await create(input, call, planned, ec2, request)
+    const token = await claimToken(ec2.rows, call, input, planned.id, 'ConflictException');
+    if (token.earlier) {
+      const found = await ec2.rows.get(snapshotTable, rowId(call, token.earlier));
+      if (found === undefined) throw noSuchSnapshot(token.earlier);
+      return responseOf(found.value, input);
+    }
+    const snapshot = await create(input, call, planned, ec2, token.change)
       .catch(creationFailure)
       .catch(hostFailure(input.ParentSnapshotId ?? planned.id));
     return responseOf(snapshot, input);
@@ -92,7 +83,7 @@ async function create(
   call: ServiceCall,
   { id, parent }: Plan,
   ec2: Ec2,
-  request: readonly RowsChange[],
+  request: RowsChange,
 ): Promise<SnapshotRecord> {
   const { VolumeSize: size, Description = '', Timeout = 60 } = input;
   const min = parent?.value.size ?? 1;
@@ -147,22 +138,6 @@ async function keyArnOf(
       `The parent snapshot is not encrypted under ${keyId}. Copy it under that key first.`,
     );
   return keyId && resolveKey(ec2, call, keyId);
-}
-
-/** Returns the snapshot that a call with the same ClientToken started within the last day. */
-async function findEarlier(
-  { rows }: Ec2,
-  call: ServiceCall,
-  token: string,
-  inputHash: string,
-): Promise<SnapshotRecord | undefined> {
-  const earlier = (await rows.get(requestTable, rowId(call, token)))?.value;
-  if (earlier === undefined) return undefined;
-  if (earlier.inputHash !== inputHash)
-    throw new ServiceError('ConflictException', 'The client token was already used with other parameters.');
-  const found = await rows.get(snapshotTable, rowId(call, earlier.volumeId));
-  if (found === undefined) throw noSuchSnapshot(earlier.volumeId);
-  return found.value;
 }
 
 const responseOf = (

@@ -30,6 +30,7 @@ export const attachVolume = operation('AttachVolume', {
     const deviceId = deviceRowId(call, { instanceId, device });
     if (await ec2.rows.get(deviceTable, deviceId))
       throw invalidValue(`Attachment point ${device} is already in use`);
+    using _ = await ec2.attachments.reserve(call.account);
     await using undo = new Undo(ec2, call);
     const grants = await undo.createGrants(call.caller, dataKey);
     using key = await openKey(ec2, dataKey, arnOf(found.value));
@@ -52,7 +53,7 @@ export const attachVolume = operation('AttachVolume', {
         undo.cancel,
       ),
     );
-    await ec2.attachments.serve(id, attachment, key.bytes).then(
+    await ec2.attachments.serve(volume, attachment, key.bytes).then(
       ({ psk }) => psk.fill(0),
       () => void ec2.attachments.reconcile(),
     );

@@ -4,7 +4,7 @@ import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { Undo } from '../cleanup.ts';
 import { type Ec2, operation } from '../ec2.ts';
 import { unsupported } from '../errors.ts';
-import { requireQuota, requireReady } from '../new-image.ts';
+import { cloneImage, requireQuota, requireReady } from '../new-image.ts';
 import { descentFrom } from '../provenance.ts';
 import { findVolume, newId, rowId, volumeResource } from '../resources.ts';
 import { snapshotOf } from '../responses.ts';
@@ -28,7 +28,7 @@ export const createSnapshot = operation('CreateSnapshot', {
     using _ = await reserveStorage(ec2, call, volume.value.size);
     await using undo = new Undo(ec2, call);
     await undo.addImages(id);
-    await ec2.volumeHost.call('clone', { id, source: volumeId, frozen: true, size: undefined });
+    await cloneImage(ec2, volume, { id, frozen: true, size: undefined });
     // The image is smaller than its row says while the volume grows.
     const size = (await ec2.volumeHost.call('describe', { id })).size / GIB;
     const snapshot: SnapshotRecord = {

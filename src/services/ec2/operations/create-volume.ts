@@ -1,10 +1,9 @@
-import { hash } from 'node:crypto';
-import { DAY_MS } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import type { CreateVolumeRequest, Volume } from '../../../core/shapes/ec2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import type { ServiceCall } from '../../../platform/service/operation.ts';
-import { scheduleFor, Undo } from '../cleanup.ts';
+import { Undo } from '../cleanup.ts';
+import { claimToken } from '../client-token.ts';
 import { type Ec2, operation } from '../ec2.ts';
 import { invalidCombination, invalidValue, missingParameter } from '../errors.ts';
 import { chooseKey, resolveKey } from '../keys.ts';
@@ -16,7 +15,7 @@ import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
 import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
 import { zoneIdOf, zonesOf } from '../rules/zones.ts';
 import { reserveStorage } from '../storage-limit.ts';
-import { requestTable, volumeTable } from '../tables.ts';
+import { volumeTable } from '../tables.ts';
 
 const members = [
   'AvailabilityZone',
@@ -40,11 +39,9 @@ export const createVolume = operation('CreateVolume', {
   audit: members,
   readOnly: false,
   async run(input, call, { planned, source, findKeyArn }, ec2) {
-    const token = input.ClientToken && hash('sha256', input.ClientToken);
-    const inputHash = hash('sha256', JSON.stringify(input));
-    const earlier = token && (await findEarlier(ec2, call, token, inputHash));
-    if (earlier) return earlier;
     const { id, size, performance, snapshotId } = planned;
+    const token = await claimToken(ec2.rows, call, input, id, 'IdempotentParameterMismatch');
+    if (token.earlier) return describeEarlier(ec2, call, token.earlier);
     if (snapshotId) snapshotResource.require(source, snapshotId);
     else if (input.Size === undefined) throw missingParameter('Size or SnapshotId');
     if (source && size < source.value.size)
@@ -58,14 +55,8 @@ export const createVolume = operation('CreateVolume', {
       keyArn: await findKeyArn(),
     });
     const volume = { ...planned, ...image };
-    const request = token
-      ? [
-          requestTable.insert(rowId(call, token), { volumeId: id, inputHash }),
-          scheduleFor('forget-volume-request', { ...image, id: token }, call.time + DAY_MS),
-        ]
-      : [];
     call.record.responseElements = { volumeId: id, kmsKeyId: image.dataKey?.keyArn ?? null };
-    await call.commit(joinChanges(volumeTable.insert(rowId(call, id), volume), change, request));
+    await call.commit(joinChanges(volumeTable.insert(rowId(call, id), volume), change, token.change));
     return { ...volumeOf(volume), State: 'creating' as const };
   },
 });
@@ -124,21 +115,8 @@ function zoneOf(
   );
 }
 
-/** Returns the volume that a call with the same ClientToken created within the last day. */
-async function findEarlier(
-  { rows }: Ec2,
-  call: ServiceCall,
-  token: string,
-  inputHash: string,
-): Promise<Volume | undefined> {
-  const earlier = (await rows.get(requestTable, rowId(call, token)))?.value;
-  if (earlier === undefined) return undefined;
-  if (earlier.inputHash !== inputHash)
-    throw new ServiceError(
-      'IdempotentParameterMismatch',
-      'The client token was already used with other parameters.',
-    );
-  const found = await findVolume(rows, call, earlier.volumeId);
-  call.record.responseElements = { volumeId: earlier.volumeId };
-  return found ? volumeOf(found.value) : { VolumeId: earlier.volumeId, State: 'deleted' };
+async function describeEarlier({ rows }: Ec2, call: ServiceCall, volumeId: string): Promise<Volume> {
+  const found = await findVolume(rows, call, volumeId);
+  call.record.responseElements = { volumeId };
+  return found ? volumeOf(found.value) : { VolumeId: volumeId, State: 'deleted' };
 }

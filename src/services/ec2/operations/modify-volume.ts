@@ -3,32 +3,24 @@ import { operation } from '../ec2.ts';
 import { invalidValue } from '../errors.ts';
 import { requireReady } from '../new-image.ts';
 import { modificationsOf } from '../responses.ts';
-import { attributeKeys, onVolume } from '../rules/targets.ts';
+import { attributeKeys, eachValueOf, type Keys, onVolume, sizeKeys } from '../rules/targets.ts';
 import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
 import { reserveStorage } from '../storage-limit.ts';
-import { volumeTable } from '../tables.ts';
+import { type VolumeRecord, volumeTable } from '../tables.ts';
 
 const members = ['VolumeId', 'Size', 'VolumeType', 'Iops', 'Throughput', 'MultiAttachEnabled'] as const;
 
 /** EC2 API reference, "ModifyVolume". There is no waiting period between modifications. */
 export const modifyVolume = operation('ModifyVolume', {
-  on: onVolume(({ Size, VolumeType, Iops, Throughput }: ModifyVolumeRequest, volume) => ({
-    ...attributeKeys({ Size, VolumeType, Iops, Throughput }),
-    // Policies see the requested values, so that a limit on new volumes cannot be evaded by growing one.
-    'ec2:volumesize': Size ?? volume?.size,
-    'ec2:volumetype': VolumeType ?? volume?.performance.type,
-    'ec2:volumeiops': Iops ?? volume?.performance.iops,
-    'ec2:volumethroughput': Throughput ?? volume?.performance.throughput,
-  })),
+  on: onVolume(viewsOf),
   accepts: members,
   audit: members,
   readOnly: false,
   async run(input, call, found, ec2) {
     const before = found.value;
     requireReady(before);
-    const { Size: size = before.size } = input;
+    const { size, performance } = resultOf(input, before);
     if (size < before.size) throw invalidValue('New size cannot be smaller than existing size');
-    const performance = performanceOf(input, size, before.performance);
     requireValidVolume(input, size, performance);
     const modification = { size: before.size, performance: before.performance, started: call.time };
     const volume = { ...before, size, performance, modification };
@@ -37,3 +29,17 @@ export const modifyVolume = operation('ModifyVolume', {
     return { VolumeModification: modificationsOf(volume)[0] };
   },
 });
+
+function resultOf(input: ModifyVolumeRequest, before: VolumeRecord) {
+  const { Size: size = before.size } = input;
+  return { size, performance: performanceOf(input, size, before.performance) };
+}
+
+/** Policies must allow the volume as it is and as it will be, or a change would evade a Deny on the other. */
+function viewsOf(input: ModifyVolumeRequest, volume: VolumeRecord | undefined): readonly Keys[] {
+  const { Size, VolumeType, Iops, Throughput } = input;
+  const result = volume && sizeKeys(resultOf(input, volume));
+  return eachValueOf(attributeKeys({ Size, VolumeType, Iops, Throughput }), ['ec2:attribute']).flatMap(
+    (keys) => [keys, { ...keys, ...result }],
+  );
+}

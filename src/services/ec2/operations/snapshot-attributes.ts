@@ -8,7 +8,7 @@ import { keyTable } from '../../kms/index.ts';
 import { operation } from '../ec2.ts';
 import { invalidCombination, invalidValue, missingParameter, unsupported } from '../errors.ts';
 import { rowId } from '../resources.ts';
-import { attributeKeys, onOwnSnapshot } from '../rules/targets.ts';
+import { attributeKeys, eachValueOf, onOwnSnapshot } from '../rules/targets.ts';
 import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
 
 const MAX_SHARES = 500;
@@ -27,21 +27,23 @@ export const describeSnapshotAttribute = operation('DescribeSnapshotAttribute', 
 });
 
 export const modifySnapshotAttribute = operation('ModifySnapshotAttribute', {
-  on: onOwnSnapshot(
-    (input: ModifySnapshotAttributeRequest) => {
-      const [added, removed] = [requested(input, 'Add'), requested(input, 'Remove')];
-      return {
-        ...attributeKeys({
-          [PERMISSION]: [added, removed].flatMap(({ users, groups }) => [...users, ...groups]),
-        }),
-        'ec2:add/userid': added.users,
-        'ec2:add/group': added.groups,
-        'ec2:remove/userid': removed.users,
-        'ec2:remove/group': removed.groups,
-      };
-    },
-    ['ec2:add/userid', 'ec2:remove/userid'],
-  ),
+  on: onOwnSnapshot((input: ModifySnapshotAttributeRequest) => {
+    const [added, removed] = [requested(input, 'Add'), requested(input, 'Remove')];
+    const keys = {
+      ...attributeKeys({
+        [PERMISSION]: [added, removed].flatMap(({ users, groups }) => [...users, ...groups]),
+      }),
+      'ec2:add/userid': added.users,
+      'ec2:add/group': added.groups,
+      'ec2:remove/userid': removed.users,
+      'ec2:remove/group': removed.groups,
+    };
+    return eachValueOf(keys, [
+      'ec2:add/userid',
+      'ec2:remove/userid',
+      `ec2:attribute/${PERMISSION.toLowerCase()}`,
+    ]);
+  }),
   accepts: 'all',
   audit: ['SnapshotId', 'Attribute', 'OperationType', 'UserIds', 'GroupNames', 'CreateVolumePermission'],
   readOnly: false,
@@ -65,7 +67,7 @@ export const modifySnapshotAttribute = operation('ModifySnapshotAttribute', {
 });
 
 export const resetSnapshotAttribute = operation('ResetSnapshotAttribute', {
-  on: onOwnSnapshot(() => attributeKeys({ [PERMISSION]: '' })),
+  on: onOwnSnapshot(() => [attributeKeys({ [PERMISSION]: '' })]),
   accepts: 'all',
   audit: ['SnapshotId', 'Attribute'],
   readOnly: false,

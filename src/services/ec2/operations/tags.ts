@@ -6,11 +6,14 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import type { Resolver } from '../../../platform/service/operation.ts';
 import { type Ec2, operation } from '../ec2.ts';
 import { missingParameter } from '../errors.ts';
-import { findOwnSnapshot, findVolume, resourceOf } from '../resources.ts';
+import { findOwnSnapshot, findVolume, isWellFormed, resourceOf } from '../resources.ts';
 import { distinctIds, listPage, scanAfter } from '../rules/listing.ts';
 import { mergeTags, validTags } from '../rules/tags.ts';
 import { onRegion, snapshotTarget, volumeTarget } from '../rules/targets.ts';
 import { type ImageRecord, snapshotTable, type Tag, volumeTable } from '../tables.ts';
+
+/** AWS takes 1000, but the ARNs must fit in one event. */
+const MAX_RESOURCES = 150;
 
 type Images = readonly Stored<ImageRecord>[];
 
@@ -21,10 +24,10 @@ const onResources: Resolver<DeleteTagsRequest, Images, Ec2> = async (
   action,
 ) => {
   if (Resources.length === 0) throw missingParameter('ResourceId');
-  const named = await Array.fromAsync(distinctIds(Resources), async (id) => {
-    if (!/^(?:vol|snap)-/.test(id))
+  const named = await Array.fromAsync(distinctIds(Resources, MAX_RESOURCES), async (id) => {
+    const isVolume = isWellFormed('vol', id);
+    if (!isVolume && !isWellFormed('snap', id))
       throw new ServiceError('InvalidID', `The ID '${id}' is not a volume's or a snapshot's.`);
-    const isVolume = id.startsWith('vol-');
     const volume = isVolume ? await findVolume(rows, call, id) : undefined;
     const snapshot = isVolume ? undefined : await findOwnSnapshot(rows, call, id);
     const found = volume ?? snapshot;

@@ -108,8 +108,8 @@ function namedRows<Row>({ named }: Source<Row>, { MaxResults }: PageRequest): Pr
   return Array.fromAsync(distinctIds(named.ids), (id) => named.get(id));
 }
 
-export function distinctIds(ids: readonly string[]): ReadonlySet<string> {
-  if (ids.length > MAX_ROWS) throw invalidValue(`A call can name ${MAX_ROWS} resources.`);
+export function distinctIds(ids: readonly string[], max = MAX_ROWS): ReadonlySet<string> {
+  if (ids.length > max) throw invalidValue(`A call can name ${max} resources.`);
   return new Set(ids);
 }
 

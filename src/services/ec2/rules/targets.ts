@@ -5,6 +5,7 @@ import { type AnyTags, type TagFacts, tagCondition } from '../../../platform/aut
 import type { Stored } from '../../../platform/database/rows-contract.ts';
 import type { Resolver } from '../../../platform/service/operation.ts';
 import type { Ec2 } from '../ec2.ts';
+import { invalidValue } from '../errors.ts';
 import {
   findOwnSnapshot,
   findVolume,
@@ -24,6 +25,9 @@ export interface RequestFacts extends Partial<Omit<TagFacts, 'resource'>> {
   readonly keys?: Keys;
 }
 
+/** The model does not bound ids, and a call whose ARNs do not fit in its event could not be journalled. */
+const MAX_ARN_LENGTH = 256;
+
 function toValues(value: Value) {
   const values = [value ?? []].flat().map(String);
   return values.length === 0 ? undefined : values;
@@ -37,6 +41,7 @@ function target(
   tags?: AnyTags,
   { keys, added, removed }: RequestFacts = {},
 ): Target {
+  if (resource.length > MAX_ARN_LENGTH) throw invalidValue('An id is too long.');
   const all: Keys = { 'ec2:region': region, ...own, ...keys };
   return {
     action,
@@ -60,6 +65,13 @@ const zoneKeys = (zone: string | undefined): Keys => ({
   'ec2:availabilityzoneid': zone && zoneIdOf(zone),
 });
 
+export const sizeKeys = ({ size, performance }: Partial<VolumeRecord>): Keys => ({
+  'ec2:volumeiops': performance?.iops,
+  'ec2:volumesize': size,
+  'ec2:volumethroughput': performance?.throughput,
+  'ec2:volumetype': performance?.type,
+});
+
 export function volumeTarget(
   action: string,
   scope: AccountRegion,
@@ -69,12 +81,9 @@ export function volumeTarget(
 ): Target {
   const keys = volume && {
     ...zoneKeys(volume.zone),
+    ...sizeKeys(volume),
     'ec2:encrypted': volume.dataKey !== undefined,
     'ec2:parentsnapshot': volume.snapshotId && snapshotResource.arn(scope, volume.snapshotId),
-    'ec2:volumeiops': volume.performance?.iops,
-    'ec2:volumesize': volume.size,
-    'ec2:volumethroughput': volume.performance?.throughput,
-    'ec2:volumetype': volume.performance?.type,
   };
   return target(
     action,
@@ -137,40 +146,42 @@ export function attributeKeys(attributes: Readonly<Record<string, Value>>): Keys
   };
 }
 
+/** Each value of the `singleValued` keys is authorised separately, so that an allowed one cannot carry others along. */
+export const eachValueOf = (all: Keys, singleValued: readonly string[]): readonly Keys[] => [
+  all,
+  ...singleValued.flatMap((name) => [all[name] ?? []].flat().map((value) => ({ ...all, [name]: value }))),
+];
+
 export const onRegion: Resolver<unknown, null, unknown> = (_input, call, _ec2, action) => ({
   resolved: () => null,
   targets: [target(action, call, '*')],
 });
 
+/** The call is authorised once for each set of keys that `viewsOf` returns. */
 export const onVolume =
   <Input extends { readonly VolumeId: string }>(
-    keysOf: (input: Input, volume?: VolumeRecord) => Keys = () => ({}),
+    viewsOf: (input: Input, volume: VolumeRecord | undefined) => readonly Keys[] = () => [{}],
   ): NoInfer<Resolver<Input, Stored<VolumeRecord>, Ec2>> =>
   async (input, call, { rows }, action) => {
     const found = await findVolume(rows, call, input.VolumeId);
     return {
       resolved: () => volumeResource.require(found, input.VolumeId),
-      targets: [
-        volumeTarget(action, call, input.VolumeId, found?.value, { keys: keysOf(input, found?.value) }),
-      ],
+      targets: viewsOf(input, found?.value).map((keys) =>
+        volumeTarget(action, call, input.VolumeId, found?.value, { keys }),
+      ),
     };
   };
 
-/** Each value of the `singleValued` keys is authorised separately, so that an allowed one cannot carry others along. */
+/** The call is authorised once for each set of keys that `viewsOf` returns. */
 export const onOwnSnapshot =
   <Input extends { readonly SnapshotId: string }>(
-    keysOf: (input: Input) => Keys = () => ({}),
-    singleValued: readonly string[] = [],
+    viewsOf: (input: Input) => readonly Keys[] = () => [{}],
   ): NoInfer<Resolver<Input, Stored<SnapshotRecord>, Ec2>> =>
   async (input, call, { rows }, action) => {
     const found = await findOwnSnapshot(rows, call, input.SnapshotId);
-    const all = keysOf(input);
-    const each = singleValued.flatMap((name) =>
-      [all[name] ?? []].flat().map((value) => ({ ...all, [name]: value })),
-    );
     return {
       resolved: () => snapshotResource.require(found, input.SnapshotId),
-      targets: [all, ...each].map((keys) =>
+      targets: viewsOf(input).map((keys) =>
         snapshotTarget(action, call, input.SnapshotId, found?.value, { keys }),
       ),
     };

@@ -1,0 +1,362 @@
+/** Attempts to read without permission, to pass a Deny, and to race two calls. The tests share one server. */
+
+import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { readdir } from 'node:fs/promises';
+import { after, test } from 'node:test';
+import { deriveBlocks } from '../../src/core/kdf.ts';
+import { storePath } from '../../src/operator/data-files.ts';
+import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
+import { listDisks } from '../../src/services/ec2/index.ts';
+import { until } from '../backup/site.ts';
+import { OTHER, startVolumeSite } from '../ebs/site.ts';
+import type { S3Options } from '../s3/s3-raw.ts';
+import { element, policyOf, succeeded } from '../support/any-service.ts';
+import { blockOf, putInput } from '../support/ebs.ts';
+import { NbdClient } from '../support/nbd-client.ts';
+
+const site = await startVolumeSite();
+after(() => site[Symbol.asyncDispose]());
+const { ebs, ec2, other } = site;
+const ZONE = { AvailabilityZone: 'us-east-1a' };
+const KmsKeyId = await site.newKey();
+const encrypted = { Encrypted: true, KmsKeyId };
+const secret = await ebs.upload({ 0: 'mine' }, { Encrypted: true, KmsKeyArn: KmsKeyId });
+
+/** Returns the code of a call's error, or `ok`. */
+async function outcome(name: string, input: object, as?: S3Options): Promise<string> {
+  const { status, text } = await site.call(name.includes(':') ? name : `ec2:${name}`, input, as);
+  return status < 300 ? 'ok' : element(text, 'Code') || JSON.parse(text).__type;
+}
+const refused = async (...args: Parameters<typeof outcome>) =>
+  assert.match(
+    await outcome(...args),
+    /UnauthorizedOperation|AccessDenied/,
+    JSON.stringify(args.slice(0, 2)),
+  );
+const allowed = async (...args: Parameters<typeof outcome>) =>
+  assert.equal(await outcome(...args), 'ok', JSON.stringify(args.slice(0, 2)));
+
+let users = 0;
+const denied = (Action: string, Condition?: object, Resource = '*') =>
+  site.newUser(`user${users++}`, { Action, Condition, Resource });
+const attachment = (VolumeId: string) => ({ VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: 'sdf' });
+const copyOf = (SourceSnapshotId: string) => ({ SourceSnapshotId, SourceRegion: 'us-east-1' });
+const tagged = (ResourceType: string, Key = 'team') => ({
+  TagSpecifications: [{ ResourceType, Tags: [{ Key, Value: 'red' }] }],
+});
+
+async function connection(VolumeId: string) {
+  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId })));
+  return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
+}
+
+test('another account reaches no volume, and a shared snapshot only with its key and while it is shared', async () => {
+  const VolumeId = await site.newVolume({ SnapshotId: secret });
+  await ec2('AttachVolume', attachment(VolumeId));
+  for (const name of ['lockholm:GetVolumeConnection', 'CreateSnapshot', 'DetachVolume', 'DeleteVolume'])
+    assert.match(await outcome(name, { VolumeId }, other), /NotFound/, name);
+  const uses = () =>
+    Array.fromAsync(
+      [{}, encrypted].flatMap((key) => [
+        ['CreateVolume', { ...ZONE, SnapshotId: secret, ...key }] as const,
+        ['CopySnapshot', { ...copyOf(secret), ...key }] as const,
+      ]),
+      ([name, input]) => outcome(name, input, other),
+    );
+  assert.deepEqual(await uses(), Array(4).fill('InvalidSnapshot.NotFound'));
+  await site.share(secret);
+  const letOtherUseKey = (Action: string) =>
+    site.kms('PutKeyPolicy', {
+      KeyId: KmsKeyId,
+      Policy: policyOf(
+        { Effect: 'Allow', Principal: { AWS: KmsKeyId.split(':')[4] }, Action: 'kms:*', Resource: '*' },
+        { Effect: 'Allow', Principal: { AWS: OTHER }, Action, Resource: '*' },
+      ),
+    });
+  await letOtherUseKey('kms:DescribeKey');
+  assert.deepEqual(await uses(), Array(4).fill('UnauthorizedOperation'));
+  await letOtherUseKey('kms:*');
+  assert.deepEqual(await uses(), Array(4).fill('ok'));
+  const SnapshotId = secret;
+  for (const [name, input] of Object.entries({
+    DeleteSnapshot: { SnapshotId },
+    ModifySnapshotAttribute: { SnapshotId, OperationType: 'add', UserIds: ['222233334444'] },
+    CreateTags: { Resources: [SnapshotId], Tags: [{ Key: 'a' }] },
+  }))
+    assert.equal(await outcome(name, input, other), 'InvalidSnapshot.NotFound');
+
+  // This volume has the owner's data key, so the owner can take it away again.
+  const theirs = element(await ec2('CreateVolume', { ...ZONE, SnapshotId, ...encrypted }, other), 'volumeId');
+  await site.share(secret, 'remove');
+  assert.deepEqual(await uses(), Array(4).fill('InvalidSnapshot.NotFound'));
+  await letOtherUseKey('kms:DescribeKey');
+  await refused('AttachVolume', attachment(theirs), other);
+});
+
+test('a snapshot under aws/ebs cannot be shared, and none can be made public', async () => {
+  const SnapshotId = await site.snapshotOf(await site.newVolume({ Encrypted: true }));
+  await assert.rejects(site.share(SnapshotId), /OperationNotPermitted/);
+  const everybody = { SnapshotId: secret, OperationType: 'add', GroupNames: ['all'] };
+  assert.equal(await outcome('ModifySnapshotAttribute', everybody), 'UnsupportedOperation');
+});
+
+test('each way to the content needs its KMS permission, even while the owner has the volume attached', async () => {
+  const [attached, detached] = [await site.newVolume(encrypted), await site.newVolume(encrypted)];
+  await ec2('AttachVolume', attachment(attached));
+  for (const condition of [
+    undefined,
+    { StringEquals: { 'kms:ViaService': 'ec2.us-east-1.amazonaws.com' } },
+    { Bool: { 'kms:GrantIsForAWSResource': true } },
+    { StringEquals: { 'kms:GrantConstraintType': 'EncryptionContextSubset' } },
+  ]) {
+    const user = await denied('kms:CreateGrant', condition, KmsKeyId);
+    await refused('lockholm:GetVolumeConnection', { VolumeId: attached }, user);
+    await refused('AttachVolume', attachment(detached), user);
+    await refused('CopySnapshot', { ...copyOf(secret), Encrypted: true, KmsKeyId: 'alias/aws/ebs' }, user);
+  }
+  const from = await denied('kms:ReEncryptFrom', {
+    StringEquals: { 'kms:EncryptionContext:aws:ebs:id': secret },
+  });
+  await refused('CreateVolume', { ...ZONE, SnapshotId: secret }, from);
+  await refused('CopySnapshot', copyOf(secret), from);
+  await refused('CreateVolume', { ...ZONE, Size: 1, ...encrypted }, await denied('kms:GenerateDataKey*'));
+  for (const resource of ['volume', 'instance']) {
+    const user = await denied('ec2:AttachVolume', undefined, `arn:aws:ec2:*:*:${resource}/*`);
+    await refused('lockholm:GetVolumeConnection', { VolumeId: attached }, user);
+  }
+});
+
+test('the key of an earlier attachment opens nothing', async () => {
+  for (const input of [{}, encrypted]) {
+    const VolumeId = await site.newVolume(input);
+    await ec2('AttachVolume', attachment(VolumeId));
+    const old = await connection(VolumeId);
+    using disk = await NbdClient.open(old);
+    await ec2('DetachVolume', { VolumeId });
+    await disk.closed;
+    await ec2('AttachVolume', attachment(VolumeId));
+    await assert.rejects(NbdClient.open(old));
+    await assert.rejects(NbdClient.open({ ...(await connection(VolumeId)), psk: old.psk }));
+  }
+});
+
+test('a copy of the database does not give the key of an unencrypted volume', async () => {
+  const VolumeId = await site.newVolume();
+  await ec2('AttachVolume', attachment(VolumeId));
+  const given = await connection(VolumeId);
+  await site.use('data');
+  using rows = openUnverifiedRows(storePath(site.path('data')));
+  const salt = Buffer.from(
+    (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment?.salt ?? assert.fail(),
+    'base64',
+  );
+  assert.notDeepEqual(deriveBlocks(salt, 'lockholm/volume-attachment/1', salt, 1), given.psk);
+  assert.deepEqual((await connection(VolumeId)).psk, given.psk);
+});
+
+test('a Deny sees a new volume or snapshot as it will be', async () => {
+  const large = await ebs.upload({}, { VolumeSize: 5 });
+  await site.kms('CreateAlias', { AliasName: 'alias/other-name', TargetKeyId: KmsKeyId });
+  const [VolumeId, one] = [await site.newVolume(), { ...ZONE, Size: 1 }];
+  const clear = { Bool: { 'ec2:Encrypted': false } };
+  const cases: [action: string, condition: object, ...inputs: object[]][] = [
+    ['CreateVolume', clear, one, { ...ZONE, SnapshotId: large }],
+    ['CreateVolume', { NumericGreaterThan: { 'ec2:VolumeSize': 4 } }, { ...ZONE, SnapshotId: large }],
+    ['CreateVolume', { StringEquals: { 'ec2:VolumeType': 'gp2' } }, one],
+    ['CreateVolume', { NumericEquals: { 'ec2:VolumeIops': 3000 } }, { ...one, VolumeType: 'gp3' }],
+    [
+      'CreateVolume',
+      { ArnLike: { 'ec2:ParentSnapshot': `arn:aws:ec2:*::snapshot/${large}` } },
+      { ...ZONE, SnapshotId: large },
+    ],
+    [
+      'CreateVolume',
+      { StringEquals: { 'ec2:AvailabilityZone': 'us-east-1a' } },
+      { Size: 1, AvailabilityZoneId: 'use1-az1' },
+    ],
+    [
+      'CreateVolume',
+      { StringEquals: { 'ec2:KmsKeyId': KmsKeyId } },
+      { ...one, Encrypted: true, KmsKeyId: 'alias/other-name' },
+      { ...ZONE, SnapshotId: secret },
+    ],
+    [
+      'CreateVolume',
+      { StringEquals: { 'aws:RequestTag/team': 'red' } },
+      { ...one, ...tagged('volume', 'TEAM') },
+    ],
+    ['CreateSnapshot', clear, { VolumeId }],
+    ['CopySnapshot', clear, copyOf(large)],
+  ];
+  for (const [action, condition, ...inputs] of cases) {
+    const user = await denied(
+      `ec2:${action}`,
+      condition,
+      `arn:aws:ec2:*:*:${action === 'CreateVolume' ? 'volume' : 'snapshot'}/*`,
+    );
+    for (const input of inputs) await refused(action, input, user);
+  }
+  const untagged = await denied('ec2:CreateTags', { Null: { 'ec2:CreateAction': false } });
+  await refused('CreateVolume', { ...one, ...tagged('volume') }, untagged);
+  await refused('CreateSnapshot', { VolumeId, ...tagged('snapshot') }, untagged);
+  await refused('CopySnapshot', { ...copyOf(large), ...tagged('snapshot') }, untagged);
+  const start = { VolumeSize: 1, Tags: [{ Key: 'team' }] };
+  assert.equal((await ebs.send('StartSnapshot', start, untagged)).status, 403);
+  await allowed('CreateTags', { Resources: [VolumeId], Tags: [{ Key: 'team' }] }, untagged);
+});
+
+test('a Deny by tag protects the source of a copy, and the tag itself', async () => {
+  const VolumeId = await site.newVolume(tagged('volume'));
+  const SnapshotId = element(await ec2('CreateSnapshot', { VolumeId, ...tagged('snapshot') }), 'snapshotId');
+  for (const prefix of ['aws', 'ec2']) {
+    const user = await denied('ec2:*', { StringEquals: { [`${prefix}:ResourceTag/team`]: 'red' } });
+    await refused('CreateSnapshot', { VolumeId }, user);
+    await refused('AttachVolume', attachment(VolumeId), user);
+    await refused('CreateVolume', { ...ZONE, SnapshotId }, user);
+    await refused('CopySnapshot', copyOf(SnapshotId), user);
+    await refused('DeleteTags', { Resources: [secret, VolumeId] }, user);
+  }
+  const user = await denied('ec2:DeleteTags', { 'ForAnyValue:StringEquals': { 'aws:TagKeys': 'team' } });
+  await refused('DeleteTags', { Resources: [VolumeId] }, user);
+});
+
+test('an allowed account carries no other into a share', async () => {
+  const user = await denied('ec2:ModifySnapshotAttribute', { StringNotEquals: { 'ec2:Add/userId': OTHER } });
+  const input = { SnapshotId: await ebs.upload({}), OperationType: 'add', UserIds: [OTHER] };
+  await allowed('ModifySnapshotAttribute', input, user);
+  await refused('ModifySnapshotAttribute', { ...input, UserIds: [OTHER, '222233334444'] }, user);
+  const CreateVolumePermission = { Add: [{ UserId: '222233334444' }] };
+  await refused('ModifySnapshotAttribute', { ...input, CreateVolumePermission }, user);
+});
+
+test('ModifyVolume: a Deny on what a volume is cannot be passed by asking for something else', async () => {
+  const VolumeId = await site.newVolume({ VolumeType: 'standard' });
+  const user = await denied('ec2:ModifyVolume', { StringEquals: { 'ec2:VolumeType': 'standard' } });
+  await refused('ModifyVolume', { VolumeId, VolumeType: 'gp2' }, user);
+});
+
+test('ModifyVolume: a Deny sees the result, with its defaults', async () => {
+  const VolumeId = await site.newVolume();
+  for (const [key, limit, change] of [
+    ['ec2:VolumeSize', 1, { Size: 2 }],
+    ['ec2:VolumeIops', 1000, { VolumeType: 'gp3' }],
+    ['ec2:VolumeIops', 1000, { Size: 1000 }],
+    ['ec2:VolumeThroughput', 100, { VolumeType: 'gp3' }],
+  ] as const) {
+    const user = await denied('ec2:ModifyVolume', { NumericGreaterThan: { [key]: limit } });
+    await refused('ModifyVolume', { VolumeId, ...change }, user);
+  }
+});
+
+test('ModifyVolume: an allowed attribute carries no other along', async () => {
+  const VolumeId = await site.newVolume({ VolumeType: 'gp3' });
+  const user = await denied('ec2:ModifyVolume', { StringNotEquals: { 'ec2:Attribute': 'Iops' } });
+  await allowed('ModifyVolume', { VolumeId, Iops: 4000 }, user);
+  await refused('ModifyVolume', { VolumeId, Iops: 5000, Size: 2 }, user);
+});
+
+test('hostile ids are errors of the client', async () => {
+  for (const id of [
+    'vol-\0',
+    'snap-\0',
+    'vol-\u{ffff}<',
+    `vol-${'a'.repeat(100_000)}`,
+    `snap-${'a'.repeat(100_000)}`,
+    '',
+    '../x',
+  ])
+    for (const [name, input] of Object.entries({
+      'ec2:DeleteVolume': { VolumeId: id },
+      'ec2:DeleteSnapshot': { SnapshotId: id },
+      'ec2:CreateTags': { Resources: [id], Tags: [{ Key: 'a' }] },
+      'ec2:DescribeVolumes': { VolumeIds: [id] },
+      'ec2:AttachVolume': { VolumeId: 'vol-00000000', InstanceId: id, Device: id },
+      'ec2:CreateVolume': { ...ZONE, SnapshotId: id },
+      'ec2:ModifyEbsDefaultKmsKeyId': { KmsKeyId: id },
+      'lockholm:GetVolumeConnection': { VolumeId: id },
+    })) {
+      const { status, text } = await site.call(name, input);
+      assert.ok(status >= 400 && status < 500, `${name} ${id.slice(0, 9)}: ${text.slice(0, 300)}`);
+    }
+});
+
+test('a call that names many resources gets an answer', async () => {
+  const ids = Array.from({ length: 1000 }, (_, i) => `vol-${String(i).padStart(17, '0')}`);
+  const tag = (Resources: string[]) => outcome('CreateTags', { Resources, Tags: [{ Key: 'a' }] });
+  assert.equal(await tag(ids.slice(0, 150)), 'InvalidVolume.NotFound');
+  assert.equal(await tag(ids), 'InvalidParameterValue');
+  assert.equal(await tag(ids.slice(0, 150).map((id) => id.padEnd(200, '0'))), 'InvalidID');
+});
+
+test('concurrent calls with one ClientToken create one volume', async () => {
+  const input = { ...ZONE, Size: 1, ...encrypted, ClientToken: 'once' };
+  const replies = await Promise.all(Array.from({ length: 6 }, () => ec2('CreateVolume', input)));
+  assert.equal(new Set(replies.map((text) => element(text, 'volumeId'))).size, 1);
+  assert.equal(await outcome('CreateVolume', { ...input, Size: 2 }), 'IdempotentParameterMismatch');
+});
+
+test('a snapshot that completes has exactly the blocks of its checksum, whatever is written meanwhile', async () => {
+  const Checksum = hash('sha256', hash('sha256', blockOf('good'), 'buffer'), 'base64');
+  for (let round = 0; round < 12; round++) {
+    const { SnapshotId } = await ebs.json('StartSnapshot', { VolumeSize: 1 });
+    await ebs.json('PutSnapshotBlock', putInput(SnapshotId, 0, blockOf('good')));
+    const puts = [0, 1, 2].map((i) => ebs.send('PutSnapshotBlock', putInput(SnapshotId, i, blockOf('evil'))));
+    await new Promise((resolve) => setTimeout(resolve, 2 * round));
+    const { status } = await ebs.send('CompleteSnapshot', { SnapshotId, ChangedBlocksCount: 1, Checksum });
+    await Promise.all(puts);
+    if (status < 300) assert.deepEqual(await ebs.read(SnapshotId), { 0: 'good' });
+  }
+});
+
+test('racing calls on one volume have one winner, and leave no grant or image behind', async () => {
+  const [key, second] = [await site.newKey(), await site.newKey()];
+  const images = async () =>
+    (await readdir(site.path('data/volumes'), { recursive: true })).filter((name) =>
+      /\/(?:vol|snap|source)-[^/]*\.map$/.test(name),
+    );
+  const before = new Set(await images());
+  for (let round = 0; round < 4; round++) {
+    const VolumeId = await site.newVolume({ Encrypted: true, KmsKeyId: key });
+    const SnapshotId = await site.snapshotOf(VolumeId);
+    const calls: [string, object][] = [
+      ['AttachVolume', attachment(VolumeId)],
+      ['AttachVolume', { ...attachment(VolumeId), Device: 'sdg' }],
+      ['DeleteVolume', { VolumeId }],
+      ['ModifyVolume', { VolumeId, Size: 2 }],
+      ['CreateSnapshot', { VolumeId }],
+      ['CopySnapshot', { ...copyOf(SnapshotId), Encrypted: true, KmsKeyId: second }],
+      ['CreateVolume', { ...ZONE, SnapshotId }],
+      ['DeleteSnapshot', { SnapshotId }],
+    ];
+    const replies = await Promise.all(calls.map(([name, input]) => site.call(`ec2:${name}`, input)));
+    for (const { status, text } of replies) assert.ok(status < 500, text);
+    assert.equal(replies.slice(0, 3).filter(({ status }) => status < 300).length, 1);
+    // A grant must be retired whatever the state of its key.
+    if (round === 3) await site.kms('ScheduleKeyDeletion', { KeyId: key });
+    await outcome('DetachVolume', { VolumeId });
+    assert.match(await outcome('DeleteVolume', { VolumeId }), /ok|NotFound/);
+    for (const { text } of replies.slice(4, 6))
+      await outcome('DeleteSnapshot', { SnapshotId: element(text, 'snapshotId') });
+    await outcome('DeleteVolume', { VolumeId: element(replies[6]?.text ?? '', 'volumeId') });
+  }
+  await until(async () => (await images()).every((name) => before.has(name)));
+  for (const KeyId of [key, second])
+    await until(async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0);
+});
+
+test('one account cannot take all connections of the volume host, even with concurrent calls', async () => {
+  const create = async () => element(await ec2('CreateVolume', { ...ZONE, Size: 1 }, other), 'volumeId');
+  const volumes = await Promise.all(Array.from({ length: 136 }, create));
+  const attach = (id: string) => outcome('AttachVolume', attachment(id), other);
+  const first = await Promise.all(volumes.map(attach));
+  const again = await Array.fromAsync(
+    volumes.filter((_, i) => first[i] !== 'ok'),
+    attach,
+  );
+  assert.deepEqual(
+    again.filter((code) => code !== 'ok'),
+    Array(8).fill('AttachmentLimitExceeded'),
+  );
+  await allowed('AttachVolume', attachment(await site.newVolume()));
+});
