@@ -101,7 +101,7 @@ groups:
           description: Check the clock, then replace the files of `tls-cert` and `tls-key`. The server loads them within seconds.
       - alert: LockholmSealSlotFailing
         expr: lockholm_problem{kind="SealSlotFailing"} == 1
-        for: 90m
+        for: 5m
         labels:
           severity: critical
         annotations:

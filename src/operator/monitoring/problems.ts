@@ -77,7 +77,7 @@ export const problemRows = {
   },
   SealSlotFailing: {
     level: 'critical',
-    minutes: 90,
+    minutes: 5,
     summary: 'The program or device of a slot does not open the seal, so the next start may stay sealed.',
     advice:
       '`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it works, ' +
