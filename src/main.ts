@@ -72,6 +72,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
   ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
   ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
+  ['volume', async (program) => (await import('./cli/volume.ts')).registerVolume(program)],
   ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
   ['access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],
   ['custodians', async (program) => (await import('./cli/custodians.ts')).registerCustodians(program)],

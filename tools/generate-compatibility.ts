@@ -239,7 +239,7 @@ function plainSection({ name: service, model, operations: rows, errors }: Servic
   });
   return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
 
-${rows.length} of ${awsOperations[service] ?? 'not counted'} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
+${rows.length}${service in awsOperations ? ` of ${awsOperations[service]}` : ''} operations. Any that is marked "no" returns \`${errors.unsupported('').code}\`. Any that is not listed
 is refused as unknown.
 
 | operation | built |

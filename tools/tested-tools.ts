@@ -74,9 +74,15 @@ export const testedTools: readonly TestedTool[] = [
     ran: 'backup, and `check --read-data` after the server was lost and restored',
   },
   {
+    name: 'qemu-img, nbdcopy, nbdfuse, fio',
+    version: 'those of Debian 12',
+    ran: 'copy, compare, verify and mount [a volume](../use/volumes.md)',
+    test: 'test/ec2/connect.system.test.ts',
+  },
+  {
     name: 'Terraform',
     version: '1.15.5, AWS provider 6.46.0',
-    ran: 'apply, plan, update and destroy of [an example](../../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
+    ran: 'apply, plan, update and destroy of [two examples](../../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
     test: 'test/examples/terraform.system.test.ts',
   },
   {

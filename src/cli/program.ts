@@ -10,7 +10,7 @@ export type Flags = Readonly<Record<string, string | undefined>>;
 /** Returns the root command, configured to throw instead of exiting the process. */
 export function newProgram(): Command {
   return new Command('lockholm')
-    .description('Run and administer a server with the APIs of AWS KMS, CloudHSM, S3, IAM and STS.')
+    .description('Run and administer a server with the APIs of AWS KMS, CloudHSM, S3, EBS, IAM and STS.')
     .helpCommand('help [command]', 'show the help of Lockholm or of a command')
     .showHelpAfterError('(--help lists them)')
     .configureOutput({ outputError: (text, write) => write(NO_PROFILE.test(text) ? NOT_FOR_TENANTS : text) })

@@ -61,9 +61,10 @@ function linkProvider(): void {
   symlinkSync(provider, join(place, basename(provider)));
 }
 
+linkProvider();
+
 test('the example applies, plans no changes, updates its tags, and is destroyed', async () => {
   copyFileSync(join(root, 'examples/terraform/main.tf'), join(folder, 'main.tf'));
-  linkProvider();
   await terraform('init');
   assert.match(await terraform('apply', '-auto-approve'), /8 added, 0 changed, 0 destroyed/);
   assert.match(await terraform('plan'), /No changes/);
@@ -71,4 +72,13 @@ test('the example applies, plans no changes, updates its tags, and is destroyed'
   // The provider falls back to S3's own operations after some errors, which would hide a failure.
   assert.deepEqual([...tagCalls].sort(), ['DELETE 204', 'GET 200', 'POST 204']);
   assert.match(await terraform('destroy', '-auto-approve'), /8 destroyed/);
+});
+
+test('a volume is created, attached, grown and destroyed', async () => {
+  copyFileSync(join(root, 'examples/terraform/volume/main.tf'), join(folder, 'main.tf'));
+  await terraform('init');
+  assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
+  assert.match(await terraform('apply', '-auto-approve', '-var=size=20'), /0 added, 1 changed, 0 destroyed/);
+  assert.match(await terraform('plan', '-var=size=20'), /No changes/);
+  assert.match(await terraform('destroy', '-auto-approve'), /5 destroyed/);
 });

@@ -76,7 +76,8 @@ export async function negotiate(
   throw new Disconnect();
 }
 
-async function* readOptions(channel: Channel): AsyncGenerator<Option> {
+/** Yields options until the client aborts, breaks the protocol or has sent too many. */
+export async function* readOptions(channel: Channel): AsyncGenerator<Option> {
   for (let count = 0; count < MAX_OPTIONS; count++) {
     const head = await channel.read(16);
     const [code, length] = [head.readUInt32BE(8), head.readUInt32BE(12)];

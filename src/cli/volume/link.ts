@@ -1,0 +1,125 @@
+/** The connections of `volume connect` to one attachment of a volume. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { messageOf } from '../../core/errors.ts';
+import * as lockholm from '../../core/shapes/lockholm.ts';
+import type { Channel } from '../../volume-host/nbd/channel.ts';
+import { dial, goOption, type NbdTarget, type OptionRequest } from '../../volume-host/nbd/dial.ts';
+import { ApiClient, ApiFailure } from '../api-client.ts';
+import type { ProfileOptions } from '../api-profile.ts';
+import { Failure } from '../failure.ts';
+import { printNotice } from '../output.ts';
+
+export interface LinkOptions extends ProfileOptions {
+  readonly address?: Pick<NbdTarget, 'host' | 'port'>;
+}
+
+const RETRY_MS = { first: 100, max: 3000 } as const;
+const DETACHED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
+
+export class Link {
+  readonly #volumeId: string;
+  readonly #options: LinkOptions;
+  #target: NbdTarget;
+  /** An idle connection, which closes when the volume is detached or the server stops. */
+  #sentinel: Channel;
+
+  private constructor(volumeId: string, options: LinkOptions, target: NbdTarget, sentinel: Channel) {
+    this.#volumeId = volumeId;
+    this.#options = options;
+    this.#target = target;
+    this.#sentinel = sentinel;
+  }
+
+  /** Rejects with a Failure if the volume is not attached, the caller may not use it, or it cannot be reached. */
+  static async open(volumeId: string, options: LinkOptions): Promise<Link> {
+    const target = await findTarget(volumeId, options);
+    const sentinel = await dial(target, [goOption()]).catch((error: unknown) => {
+      throw new Failure(
+        `${volumeId} cannot be reached at port ${target.port} of ${target.host}: ${reasonOf(error)}. Open that port, or name another address with --address.`,
+        undefined,
+        error,
+      );
+    });
+    return new Link(volumeId, options, target, sentinel);
+  }
+
+  /** Connects with the newest address, and retries until the signal aborts. */
+  readonly redial = async (chosen: readonly OptionRequest[], signal: AbortSignal): Promise<Channel> => {
+    for await (const _ of attempts(signal)) {
+      const channel = await dial(this.#target, chosen).catch(() => undefined);
+      if (channel) return channel;
+    }
+    throw signal.reason;
+  };
+
+  /** Follows the server through its restarts. Resolves when the attachment has ended or the signal aborts. */
+  async watch(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', () => this.#sentinel.socket.destroy());
+    while (!signal.aborted) {
+      await this.#sentinel.until(() => false).catch(() => undefined);
+      if (!(await this.#reconnect(signal))) break;
+    }
+    this.#sentinel.socket.destroy();
+  }
+
+  async #reconnect(signal: AbortSignal): Promise<boolean> {
+    let shown: string | undefined;
+    for await (const _ of attempts(signal)) {
+      try {
+        // The known key is tried first, because it outlasts the caller's credentials.
+        const sentinel = await dial(this.#target, [goOption()]).catch(async () =>
+          (await this.#refresh()) ? dial(this.#target, [goOption()]) : undefined,
+        );
+        if (sentinel === undefined) return false;
+        this.#sentinel = sentinel;
+        printNotice(`${this.#volumeId} is connected again.`);
+        return true;
+      } catch (error) {
+        const reason = reasonOf(error);
+        if (reason !== shown) printNotice(`${this.#volumeId} is not connected, so requests wait. ${reason}`);
+        shown = reason;
+      }
+    }
+    return false;
+  }
+
+  /**
+   * Updates the address, and returns whether the attachment still exists. A later attachment is never used, because
+   * another machine or a restore may have changed the volume in between.
+   */
+  async #refresh(): Promise<boolean> {
+    const target = await findTarget(this.#volumeId, this.#options).catch((error: unknown) => {
+      if (!(error instanceof ApiFailure && DETACHED.has(error.code))) throw error;
+    });
+    if (!target || target.identity !== this.#target.identity) return false;
+    this.#target = target;
+    return true;
+  }
+}
+
+/** The profile is read again for each call, so that renewed credentials are used. */
+async function findTarget(VolumeId: string, options: LinkOptions): Promise<NbdTarget> {
+  const api = await ApiClient.open(options);
+  const { Host, Port, Identity, PreSharedKey } = await api.call(lockholm, 'GetVolumeConnection', {
+    VolumeId,
+  });
+  return {
+    host: Host ?? withoutBrackets(api.endpoint.hostname),
+    port: Port,
+    ...options.address,
+    identity: Identity,
+    psk: Buffer.from(PreSharedKey, 'hex'),
+  };
+}
+
+export const withoutBrackets = (host: string): string => (host.startsWith('[') ? host.slice(1, -1) : host);
+
+const reasonOf = (error: unknown): string => messageOf(error) || 'the connection was closed';
+
+/** Yields at once, and then after growing pauses, until the signal aborts. */
+async function* attempts(signal: AbortSignal): AsyncGenerator<void> {
+  for (let ms: number = RETRY_MS.first; !signal.aborted; ms = Math.min(2 * ms, RETRY_MS.max)) {
+    yield;
+    await sleep(ms, undefined, { signal }).catch(() => undefined);
+  }
+}

@@ -1,0 +1,46 @@
+/** The Unix socket of `volume connect`. It serves plaintext without authentication, so only its owner may open it. */
+import { once } from 'node:events';
+import { lstat, rm } from 'node:fs/promises';
+import { connect, type Server } from 'node:net';
+import { dirname, join, resolve } from 'node:path';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { createPrivateFolder, statePath } from '../user-state.ts';
+
+/** The limit of macOS, which is lower than that of Linux. */
+const MAX_PATH_BYTES = 103;
+
+/** Returns the absolute path of the socket. The default one is in a private folder, which is created. */
+export async function chooseSocketPath(volumeId: string, given: string | undefined): Promise<string> {
+  const { XDG_RUNTIME_DIR: runtime } = process.env;
+  const name = `${volumeId}.sock`;
+  const path = resolve(given ?? (runtime ? join(runtime, 'lockholm', name) : statePath(name)));
+  if (Buffer.byteLength(path) > MAX_PATH_BYTES)
+    throw new Failure(`${path} is too long for a socket. Choose another path with --socket.`, EXIT_USAGE);
+  if (given === undefined) await createPrivateFolder(dirname(path));
+  return path;
+}
+
+/** Listens at the path. A socket that a killed process has left there is replaced; anything else causes a Failure. */
+export async function listenPrivately(server: Server, path: string): Promise<void> {
+  const found = await lstat(path).catch(() => undefined);
+  if (found && !(found.isSocket() && (await isAbandoned(path))))
+    throw new Failure(
+      `${path} ${found.isSocket() ? 'is being served already' : 'exists'}. Choose another path with --socket.`,
+    );
+  if (found) await rm(path);
+  // The socket is bound before `listen` returns, so it never has wider permissions.
+  const before = process.umask(0o177);
+  server.listen(path);
+  process.umask(before);
+  await once(server, 'listening');
+}
+
+function isAbandoned(path: string): Promise<boolean> {
+  const probe = connect(path);
+  return once(probe, 'connect')
+    .then(
+      () => false,
+      ({ code }) => code === 'ECONNREFUSED',
+    )
+    .finally(() => probe.destroy());
+}

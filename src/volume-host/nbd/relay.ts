@@ -1,0 +1,164 @@
+/**
+ * Carries one NBD connection without TLS to the volume host, and hides the host's restarts from the client. The host
+ * acknowledges only durable changes, so it is enough to resend the requests that have no reply yet.
+ */
+import type { Socket } from 'node:net';
+import { Channel, Disconnect } from './channel.ts';
+import { exchange, goOption, type OptionRequest } from './dial.ts';
+import { readOptions } from './handshake.ts';
+import {
+  CHUNK_MAGIC,
+  commands,
+  handshakeFlags,
+  INIT_MAGIC,
+  integer,
+  MAX_PAYLOAD,
+  nbdErrors,
+  OPTION_MAGIC,
+  optionReplies,
+  options,
+  REQUEST_SIZE,
+  SIMPLE_REPLY_MAGIC,
+} from './protocol.ts';
+import { type NbdRequest, parseRequest, statusReply } from './requests.ts';
+
+/** Resolves with a connection on which the options are chosen. It MUST retry until the signal aborts. */
+export type Redial = (chosen: readonly OptionRequest[], signal: AbortSignal) => Promise<Channel>;
+
+interface Pending extends NbdRequest {
+  readonly bytes: readonly Buffer[];
+  /** The size of the data that it sends or asks for. */
+  readonly cost: number;
+  /** How often the connection ended in the middle of its reply. */
+  interruptions: number;
+}
+
+const MAX_PENDING = 1024;
+const MAX_PENDING_BYTES = MAX_PAYLOAD;
+/** The host reports a failure in the middle of a long read by disconnecting, so such a read is not resent for ever. */
+const MAX_INTERRUPTIONS = 3;
+
+/** Resolves when the client has disconnected or broken the protocol. Destroying the socket ends the relay. */
+export const relay = (socket: Socket, redial: Redial): Promise<void> => new Relay(socket, redial).run();
+
+class Relay {
+  readonly #client: Channel;
+  readonly #redial: Redial;
+  readonly #closed = new AbortController();
+  readonly #chosen: OptionRequest[] = [];
+  /** By cookie, in the order of arrival. */
+  readonly #pending = new Map<bigint, Pending>();
+  #pendingBytes = 0;
+  #host: Channel | undefined;
+
+  constructor(socket: Socket, redial: Redial) {
+    this.#client = new Channel(socket);
+    this.#redial = redial;
+    socket.once('close', () => {
+      this.#closed.abort();
+      this.#host?.socket.destroy();
+    });
+  }
+
+  async run(): Promise<void> {
+    try {
+      const host = await this.#negotiate();
+      await Promise.race([this.#forwardRequests(), this.#forwardReplies(host)]);
+    } catch {
+      // NBD reports a broken negotiation or request only by a disconnect.
+    }
+    this.#client.socket.destroySoon();
+  }
+
+  async #connect(): Promise<Channel> {
+    const host = await this.#redial(this.#chosen, this.#closed.signal);
+    if (this.#closed.signal.aborted) host.socket.destroy();
+    this.#host = host;
+    for (const { bytes } of this.#pending.values()) for (const part of bytes) host.send(part);
+    return host;
+  }
+
+  /** Passes options on until the export is open, and records those that a new connection needs. */
+  async #negotiate(): Promise<Channel> {
+    const client = this.#client;
+    const { fixedNewstyle, noZeroes } = handshakeFlags;
+    client.send(Buffer.concat([INIT_MAGIC, OPTION_MAGIC, integer(2, fixedNewstyle | noZeroes)]));
+    const flags = (await client.read(4)).readUInt32BE();
+    const host = await this.#connect();
+    for await (const { code, data, reply } of readOptions(client)) {
+      if (code === options.startTls) {
+        reply(optionReplies.unsupported);
+        continue;
+      }
+      const option = code === options.exportName ? goOption(data) : { code, data };
+      const { replies, isAccepted } = await exchange(host, option);
+      if (code !== options.exportName) for (const { type, body } of replies) reply(type, body);
+      else if (isAccepted && replies[0])
+        client.send(Buffer.concat([replies[0].body.subarray(2), Buffer.alloc(flags & noZeroes ? 0 : 124)]));
+      else break;
+      if (isAccepted) this.#chosen.push(option);
+      if (isAccepted && option.code === options.go) return host;
+    }
+    throw new Disconnect();
+  }
+
+  async #forwardRequests(): Promise<void> {
+    const client = this.#client;
+    const canAccept = (): boolean =>
+      !client.isBlocked && this.#pending.size < MAX_PENDING && this.#pendingBytes < MAX_PENDING_BYTES;
+    for (;;) {
+      if (!canAccept()) await client.until(canAccept);
+      const head = await client.read(REQUEST_SIZE);
+      const request = parseRequest(head);
+      const { command, cookie, length } = request;
+      if (command === commands.disconnect) return client.until(() => this.#pending.size === 0);
+      const isWrite = command === commands.write;
+      if ((isWrite && length > MAX_PAYLOAD) || this.#pending.has(cookie)) throw new Disconnect();
+      const bytes = isWrite ? [head, await client.read(length)] : [head];
+      const cost = isWrite || command === commands.read ? length : 0;
+      this.#pending.set(cookie, { ...request, bytes, cost, interruptions: 0 });
+      this.#pendingBytes += cost;
+      for (const part of bytes) this.#host?.send(part);
+    }
+  }
+
+  async #forwardReplies(first: Channel): Promise<never> {
+    for (let host = first; ; ) {
+      try {
+        await this.#forwardReply(host);
+      } catch (error) {
+        if (!(error instanceof Disconnect)) throw error;
+        host = await this.#connect();
+      }
+    }
+  }
+
+  /** The client gets a reply only once it is complete. The host sends each as a simple reply or a single chunk. */
+  async #forwardReply(host: Channel): Promise<void> {
+    const start = await host.read(16);
+    const magic = start.readUInt32BE();
+    const request = this.#pending.get(start.readBigUInt64BE(8));
+    const isChunk = magic === CHUNK_MAGIC;
+    if (request === undefined || (!isChunk && magic !== SIMPLE_REPLY_MAGIC)) throw new Error('invalid reply');
+    const head = isChunk ? Buffer.concat([start, await host.read(4)]) : start;
+    const hasData = request.command === commands.read && start.readUInt32BE(4) === 0;
+    const length = isChunk ? head.readUInt32BE(16) : hasData ? request.length : 0;
+    if (length > MAX_PAYLOAD + 8) throw new Error('invalid reply');
+    try {
+      this.#answer(request, length === 0 ? [head] : [head, await host.read(length)]);
+    } catch (error) {
+      if (++request.interruptions === MAX_INTERRUPTIONS)
+        this.#answer(request, [
+          statusReply(request, nbdErrors.io, { structuredReplies: isChunk, blockStatus: false }),
+        ]);
+      throw error;
+    }
+  }
+
+  #answer({ cookie, cost }: Pending, reply: readonly Buffer[]): void {
+    this.#pending.delete(cookie);
+    this.#pendingBytes -= cost;
+    for (const part of reply) this.#client.send(part);
+    this.#client.wake();
+  }
+}
