@@ -22,7 +22,8 @@ ENV LOCKHOLM_DATA=/data
 ENV LOCKHOLM_LISTEN=0.0.0.0:4566
 USER lockholm
 VOLUME /data
-EXPOSE 4566 10809
+EXPOSE 4566
+EXPOSE 10809
 HEALTHCHECK --interval=10s --start-period=30s --start-interval=500ms CMD ["lockholm", "wait", "--timeout", "5"]
 ENTRYPOINT ["lockholm"]
 CMD ["serve"]

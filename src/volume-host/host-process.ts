@@ -106,7 +106,7 @@ export class VolumeProcess {
 
 function spawnHost({ data, listen }: VolumeProcessOptions, lastExit: number | null) {
   const { NODE_COMPILE_CACHE } = process.env;
-  const flags = ['--disable-sigusr1', '--expose-gc', '--disable-warning=ExperimentalWarning'];
+  const flags = ['--disable-sigusr1', '--expose-gc'];
   return spawn(
     process.execPath,
     [...flags, programFile('volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],

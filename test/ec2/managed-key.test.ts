@@ -20,5 +20,5 @@ test('an aws/ebs key from before volumes gains kms:CreateGrant, and a customer k
     await Promise.all([upgradeEbsKey(Arn, kms.kms), upgradeEbsKey(Arn, kms.kms)]);
   }
   assert.deepEqual([await policyOf(managed.Arn), await policyOf(own.Arn)], [current, old]);
-  assert.equal((await kms.events()).filter(({ body }) => body.eventName === 'PutKeyPolicy').length, 1);
+  assert.equal((await kms.events()).filter(({ envelope }) => envelope.name === 'PutKeyPolicy').length, 1);
 });

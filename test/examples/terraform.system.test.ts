@@ -7,7 +7,7 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, suite, test } from 'node:test';
 import { promisify } from 'node:util';
 import { clientEnvironment, root } from '../clients/environment.ts';
 import { findOnPath, requirePrograms } from '../support/programs.ts';
@@ -40,7 +40,11 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-async function terraform(...args: readonly string[]): Promise<string> {
+/** Prepares a copy of an example, and returns the function that runs `terraform` on it. */
+async function initialize(example: string) {
+  const cwd = mkdtempSync(join(folder, 'example-'));
+  copyFileSync(join(root, example, 'main.tf'), join(cwd, 'main.tf'));
+  linkProvider(cwd);
   const env = {
     ...clientEnvironment(server),
     HOME: folder,
@@ -48,37 +52,42 @@ async function terraform(...args: readonly string[]): Promise<string> {
     CHECKPOINT_DISABLE: '1',
     TF_CLI_ARGS: '-no-color -input=false',
   };
-  return (await promisify(execFile)(findOnPath('terraform') ?? '', args, { cwd: folder, env })).stdout;
+  const terraform = async (...args: readonly string[]) =>
+    (await promisify(execFile)(findOnPath('terraform') ?? '', args, { cwd, env })).stdout;
+  await terraform('init');
+  return terraform;
 }
 
 /** Links the provider into the folder that `terraform init` searches instead of the registry. */
-function linkProvider(): void {
+function linkProvider(cwd: string): void {
   const provider = realpathSync(findOnPath('terraform-provider-aws') ?? '');
   const [, version = ''] = /_v([0-9.]+)/.exec(basename(provider)) ?? [];
   const platform = `${process.platform}_${process.arch.replace('x64', 'amd64')}`;
-  const place = join(folder, 'terraform.d/plugins/registry.terraform.io/hashicorp/aws', version, platform);
+  const place = join(cwd, 'terraform.d/plugins/registry.terraform.io/hashicorp/aws', version, platform);
   mkdirSync(place, { recursive: true });
   symlinkSync(provider, join(place, basename(provider)));
 }
 
-linkProvider();
+// The provider spends most of its time in fixed pauses.
+suite('Terraform', { concurrency: true }, () => {
+  test('the example applies, plans no changes, updates its tags, and is destroyed', async () => {
+    const terraform = await initialize('examples/terraform');
+    assert.match(await terraform('apply', '-auto-approve'), /8 added, 0 changed, 0 destroyed/);
+    assert.match(await terraform('plan'), /No changes/);
+    assert.match(await terraform('apply', '-auto-approve', '-var=tags={team="audit"}'), /0 added, 2 changed/);
+    // The provider falls back to S3's own operations after some errors, which would hide a failure.
+    assert.deepEqual([...tagCalls].sort(), ['DELETE 204', 'GET 200', 'POST 204']);
+    assert.match(await terraform('destroy', '-auto-approve'), /8 destroyed/);
+  });
 
-test('the example applies, plans no changes, updates its tags, and is destroyed', async () => {
-  copyFileSync(join(root, 'examples/terraform/main.tf'), join(folder, 'main.tf'));
-  await terraform('init');
-  assert.match(await terraform('apply', '-auto-approve'), /8 added, 0 changed, 0 destroyed/);
-  assert.match(await terraform('plan'), /No changes/);
-  assert.match(await terraform('apply', '-auto-approve', '-var=tags={team="audit"}'), /0 added, 2 changed/);
-  // The provider falls back to S3's own operations after some errors, which would hide a failure.
-  assert.deepEqual([...tagCalls].sort(), ['DELETE 204', 'GET 200', 'POST 204']);
-  assert.match(await terraform('destroy', '-auto-approve'), /8 destroyed/);
-});
-
-test('a volume is created, attached, grown and destroyed', async () => {
-  copyFileSync(join(root, 'examples/terraform/volume/main.tf'), join(folder, 'main.tf'));
-  await terraform('init');
-  assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
-  assert.match(await terraform('apply', '-auto-approve', '-var=size=20'), /0 added, 1 changed, 0 destroyed/);
-  assert.match(await terraform('plan', '-var=size=20'), /No changes/);
-  assert.match(await terraform('destroy', '-auto-approve'), /5 destroyed/);
+  test('a volume is created, attached, grown and destroyed', async () => {
+    const terraform = await initialize('examples/terraform/volume');
+    assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
+    assert.match(
+      await terraform('apply', '-auto-approve', '-var=size=20'),
+      /0 added, 1 changed, 0 destroyed/,
+    );
+    assert.match(await terraform('plan', '-var=size=20'), /No changes/);
+    assert.match(await terraform('destroy', '-auto-approve'), /5 destroyed/);
+  });
 });

@@ -67,12 +67,21 @@ const fileOf = (fd: number): DiskFile => ({
   close: () => closeSync(fd),
 });
 
+/** Returns `node:ffi`, without the warning that it is experimental: a restore would print it to the operator. */
+function loadFfi() {
+  const { emitWarning } = process;
+  process.emitWarning = () => undefined;
+  try {
+    return process.getBuiltinModule('node:ffi');
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
 /** FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE in fallocate(2). */
 const PUNCH_HOLE = 3;
 const loadLibc = () =>
-  process
-    .getBuiltinModule('node:ffi')
-    .dlopen(null, { fallocate: { arguments: ['i32', 'i32', 'i64', 'i64'], return: 'i32' } });
+  loadFfi().dlopen(null, { fallocate: { arguments: ['i32', 'i32', 'i64', 'i64'], return: 'i32' } });
 let libc: ReturnType<typeof loadLibc> | undefined;
 
 /** Node has no call for this. If it fails, the space stays in the file until the pool reuses it. */
