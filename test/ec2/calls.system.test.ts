@@ -308,7 +308,7 @@ test('KMS sees the caller, the service and the volume, and a grant lasts as long
   assert.equal((await describe(VolumeId)).State, 'available');
 });
 
-test('with a disabled key, an attached volume goes on, but cannot be attached again', async () => {
+test('with a disabled key, an attached volume keeps working, but cannot be attached again', async () => {
   const KeyId = await site.newKey();
   const VolumeId = await create({ Encrypted: true, KmsKeyId: KeyId });
   using nbd = await site.attach(VolumeId);

@@ -102,7 +102,7 @@ test('fio verifies its writes although the network keeps failing', async () => {
   assert.ok(network.cuts.count > 4);
 });
 
-test('a read that is always cut off fails, and the connection goes on', async () => {
+test('a read that is always cut off fails, and the connection stays usable', async () => {
   const id = await attached();
   using network = await unreliableNetwork(id, () => MIB);
   await using served = await serve(id, '--address', network.address);
