@@ -131,7 +131,7 @@ test('the page has every setting, with its variable and default', async () => {
   const reloaded =
     /^A running server applies new values of (.*?) after this\s+command/ms.exec(text)?.[1] ?? '';
   assert.deepEqual(
-    [...reloaded.matchAll(/`([a-z-]+)`/g)].map(([, key]) => key).sort(),
+    [...reloaded.matchAll(/`([a-z0-9-]+)`/g)].map(([, key]) => key).sort(),
     settingRows
       .filter(({ reloads }) => reloads)
       .map(({ key }) => key)
