@@ -176,3 +176,23 @@ test('the keys of a restored cluster also count as held by the source cluster', 
   await put('hsm-cluster', clusterRowId(place, source.id), { ...source, start: 'attended' });
   assert.deepEqual(await thief(), [both(needs('tenant'))]);
 });
+
+test('a device keeps a key after its cluster is deleted, and no backup has it once it is erased', async () => {
+  const gone = {
+    ...cluster,
+    id: 'cluster-d',
+    family: 'cluster-d',
+    device: 'safe',
+    state: 'DELETED',
+    deleted: 5,
+  } as const;
+  await put('hsm-cluster', clusterRowId(place, gone.id), gone);
+  const facts = async (erased?: number) => {
+    const [found] =
+      (await clustersNow().clustersWithMaterial({ ...material, clusterId: gone.id, erased })) ?? [];
+    return [found?.device?.isErased, found?.backups.length, found?.open?.to];
+  };
+  assert.deepEqual(await facts(), [false, 0, undefined]);
+  await put('hsm-backup', backupRowId(place, 'backup-d'), { ...newBackup(gone, 'backup-d', 2), content });
+  assert.deepEqual(await facts(3), [true, 0, 3]);
+});

@@ -96,7 +96,10 @@ test('an SSE-KMS object is under a key that pkcs11-tool lists as never extractab
   await runOnNss(create.replace('safe', 'nss').replaceAll(/vault|payroll|reports/g, '$&2'));
   assert.deepEqual([await read(), await read('reports2')], ['secret', 'secret']);
   assert.deepEqual([keysIn(soft).length, keysIn(nss).length], [1, 1]);
-  await run(login);
+  assert.match(
+    await run(`${login}\nlockholm hsm backup`),
+    /WITHOUT its keys, which are only in the device safe/,
+  );
 });
 
 test('only brokers have loaded a module, one for each cluster', () => {

@@ -35,7 +35,13 @@ async function backUp({ data, clusterId }: Options): Promise<Answer> {
   return { data: { clusters }, text: lines.length === 0 ? 'There is no HSM cluster.' : lines.join('\n') };
 }
 
-function lineOf({ ClusterId: id, Problem: problem, HsmBackupId: backup }: ShownSavedCluster): string {
+function lineOf({
+  ClusterId: id,
+  Problem: problem,
+  HsmBackupId: backup,
+  Device: device,
+}: ShownSavedCluster): string {
   if (problem !== undefined) return `${id} made NO backup: ${problem}`;
-  return `${id}: ${backup ?? 'not active yet, so there is nothing to back up'}`;
+  if (backup === undefined) return `${id}: not active yet, so there is nothing to back up`;
+  return `${id}: ${backup}${device === undefined ? '' : `, WITHOUT its keys, which are only in the device ${device}`}`;
 }

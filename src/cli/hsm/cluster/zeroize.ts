@@ -31,7 +31,7 @@ export function registerZeroize(cluster: Command): void {
     }
     return {
       data: { message: 'Zeroized', 'hsm-ids': erased },
-      text: `Zeroized: ${erased.join(', ')}. Backups of the cluster still hold its keys: aws cloudhsmv2 describe-backups`,
+      text: `Zeroized: ${erased.join(', ')}. Backups of the cluster, or its device, still hold its keys: aws cloudhsmv2 describe-backups`,
     };
   });
 }

@@ -26,7 +26,7 @@ export function registerDelete(key: Command): void {
       });
       return {
         data: { message: 'Key deleted successfully', 'key-reference': keyReference(handle) },
-        text: `The key ${keyReference(handle)} is erased. Earlier backups still contain it.`,
+        text: `The key ${keyReference(handle)} is erased. Earlier backups still contain it, unless it was in a device.`,
       };
     }),
   );

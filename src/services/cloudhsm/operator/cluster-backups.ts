@@ -20,6 +20,8 @@ export interface SavedCluster extends AccountRegion {
   readonly backup?: { readonly id: string; readonly created: number };
   /** Its HSMs and their backups are on another machine than the server. */
   readonly elsewhere: boolean;
+  /** The device that holds its keys, which no backup has. */
+  readonly device?: string;
   /** Why the cluster cannot be backed up now, and what to do. */
   readonly problem?: string;
   /** Users or keys in its HSMs changed since its newest backup. */
@@ -92,6 +94,7 @@ export class ClusterBackups {
           ...(backup && { backup: { id: backup.id, created: backup.created } }),
           elsewhere: elsewhere !== undefined,
           ...(problem !== undefined && { problem }),
+          ...(cluster.device !== undefined && { device: cluster.device }),
           changed,
           missingKeys: missing.length,
           firstMissingKeys: made === undefined ? missing : missing.slice(0, MAX_RECORDED),

@@ -36,8 +36,6 @@ const cluster = structure(
     State: text,
     /** `attended` or `unattended`. */
     Start: text,
-    /** The device that holds its keys. */
-    Device: text,
     Hsms: listOf(hsm),
   },
   ['Device', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
@@ -88,7 +86,6 @@ export async function hsmStatus({ cloudHsm, keyStores, clusterBackups }: HsmStat
 const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   State: clusterState(of, parts.host).State,
   Start: of.start,
-  ...(of.device !== undefined && { Device: of.device }),
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
 });
 

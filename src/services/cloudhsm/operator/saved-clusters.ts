@@ -20,6 +20,8 @@ export const savedClusterMembers = {
   HsmBackupCreated: text,
   /** Its HSMs and their backups are on another machine than the server. */
   Elsewhere: flag,
+  /** The device that holds its keys. Backups have only their labels. */
+  Device: text,
   /** Why the cluster cannot be backed up, and what to do. */
   Problem: text,
   /** Whether users or keys in its HSMs have changed since the backup. */
@@ -29,6 +31,7 @@ export const savedClusterMembers = {
   FirstMissingKeys: listOf(text),
 } as const;
 export const savedClusterShape = structure(savedClusterMembers, [
+  'Device',
   'HsmBackupId',
   'HsmBackupCreated',
   'Problem',
@@ -46,6 +49,7 @@ export const shownSavedCluster = (cluster: SavedCluster): ShownSavedCluster => (
   }),
   Elsewhere: cluster.elsewhere,
   ...(cluster.problem !== undefined && { Problem: cluster.problem }),
+  ...(cluster.device !== undefined && { Device: cluster.device }),
   Changed: cluster.changed,
   MissingKeys: cluster.missingKeys,
   FirstMissingKeys: cluster.firstMissingKeys,
