@@ -2,7 +2,7 @@
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE } from '../core/gcm.ts';
 import { CKA, CKK_AES, CKM, CKO_SECRET_KEY, type Result } from './constants.ts';
 import { Pkcs11Error } from './errors.ts';
-import { type Module, wordAt, words } from './module.ts';
+import { type Module, WORD, wordAt, words } from './module.ts';
 
 /** The handle of a key. It is valid only in the process that found or generated the key. */
 export type KeyHandle = bigint;
@@ -11,6 +11,8 @@ type Attributes = { readonly [N in keyof typeof CKA]?: boolean | number | Buffer
 const aesKey = { CLASS: CKO_SECRET_KEY, KEY_TYPE: CKK_AES, TOKEN: true } as const;
 const AES_KEY_SIZE = 32;
 const ID_SIZE = 16;
+/** The index of `ulAADLen` in CK_GCM_PARAMS. */
+const AAD_LENGTH = 4;
 const IV_VALUES = 1n << BigInt(8 * GCM_NONCE_SIZE);
 const PROBE = Buffer.from('lockholm/probe');
 const notAuthentic: readonly (Result | undefined)[] = [
@@ -24,6 +26,8 @@ export class TokenSession {
   readonly #module: Module;
   readonly #session: bigint;
   readonly #generatesIv: boolean;
+  readonly #iv = Buffer.alloc(GCM_NONCE_SIZE);
+  #memory: ReturnType<typeof gcmMemory> | undefined;
   #lastIv: bigint | undefined;
 
   constructor(module: Module, session: bigint, generatesIv: boolean) {
@@ -73,20 +77,14 @@ export class TokenSession {
 
   /** Returns IV (12 bytes) || ciphertext || tag (16 bytes). Neither input may be empty: SoftHSM 2.6 fails on that. */
   encrypt(key: KeyHandle, plaintext: Uint8Array, aad: Uint8Array): Buffer {
-    if (plaintext.length === 0) throw new RangeError('the plaintext is empty');
-    const out = Buffer.alloc(GCM_NONCE_SIZE + plaintext.length + GCM_TAG_SIZE);
-    const [iv, sealed] = [out.subarray(0, GCM_NONCE_SIZE), out.subarray(GCM_NONCE_SIZE)];
-    if (!this.#generatesIv) iv.write(this.#nextIv(), 'hex');
-    const size = words(sealed.length);
-    this.#run(gcm(iv, aad), (mechanism) => {
-      this.#module.C_EncryptInit(this.#session, mechanism, key);
-      this.#module.C_Encrypt(this.#session, plaintext, BigInt(plaintext.length), sealed, size);
-    });
-    if (wordAt(size) !== BigInt(sealed.length))
+    if (this.#generatesIv) this.#iv.fill(0);
+    else this.#iv.write(this.#nextIv(), 'hex');
+    const sealed = this.#gcm('Encrypt', key, plaintext, aad);
+    if (sealed.length !== plaintext.length + GCM_TAG_SIZE)
       throw new Pkcs11Error('failed', 'the token returned a ciphertext of the wrong length');
-    if (this.#generatesIv && iv.every((byte) => byte === 0))
+    if (this.#generatesIv && this.#iv.every((byte) => byte === 0))
       throw new Pkcs11Error('failed', 'the token does not generate IVs, although its settings say so');
-    return out;
+    return Buffer.concat([this.#iv, sealed]);
   }
 
   /** Decrypts the result of `encrypt`. Returns undefined if it does not authenticate. The caller erases the result. */
@@ -109,21 +107,38 @@ export class TokenSession {
   }
 
   #decrypt(key: KeyHandle, message: Uint8Array, aad: Uint8Array): Buffer {
-    const [iv, sealed] = [message.subarray(0, GCM_NONCE_SIZE), message.subarray(GCM_NONCE_SIZE)];
-    // Some modules need space for the tag too.
-    const out = Buffer.alloc(sealed.length);
-    const size = words(out.length);
-    this.#run(gcm(iv, aad), (mechanism) => {
-      this.#module.C_DecryptInit(this.#session, mechanism, key);
-      this.#module.C_Decrypt(this.#session, sealed, BigInt(sealed.length), out, size);
-    });
-    return out.subarray(0, Number(wordAt(size)));
+    this.#iv.set(message.subarray(0, GCM_NONCE_SIZE));
+    try {
+      return Buffer.from(this.#gcm('Decrypt', key, message.subarray(GCM_NONCE_SIZE), aad));
+    } finally {
+      this.#memory?.out.subarray(0, message.length).fill(0);
+    }
   }
 
-  /** A module may use the mechanism's buffers until the operation ends, so they must not be collected before. */
-  #run(mechanism: Buffer, operation: (mechanism: Buffer) => void): void {
-    operation(mechanism);
-    mechanism.fill(0);
+  /**
+   * Runs AES-GCM on the IV in `#iv`. Returns the output, which is valid until the next call. Inputs are copied into
+   * memory that is kept, because allocating structures for each call costs as much as SoftHSM takes to encrypt.
+   */
+  #gcm(direction: 'Encrypt' | 'Decrypt', key: KeyHandle, input: Uint8Array, aad: Uint8Array): Buffer {
+    if (aad.length === 0 || input.length === 0)
+      throw new RangeError('the text or the associated data is empty');
+    // Some modules need space for the tag when they decrypt too.
+    const size = Math.max(aad.length, input.length + GCM_TAG_SIZE);
+    if (this.#memory === undefined || this.#memory.out.length < size)
+      this.#memory = gcmMemory(this.#iv, size);
+    const { mechanism, parameters, associated, out, outSize } = this.#memory;
+    associated.set(aad);
+    parameters.writeUInt32LE(aad.length, AAD_LENGTH * WORD);
+    outSize.writeUInt32LE(input.length + (direction === 'Encrypt' ? GCM_TAG_SIZE : 0));
+    this.#module[direction === 'Encrypt' ? 'C_EncryptInit' : 'C_DecryptInit'](this.#session, mechanism, key);
+    this.#module[direction === 'Encrypt' ? 'C_Encrypt' : 'C_Decrypt'](
+      this.#session,
+      input,
+      BigInt(input.length),
+      out,
+      outSize,
+    );
+    return out.subarray(0, outSize.readUInt32LE());
   }
 
   /**
@@ -158,9 +173,10 @@ function template(attributes: Attributes): readonly [Buffer, bigint] {
   return [words(...members), BigInt(members.length / 3)];
 }
 
-/** Returns a CK_MECHANISM with CK_GCM_PARAMS in the layout of the v2.40 header files, which has `ulIvBits`. */
-function gcm(iv: Uint8Array, aad: Uint8Array): Buffer {
-  if (aad.length === 0) throw new RangeError('the associated data is empty');
-  const parameters = words(iv, iv.length, 8 * iv.length, aad, aad.length, 8 * GCM_TAG_SIZE);
-  return words(CKM.AES_GCM, parameters, parameters.length);
+/** Returns a CK_MECHANISM with CK_GCM_PARAMS in the layout of the v2.40 header files, and buffers of `size` bytes. */
+function gcmMemory(iv: Buffer, size: number) {
+  const [associated, out] = [Buffer.alloc(size), Buffer.alloc(size)];
+  const parameters = words(iv, iv.length, 8 * iv.length, associated, 0, 8 * GCM_TAG_SIZE);
+  const mechanism = words(CKM.AES_GCM, parameters, parameters.length);
+  return { mechanism, parameters, associated, out, outSize: words(0) };
 }
