@@ -6,6 +6,7 @@ import { closeSync, constants, mkdirSync, openSync, writeFileSync } from 'node:f
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { HostLink, type HostReply, type Mark } from '../../src/hsm/client/host-link.ts';
+import { HsmError } from '../../src/hsm/protocol/errors.ts';
 import { type Bootstrap, bootstraps } from '../../src/hsm/protocol/host-messages.ts';
 import { type FromHsm, HOST_SECRET_SIZE, type ToHsm } from '../../src/hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates, type Mode, modes } from '../../src/hsm/protocol/values.ts';
@@ -32,6 +33,8 @@ export class HostedHsm {
   mark: Mark = NO_MARK;
   link: HostLink | undefined;
   onPeerLost: (hsmId: string) => void = () => undefined;
+  /** The device that the next start names, and its broker. */
+  device: { readonly name: string; connect(): Promise<Socket> } | undefined;
   #child: ChildProcess | undefined;
   #server: Server | undefined;
   #port = 0;
@@ -81,7 +84,10 @@ export class HostedHsm {
         this.mark = mark;
       },
       changed: () => undefined,
-      broker: () => Promise.reject(new Error('this host has no devices')),
+      broker: async () => {
+        if (this.device === undefined) throw new HsmError('device', 'this host has no device');
+        this.send({ type: 'broker' }, await this.device.connect());
+      },
       failed: () => undefined,
       closed: () => undefined,
     });
@@ -92,6 +98,7 @@ export class HostedHsm {
       mode: modes.indexOf(this.plan.mode ?? 'attended'),
       mark: this.mark,
       others,
+      device: this.device?.name,
     });
     await this.#listen();
   }
