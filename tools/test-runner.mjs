@@ -3,6 +3,7 @@ import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } fro
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { build } from './build.mjs';
+import { ensureConsoleBuilt } from './console.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 import { withTestClients } from './test-clients.mjs';
 
@@ -58,6 +59,7 @@ await main(async () => {
     `--test-timeout=${TIMEOUT_MS}`,
     ...args.filter((arg) => arg.startsWith('--') && arg !== '--system'),
   ];
+  if (files.some((file) => isSystemTest(file) && file.includes('test/console/'))) await ensureConsoleBuilt();
   const cache = inRoot('test', '.cache');
   mkdirSync(cache, { recursive: true });
   const env = {

@@ -3,6 +3,7 @@
  * It works on a fresh clone.
  */
 
+import { ensureConsoleInstalled } from './console.mjs';
 import { checkGenerated } from './generate.mjs';
 import { ensureInstalled } from './install.mjs';
 import { nodeSecurity } from './node-security.mjs';
@@ -29,6 +30,10 @@ await main(async () => {
   await ensureInstalled();
   await step('format and lint', () => tool('biome', ['check', '--error-on-warnings', '.']));
   await step('types', () => tool('tsc', ['--noEmit']));
+  await step('types of the console', async () => {
+    await ensureConsoleInstalled();
+    await tool('tsc', ['--project', 'console']);
+  });
   await step('generated files', checkGenerated);
   // This is only a notice: a new upstream release must not break the build.
   console.log(`security releases of Node\n  ${(await nodeSecurity()).join('\n  ')}`);

@@ -51,3 +51,11 @@ export interface StructureShape {
   readonly wireNames?: Readonly<Record<string, string>>;
   readonly sensitive?: boolean;
 }
+
+/** Whether a value can contain bytes, or text that the model marks as sensitive. */
+export function isSensitive(shape: Shape): boolean {
+  if (shape.type === 'blob' || ('sensitive' in shape && shape.sensitive)) return true;
+  if (shape.type === 'list') return isSensitive(shape.member);
+  if (shape.type === 'map') return isSensitive(shape.key) || isSensitive(shape.value);
+  return shape.type === 'structure' && Object.values(shape.members).some(isSensitive);
+}

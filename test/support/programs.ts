@@ -20,6 +20,7 @@ const sources = {
   age: { command: 'apt-get install age' },
   bash: { command: 'apt-get install bash', conda: 'bash' },
   certutil: { command: 'apt-get install libnss3-tools' },
+  chromium: { command: 'apt-get install chromium' },
   curl: { command: 'apt-get install curl', conda: 'curl' },
   e2fsck: { command: 'apt-get install e2fsprogs' },
   fio: { command: 'apt-get install fio' },

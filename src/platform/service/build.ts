@@ -1,7 +1,7 @@
 /** Builds what the request pipeline runs from a service's definition. */
 import type { Operation, Service } from '../../core/call.ts';
 import { requestParameters } from '../../core/request-parameters.ts';
-import type { Shape, StructureShape } from '../../core/shape.ts';
+import { isSensitive, type Shape, type StructureShape } from '../../core/shape.ts';
 import type { Fields } from '../api/services.ts';
 import type { ServiceDefinition } from './definition.ts';
 import { principalOf } from './definition.ts';
@@ -82,12 +82,4 @@ function hasTags(member: string, shape: Shape): boolean {
   if (shape.type === 'list') return hasTags(member, shape.member);
   if (shape.type === 'map') return hasTags(member, shape.value);
   return shape.type === 'structure' && Object.entries(shape.members).some((entry) => hasTags(...entry));
-}
-
-/** Whether a value can contain bytes, or text that the model marks as sensitive. */
-export function isSensitive(shape: Shape): boolean {
-  if (shape.type === 'blob' || ('sensitive' in shape && shape.sensitive)) return true;
-  if (shape.type === 'list') return isSensitive(shape.member);
-  if (shape.type === 'map') return isSensitive(shape.key) || isSensitive(shape.value);
-  return shape.type === 'structure' && Object.values(shape.members).some(isSensitive);
 }

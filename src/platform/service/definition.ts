@@ -42,6 +42,8 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
   readonly operations: readonly OperationRow<Deps>[];
   /** What each action gives its caller. The custody report counts an omitted action as control of the account. */
   readonly effects: Effects;
+  /** The operations that the console's listener serves. It MUST NOT serve one that carries an object or a block. */
+  readonly inConsole: 'all' | readonly string[];
   /** Required if a table has `files`. */
   readonly content: ServiceContent<Started> | 'none';
   /** Loads the service's sections of init files. Import them dynamically, because their schemas are slow to load. */

@@ -24,19 +24,19 @@ import { recordDeclarations } from '../../operator/record-declarations.ts';
 import { sealOperations } from '../../operator/seal/operations.ts';
 import { operatorService } from '../../operator/service.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
-import { HttpListener, type ListenerLimits } from '../../platform/api/http/listener.ts';
+import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
-import type { Protocol } from '../../platform/api/protocol.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { hsmStatus } from '../../services/cloudhsm/index.ts';
+import { type RunningConsole, startConsole } from '../console/listener.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import { ensureAccount } from '../ensure-account.ts';
 import { prepareClients } from '../first-account.ts';
 import { authorityPath } from '../tls/authority-files.ts';
 import { storeAuthority } from '../tls/stored-authority.ts';
-import { openTls, type TlsCertificate } from '../tls/tls.ts';
+import { openTls } from '../tls/tls.ts';
 import { bindCustody, type CustodyParts } from './custody.ts';
 import { devProtocol } from './dev.ts';
 import type { LiveSettings } from './live-settings.ts';
@@ -77,11 +77,7 @@ export async function startListening(
   const { monitor, disks } = monitoring;
   const { unready, degraded } = monitor;
   const adminEndpoint = await listenForAdmin(monitoring);
-  const listenerOf = (
-    protocols: readonly Protocol[],
-    limits: Partial<ListenerLimits>,
-    certificate?: TlsCertificate,
-  ) => new HttpListener({ pipeline, protocols, log, unready, degraded, limits, tls: certificate });
+  const common = { pipeline, log, unready, degraded };
   const served = settings.regions.length > 0 && { regions: new Set(settings.regions) };
   const policies = new Map(
     host.running.flatMap(({ definition: { name, signatures } }) =>
@@ -149,14 +145,18 @@ export async function startListening(
       domain: settings.s3Domain,
     }),
   ];
-  const api = listenerOf(
-    [...host.protocols(signatures, settings.jsonValues), ...(dev || [])],
-    limits,
-    tls?.certificate,
-  );
-  if (tls !== undefined) closing.defer(tls.follow((certificate) => api.renewCertificate(certificate)));
-  const local = listenerOf([new OperatorJson(operator, caller, HOME_REGION)], {
-    heartbeatMs: HEARTBEAT_MS,
+  const protocols = host.protocols(signatures, settings.jsonValues);
+  const network = { ...common, protocols, limits, tls: tls?.certificate };
+  let webConsole: RunningConsole | undefined;
+  const api = new HttpListener({
+    ...network,
+    protocols: [...protocols, ...(dev || [])],
+    page: (head) => webConsole?.redirect(head),
+  });
+  const local = new HttpListener({
+    ...common,
+    protocols: [new OperatorJson(operator, caller, HOME_REGION)],
+    limits: { heartbeatMs: HEARTBEAT_MS },
   });
 
   const record = async (): Promise<void> => {
@@ -172,10 +172,18 @@ export async function startListening(
     listenOn(listen, (where) => api.listen({ ...where })),
   );
   endpoint = localEndpoint(listen.host, used, tls === undefined ? 'http' : 'https');
+  webConsole = await startConsole(settings, network);
+  const remote = webConsole === undefined ? [api] : [api, webConsole.listener];
+  if (tls !== undefined)
+    closing.defer(
+      tls.follow((certificate) => {
+        for (const listener of remote) listener.renewCertificate(certificate);
+      }),
+    );
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
   await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });
   isStarting = false;
-  return { endpoint, listeners: [api, local] };
+  return { endpoint, consoleUrl: webConsole?.url, listeners: [...remote, local] };
 }
 
 /** Returns the URL of `--admin-listen`, if that is set. Only then is the metrics library loaded. */

@@ -8,6 +8,7 @@
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
+import { consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
 import {
   devices,
@@ -68,6 +69,7 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
   }),
+  ...consoleRows,
   row('volumeListen', {
     takes: '<host:port>',
     description: 'where NBD clients connect to attached volumes, always with TLS',

@@ -9,6 +9,8 @@ export interface Settings extends ServiceSettings {
   readonly listen: ListenAddress;
   /** The address of metrics and probes; null if they are off. */
   readonly adminListen: ListenAddress | null;
+  /** Null: the default address, if it is free. */
+  readonly consoleListen: ListenAddress | 'off' | null;
   /** Null: derived from `listen`. */
   readonly volumeListen: ListenAddress | null;
   /** Like `dev`, but also allows listening on addresses that other machines can reach. */

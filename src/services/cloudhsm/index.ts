@@ -32,6 +32,7 @@ export const cloudHsmService = defineService({
   operations: Object.values(operations),
   effects,
   // The file of a backup names no others, and a reset keeps it.
+  inConsole: 'all',
   content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
   jobs: (started) => cloudHsmJobs(started),

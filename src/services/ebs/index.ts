@@ -43,6 +43,7 @@ export const ebsService = defineService({
     PutSnapshotBlock: 'none',
     CompleteSnapshot: 'none',
   },
+  inConsole: [],
   content: 'none',
   init: 'none',
   jobs: uploadJobs,

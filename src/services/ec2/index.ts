@@ -43,6 +43,7 @@ export const ec2Service = defineService({
   resources: [volumeResource, snapshotResource],
   operations: Object.values(operations),
   effects,
+  inConsole: 'all',
   content: {
     listedFiles: async () => [],
     free(_table, deleted, { rows, clock, log }) {

@@ -31,6 +31,7 @@ export const iamService = defineService({
   resources: [],
   operations,
   effects,
+  inConsole: 'all',
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),

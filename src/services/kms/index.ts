@@ -52,6 +52,7 @@ export const kmsService = defineService({
   resources: [keyResource],
   operations: Object.values(operations),
   effects,
+  inConsole: 'all',
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),

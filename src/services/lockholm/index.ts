@@ -75,6 +75,7 @@ export const lockholmService = defineService({
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
+  inConsole: 'all',
   content: 'none',
   init: 'none',
   jobs: () => ({}),

@@ -43,6 +43,10 @@ export const s3Service = defineService({
   resources: [bucketResource],
   operations: operationTable.map(toOperationRow),
   effects,
+  inConsole: [
+    ...operationTable.filter(({ on, body }) => on !== 'object' && body !== 'form').map(({ name }) => name),
+    ...['GetObjectAttributes', 'GetObjectTagging', 'HeadObject', 'UpdateObjectEncryption'],
+  ],
   content,
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),

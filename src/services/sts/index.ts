@@ -31,6 +31,7 @@ export const stsService = defineService({
   resources: [],
   operations: Object.values(operations).map(recordingSessions),
   effects,
+  inConsole: 'all',
   content: 'none',
   init: 'none',
   jobs: () => ({}),

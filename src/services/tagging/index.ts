@@ -33,6 +33,7 @@ export const taggingService = defineService({
   resources: [],
   operations: Object.values(operations),
   effects,
+  inConsole: 'all',
   content: 'none',
   init: 'none',
   jobs: () => ({}),

@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream';
 import type { HttpHead } from '../../../core/http-head.ts';
 import type { Reply } from '../protocol.ts';
 import { refuseUnknownService } from '../unknown-service.ts';
+import type { ListenerOptions } from './listener-options.ts';
 
 const JSON_TYPE = 'application/json';
 
@@ -22,6 +23,20 @@ export function healthReply(unready: string | undefined, degraded: string | unde
   });
   if (unready !== undefined) return reply(503, { status: 'unready', reason: unready });
   return reply(200, degraded === undefined ? { status: 'ok' } : { status: 'degraded', reason: degraded });
+}
+
+/** Returns the listener's page for a request that a browser could have made, if it has one. Never rejects. */
+export function answerPage({ page, log }: ListenerOptions, head: HttpHead): Promise<Reply> | undefined {
+  if ((head.method !== 'GET' && head.method !== 'HEAD') || head.get('authorization') !== undefined)
+    return undefined;
+  return page?.(head)?.catch((error: unknown) => {
+    log.error('a page could not be served', { error });
+    return {
+      status: 500,
+      contentType: JSON_TYPE,
+      body: '{"message":"The page could not be read. See the log."}',
+    };
+  });
 }
 
 /** Answers a request that no protocol recognises: 400 for an unknown service, 405 for a wrong method, or else 404. */

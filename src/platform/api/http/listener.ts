@@ -10,9 +10,8 @@ import {
 import type { Duplex } from 'node:stream';
 import { ServiceError } from '../../../core/errors.ts';
 import { HttpHead } from '../../../core/http-head.ts';
-import type { Log } from '../../../core/log.ts';
 import { bodyTooLarge, tooManyBodies, toServiceError } from '../errors.ts';
-import type { Pipeline, Request } from '../pipeline.ts';
+import type { Request } from '../pipeline.ts';
 import {
   type BufferedRoute,
   type NamedInBody,
@@ -31,6 +30,7 @@ import { answerPreflight, withCorsHeaders } from './cors.ts';
 import {
   answerConnect,
   answerMalformed,
+  answerPage,
   healthReply,
   type PlainReply,
   unknownPath,
@@ -45,6 +45,7 @@ import {
   tlsVersionOf,
 } from './http-server.ts';
 import { type ListenerLimits, standardLimits } from './listener-limits.ts';
+import type { ListenerOptions } from './listener-options.ts';
 import { LongOperation } from './long-operation.ts';
 import { PipeliningLimit } from './pipelining-limit.ts';
 import { formatRawAnswer } from './raw-answer.ts';
@@ -54,21 +55,7 @@ import type { RawRequest } from './raw-request.ts';
 import { BodyMemory, discardRest, readBody } from './read-body.ts';
 import { sendStream } from './send-stream.ts';
 
-export type { ListenerLimits } from './listener-limits.ts';
-
-export interface ListenerOptions {
-  readonly pipeline: Pipeline;
-  /** In order of preference: the first protocol that recognises a request handles it. */
-  readonly protocols: readonly Protocol[];
-  readonly log: Log;
-  /** Returns why the server is not ready, or undefined if it is. /healthz reports this. */
-  readonly unready: () => string | undefined;
-  /** Returns a problem that does not stop the server from serving, or undefined. */
-  readonly degraded?: () => string | undefined;
-  readonly limits?: Partial<ListenerLimits>;
-  /** If absent, the listener serves plain HTTP. */
-  readonly tls?: ListenerCertificate | undefined;
-}
+export type { ListenerLimits, ListenerOptions };
 
 /** Imitates Node's error for a request timeout. */
 const timedOut = Object.assign(new Error('the request took too long'), { code: 'ERR_HTTP_REQUEST_TIMEOUT' });
@@ -139,8 +126,9 @@ export class HttpListener {
     const server = this.#server;
     const { opened } = this.#http;
     const toNode = takeListeners(server, opened);
-    // Only node:http can send `102 Processing`, so a listener that needs it does not use raw connections.
-    const rawConnections = this.#limits.heartbeatMs === 0 ? this.#openRawConnections(toNode) : undefined;
+    // Raw connections cannot send `102 Processing`, and add no headers.
+    const isRaw = this.#limits.heartbeatMs === 0 && this.#options.headers === undefined;
+    const rawConnections = isRaw ? this.#openRawConnections(toNode) : undefined;
     const open = (socket: Socket): void =>
       rawConnections === undefined ? toNode(socket) : rawConnections.open(socket);
     const begin = opened === 'connection' ? open : takeListeners(server, 'connection');
@@ -214,6 +202,7 @@ export class HttpListener {
     const head = new HttpHead(method, url, rawHeaders, socket.remoteAddress ?? '', tlsVersionOf(socket));
     const timer = setTimeout(() => answerMalformed(timedOut, socket), this.#limits.requestMs).unref();
     request.once('end', () => clearTimeout(timer));
+    for (const [name, value] of this.#options.headers?.() ?? []) response.setHeader(name, value);
     const exchange = { head, requestId: randomUUID(), request, response, waits, timer };
     if (request.httpVersion === '1.1' && head.get('host') === undefined) {
       this.#options.pipeline.refused.add('MalformedHttp');
@@ -224,9 +213,10 @@ export class HttpListener {
   }
 
   #route(exchange: Exchange): void {
-    const preflight = answerPreflight(this.#options.protocols, exchange.head);
-    if (preflight !== undefined) {
-      void preflight.then((reply) => this.#answer(exchange, reply));
+    const early =
+      answerPage(this.#options, exchange.head) ?? answerPreflight(this.#options.protocols, exchange.head);
+    if (early !== undefined) {
+      void early.then((reply) => this.#answer(exchange, reply));
       return;
     }
     const found = this.#find(exchange.head);

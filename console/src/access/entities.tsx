@@ -1,0 +1,96 @@
+/** The pages of a user, a group and a role. Each part loads separately, since the caller may be allowed to see only some. */
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useParams } from 'react-router';
+import { iam } from '../api/iam.ts';
+import { useCall } from '../api/queries.ts';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { createdColumn } from './columns.tsx';
+import { useIamList } from './iam-list.ts';
+import { GroupTable, UserTable } from './lists.tsx';
+import { AttachedPolicies, InlinePolicies, PolicyDocument } from './policies.tsx';
+import { Summary } from './summary.tsx';
+
+export function UserPage() {
+  const { name: UserName = '' } = useParams();
+  return (
+    <Page title={UserName} parents={[{ text: 'Users', path: '/access/users' }]}>
+      <Loaded query={useCall(iam, 'GetUser', { UserName })}>{({ User }) => <Summary of={User} />}</Loaded>
+      <AttachedPolicies
+        list={useIamList('ListAttachedUserPolicies', { UserName }, (page) => page.AttachedPolicies)}
+      />
+      <InlinePolicies
+        owner={`user/${UserName}`}
+        list={useIamList('ListUserPolicies', { UserName }, ({ PolicyNames }) => PolicyNames)}
+        load={(PolicyName) => iam.call('GetUserPolicy', { UserName, PolicyName })}
+      />
+      <GroupTable
+        list={useIamList('ListGroupsForUser', { UserName }, ({ Groups }) => Groups)}
+        empty="This user is in no group."
+      />
+      <ResourceTable
+        title="Access keys"
+        list={useIamList('ListAccessKeys', { UserName }, ({ AccessKeyMetadata }) => AccessKeyMetadata)}
+        idOf={({ AccessKeyId = '' }) => AccessKeyId}
+        columns={[
+          { header: 'Access key ID', value: ({ AccessKeyId }) => AccessKeyId },
+          { header: 'Status', value: ({ Status }) => Status },
+          createdColumn,
+        ]}
+        empty="This user has no access key."
+      />
+    </Page>
+  );
+}
+
+export function GroupPage() {
+  const { name: GroupName = '' } = useParams();
+  return (
+    <Page title={GroupName} parents={[{ text: 'Groups', path: '/access/groups' }]}>
+      <Loaded query={useCall(iam, 'GetGroup', { GroupName, MaxItems: 1 })}>
+        {({ Group }) => <Summary of={Group} />}
+      </Loaded>
+      <AttachedPolicies
+        list={useIamList('ListAttachedGroupPolicies', { GroupName }, (page) => page.AttachedPolicies)}
+      />
+      <InlinePolicies
+        owner={`group/${GroupName}`}
+        list={useIamList('ListGroupPolicies', { GroupName }, ({ PolicyNames }) => PolicyNames)}
+        load={(PolicyName) => iam.call('GetGroupPolicy', { GroupName, PolicyName })}
+      />
+      <UserTable
+        list={useIamList('GetGroup', { GroupName }, ({ Users }) => Users)}
+        empty="This group has no users."
+      />
+    </Page>
+  );
+}
+
+export function RolePage() {
+  const { name: RoleName = '' } = useParams();
+  return (
+    <Page title={RoleName} parents={[{ text: 'Roles', path: '/access/roles' }]}>
+      <Loaded query={useCall(iam, 'GetRole', { RoleName })}>
+        {({ Role }) => (
+          <SpaceBetween size="l">
+            <Summary of={Role} />
+            <Container header={<Header description="Who may assume this role.">Trust policy</Header>}>
+              <PolicyDocument encoded={Role.AssumeRolePolicyDocument} />
+            </Container>
+          </SpaceBetween>
+        )}
+      </Loaded>
+      <AttachedPolicies
+        list={useIamList('ListAttachedRolePolicies', { RoleName }, (page) => page.AttachedPolicies)}
+      />
+      <InlinePolicies
+        owner={`role/${RoleName}`}
+        list={useIamList('ListRolePolicies', { RoleName }, ({ PolicyNames }) => PolicyNames)}
+        load={(PolicyName) => iam.call('GetRolePolicy', { RoleName, PolicyName })}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,99 @@
+import type { Group, Policy, Role, User } from '../api/iam.ts';
+import type { List } from '../api/queries.ts';
+import { Page } from '../components/page.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { createdColumn, nameColumn } from './columns.tsx';
+import { useIamList } from './iam-list.ts';
+
+const READ_ONLY = 'To change them, use the aws command or Terraform.';
+
+export const UserTable = ({ list, empty }: { readonly list: List<User>; readonly empty: string }) => (
+  <ResourceTable
+    title="Users"
+    list={list}
+    idOf={({ UserName }) => UserName}
+    columns={[
+      nameColumn<User>('users', ({ UserName }) => UserName),
+      { header: 'Path', value: ({ Path }) => Path },
+      createdColumn,
+    ]}
+    empty={empty}
+  />
+);
+
+export const GroupTable = ({ list, empty }: { readonly list: List<Group>; readonly empty: string }) => (
+  <ResourceTable
+    title="Groups"
+    list={list}
+    idOf={({ GroupName }) => GroupName}
+    columns={[
+      nameColumn<Group>('groups', ({ GroupName }) => GroupName),
+      { header: 'Path', value: ({ Path }) => Path },
+      createdColumn,
+    ]}
+    empty={empty}
+  />
+);
+
+export const UsersPage = () => (
+  <Page title="Users" description={`Users sign requests with access keys. ${READ_ONLY}`}>
+    <UserTable
+      list={useIamList('ListUsers', {}, ({ Users }) => Users)}
+      empty="This account has no users. To create one: aws iam create-user --user-name NAME"
+    />
+  </Page>
+);
+
+export const GroupsPage = () => (
+  <Page title="Groups" description={`The policies of a group apply to all its users. ${READ_ONLY}`}>
+    <GroupTable
+      list={useIamList('ListGroups', {}, ({ Groups }) => Groups)}
+      empty="This account has no groups."
+    />
+  </Page>
+);
+
+export const RolesPage = () => (
+  <Page
+    title="Roles"
+    description={`A role gives temporary credentials to the principals that it trusts. ${READ_ONLY}`}
+  >
+    <ResourceTable
+      title="Roles"
+      list={useIamList('ListRoles', {}, ({ Roles }) => Roles)}
+      idOf={({ RoleName }) => RoleName}
+      columns={[
+        nameColumn<Role>('roles', ({ RoleName }) => RoleName),
+        { header: 'Description', value: ({ Description }) => Description },
+        createdColumn,
+      ]}
+      empty="This account has no roles."
+    />
+  </Page>
+);
+
+export const PoliciesPage = () => (
+  <Page
+    title="Policies"
+    description={`Managed policies can be attached to users, groups and roles. ${READ_ONLY}`}
+  >
+    <ResourceTable
+      title="Policies"
+      list={useIamList('ListPolicies', {}, ({ Policies }) => Policies)}
+      idOf={({ Arn = '' }) => Arn}
+      columns={[
+        nameColumn<Policy>(
+          'policies',
+          ({ PolicyName }) => PolicyName,
+          ({ Arn }) => Arn,
+        ),
+        {
+          header: 'Type',
+          value: ({ Arn }) => (Arn?.includes('::aws:') ? 'AWS managed' : 'Customer managed'),
+        },
+        { header: 'Attachments', value: ({ AttachmentCount }) => AttachmentCount },
+      ]}
+      empty="This account has no managed policies."
+    />
+  </Page>
+);

@@ -1,0 +1,33 @@
+/** An error that the server answered with. */
+export class ApiError extends Error {
+  override readonly name = 'ApiError';
+  /** Such as `NotFoundException`. */
+  readonly code: string;
+  readonly status: number;
+
+  constructor(code: string, message: string, status: number) {
+    super(message);
+    this.code = code;
+    this.status = status;
+  }
+}
+
+export const hasCode = (error: unknown, ...codes: readonly string[]): boolean =>
+  error instanceof ApiError && codes.includes(error.code);
+
+export const isAccessDenied = (error: unknown): boolean =>
+  hasCode(error, 'AccessDenied', 'AccessDeniedException', 'UnauthorizedOperation', 'Forbidden');
+
+/** Whether the server no longer accepts the credentials. Each protocol has its own codes for that. */
+export const isSignInRefused = (error: unknown): boolean =>
+  hasCode(
+    error,
+    'AuthFailure',
+    'ExpiredToken',
+    'ExpiredTokenException',
+    'InvalidAccessKeyId',
+    'InvalidClientTokenId',
+    'InvalidToken',
+    'RequestExpired',
+    'UnrecognizedClientException',
+  );

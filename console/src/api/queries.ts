@@ -1,0 +1,76 @@
+/** Hooks that load data. Their cache belongs to one principal and one Region, so keys need not name either. */
+import { type UseQueryResult, useInfiniteQuery, useQuery } from '@tanstack/react-query';
+import { useEffect, useMemo } from 'react';
+import type { InputOf, Model, NameIn, OutputOf } from '../../../src/core/shapes/operation-model.ts';
+import type { Client } from './client.ts';
+
+/** Makes one call. For anything else, use `useQuery` of TanStack Query. */
+export function useCall<M extends Model, N extends NameIn<M>>(
+  client: Client<M>,
+  name: N,
+  input: InputOf<M, N>,
+  options: { readonly enabled?: boolean; readonly refetchInterval?: number | false } = {},
+): UseQueryResult<OutputOf<M, N>> {
+  return useQuery({
+    queryKey: [client.name, name, input],
+    queryFn: ({ signal }) => client.call(name, input, { signal }),
+    ...options,
+  });
+}
+
+export interface ListPage<Item> {
+  readonly items: readonly Item[] | undefined;
+  /** The marker of the next page, if there is one. */
+  readonly next?: string | undefined;
+}
+
+/** A list that is loading, loaded or failed. `ResourceTable` shows it. */
+export interface List<Item> {
+  readonly items: readonly Item[];
+  /** No page has arrived yet. */
+  readonly isPending: boolean;
+  readonly isFetching: boolean;
+  readonly error: Error | null;
+  /** Present while the server has more items. */
+  readonly loadMore?: (() => void) | undefined;
+  refresh(): void;
+}
+
+/** Loads pages until the list has `limit` items. The user can then ask for more. */
+export function useList<Item>(
+  queryKey: readonly unknown[],
+  loadPage: (marker: string | undefined, signal: AbortSignal) => Promise<ListPage<Item>>,
+  limit = 20_000,
+): List<Item> {
+  const { data, error, isPending, isFetching, hasNextPage, fetchNextPage, refetch } = useInfiniteQuery({
+    queryKey: ['list', ...queryKey],
+    queryFn: ({ pageParam, signal }) => loadPage(pageParam, signal),
+    initialPageParam: undefined as string | undefined,
+    getNextPageParam: ({ next }) => next || undefined,
+  });
+  const items = useMemo(() => data?.pages.flatMap((page) => page.items ?? []) ?? [], [data]);
+  const shouldContinue = hasNextPage && !isFetching && error === null && items.length < limit;
+  useEffect(() => {
+    if (shouldContinue && data !== undefined) void fetchNextPage();
+  }, [shouldContinue, data, fetchNextPage]);
+  return {
+    items,
+    error,
+    isPending,
+    isFetching: isFetching || shouldContinue,
+    loadMore: hasNextPage ? () => void fetchNextPage() : undefined,
+    refresh: () => void refetch(),
+  };
+}
+
+/** Presents the result of one call as a list. */
+export const asList = <Data, Item>(
+  { data, error, isPending, isFetching, refetch }: UseQueryResult<Data>,
+  itemsOf: (data: Data) => readonly Item[] | undefined,
+): List<Item> => ({
+  items: (data === undefined ? undefined : itemsOf(data)) ?? [],
+  error,
+  isPending,
+  isFetching,
+  refresh: () => void refetch(),
+});

@@ -1,0 +1,43 @@
+/** Who is signed in, and for which Region. */
+import { initialRegion } from './server.ts';
+import { createStore, useStore } from './store.ts';
+
+export interface Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string | undefined;
+}
+
+export interface Session {
+  readonly credentials: Credentials;
+  readonly account: string;
+  readonly arn: string;
+  /** The server has refused the credentials. Calls wait until the user has signed in again. */
+  readonly isExpired?: true;
+}
+
+export const session = createStore<Session | undefined>(undefined);
+export const region = createStore(initialRegion);
+
+export const useRegion = (): string => useStore(region);
+
+/** Returns the signed-in principal. Pages are only rendered while there is one. */
+export function useIdentity(): Pick<Session, 'account' | 'arn'> {
+  const { account = '', arn = '' } = useStore(session) ?? {};
+  return { account, arn };
+}
+
+/** Asks for a new sign-in. Resolves with its session, or with undefined if the user signs out or becomes another principal. */
+export function renewSession(refused: Session): Promise<Session | undefined> {
+  if (session.get() === refused) session.set({ ...refused, isExpired: true });
+  return new Promise((resolve) => {
+    const check = (): void => {
+      const current = session.get();
+      if (current?.isExpired) return;
+      unsubscribe();
+      resolve(current?.arn === refused.arn ? current : undefined);
+    };
+    const unsubscribe = session.subscribe(check);
+    check();
+  });
+}

@@ -1,0 +1,89 @@
+/** Signs and sends requests. They all go to the console's own origin. */
+import { AwsV4Signer } from 'aws4fetch';
+import { ApiError, isSignInRefused } from './error.ts';
+import { type Credentials, region as currentRegion, renewSession, session } from './session.ts';
+import { parseXml } from './xml.ts';
+
+export interface WireRequest {
+  /** The signing name. */
+  readonly service: string;
+  readonly method: string;
+  /** Encoded, with its query. */
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string | undefined;
+}
+
+export interface CallOptions {
+  /** Default: the Region that the user has chosen. */
+  readonly region?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Replaces the credentials of the session, while signing in. `none` sends the request unsigned. */
+  readonly credentials?: Credentials | 'none';
+}
+
+/** Rejects with ApiError. If the sign-in has expired, waits for the user to renew it, and sends the request again. */
+export async function send(request: WireRequest, options: CallOptions = {}): Promise<Response> {
+  const fixed = { ...options, region: options.region ?? currentRegion.get() };
+  if (options.credentials !== undefined) return sendAs(options.credentials, request, fixed);
+  for (let current = session.get(); current !== undefined; current = await renewSession(current)) {
+    try {
+      return await sendAs(current.credentials, request, fixed);
+    } catch (error) {
+      if (!isSignInRefused(error)) throw error;
+    }
+  }
+  throw new ApiError('SignedOut', 'The request was not sent, because you have signed out.', 401);
+}
+
+async function sendAs(
+  credentials: Credentials | 'none',
+  { service, method, path, headers, body }: WireRequest,
+  { region, signal }: CallOptions & { readonly region: string },
+): Promise<Response> {
+  const plain = { url: location.origin + path, method, headers, body: body ?? null };
+  const signed =
+    credentials === 'none'
+      ? plain
+      : await new AwsV4Signer({
+          ...plain,
+          ...credentials,
+          sessionToken: credentials.sessionToken ?? '',
+          service,
+          region,
+          allHeaders: true,
+        }).sign();
+  const init = { ...plain, headers: signed.headers, signal: signal ?? null, cache: 'no-store' } as const;
+  const response = await fetch(signed.url, init).catch((error: unknown) => {
+    signal?.throwIfAborted();
+    throw new Error('The server did not answer. Check that it is running, then try again.', { cause: error });
+  });
+  if (!response.ok) throw await errorOf(response);
+  return response;
+}
+
+/** The response to HEAD has no body, so its status must name the error. */
+const codesByStatus: Readonly<Record<number, string>> = { 403: 'Forbidden', 404: 'NotFound' };
+
+async function errorOf(response: Response): Promise<ApiError> {
+  const { status } = response;
+  const { code, message } = fieldsOf(await response.text());
+  return new ApiError(
+    code ?? codesByStatus[status] ?? `HTTP ${status}`,
+    message ?? `The server answered with status ${status}.`,
+    status,
+  );
+}
+
+function fieldsOf(body: string): { code?: string | undefined; message?: string | undefined } {
+  if (body.startsWith('{')) {
+    const fields = JSON.parse(body);
+    return { code: fields.__type, message: fields.message ?? fields.Message };
+  }
+  if (!body.startsWith('<')) return {};
+  const root = parseXml(body);
+  return {
+    code: root.querySelector('Code')?.textContent,
+    message: root.querySelector('Message')?.textContent,
+  };
+}

@@ -1,0 +1,51 @@
+/** Reads and writes the XML of S3 and the query protocols. */
+
+declare const trustedTypes:
+  | {
+      createPolicy(
+        name: string,
+        rules: { createHTML(text: string): string },
+      ): { createHTML(text: string): string };
+    }
+  | undefined;
+
+/** DOMParser requires a trusted type even for XML. The nodes that it returns never enter the page. */
+const policy =
+  typeof trustedTypes === 'undefined'
+    ? undefined
+    : trustedTypes.createPolicy('xml', { createHTML: (text) => text });
+
+export const parseXml = (text: string): Element =>
+  new DOMParser().parseFromString(policy?.createHTML(text) ?? text, 'application/xml').documentElement;
+
+/** Returns the elements at a path below `parent`: `children(root, 'Buckets', 'Bucket')`. */
+export const children = (parent: Element | undefined, ...path: readonly string[]): Element[] =>
+  path.reduce(
+    (found, name) => found.flatMap((each) => [...each.children].filter((child) => child.localName === name)),
+    parent === undefined ? [] : [parent],
+  );
+
+/** Returns the text of the first element at a path below `parent`. */
+export const childText = (parent: Element | undefined, ...path: readonly string[]): string | undefined =>
+  children(parent, ...path)[0]?.textContent;
+
+/** An array repeats its element, and undefined omits it. */
+export type XmlValue =
+  | string
+  | number
+  | boolean
+  | undefined
+  | readonly XmlValue[]
+  | { readonly [name: string]: XmlValue };
+
+export function writeXml(name: string, value: XmlValue): string {
+  if (value === undefined) return '';
+  if (Array.isArray(value)) return value.map((each) => writeXml(name, each)).join('');
+  const content =
+    typeof value === 'object'
+      ? Object.entries(value)
+          .map((member) => writeXml(...member))
+          .join('')
+      : String(value).replace(/[<>&\r]/g, (character) => `&#${character.charCodeAt(0)};`);
+  return `<${name}>${content}</${name}>`;
+}

@@ -1,0 +1,37 @@
+import Box from '@cloudscape-design/components/box';
+import CopyToClipboard from '@cloudscape-design/components/copy-to-clipboard';
+import ExpandableSection from '@cloudscape-design/components/expandable-section';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+
+/** A command or a document, with a button that copies it. `name` says what it is: `command`. */
+export const CodeBlock = ({ name, children }: { readonly name: string; readonly children: string }) => (
+  <SpaceBetween size="xs">
+    <pre className="code-block">
+      <Box variant="code">{children}</Box>
+    </pre>
+    <CopyToClipboard
+      copyButtonText={`Copy ${name}`}
+      copySuccessText="Copied"
+      copyErrorText="The browser refused to copy"
+      textToCopy={children}
+    />
+  </SpaceBetween>
+);
+
+/** The commands that do what a form does. */
+export const EquivalentCommand = ({ command }: { readonly command: string | readonly string[] }) => (
+  <ExpandableSection headerText="Equivalent aws command">
+    <CodeBlock name="command">{[command].flat().join('\n')}</CodeBlock>
+  </ExpandableSection>
+);
+
+/** A value such as an ARN, with a button that copies it. */
+export const Copyable = ({ name, children }: { readonly name: string; readonly children: string }) => (
+  <CopyToClipboard
+    variant="inline"
+    copyButtonAriaLabel={`Copy ${name}`}
+    copySuccessText="Copied"
+    copyErrorText="The browser refused to copy"
+    textToCopy={children}
+  />
+);

@@ -1,0 +1,24 @@
+import Alert from '@cloudscape-design/components/alert';
+import Button from '@cloudscape-design/components/button';
+import { ApiError, isAccessDenied } from '../api/error.ts';
+
+interface ErrorAlertProps {
+  readonly error: Error;
+  readonly onRetry?: (() => void) | undefined;
+}
+
+/** Shows an error in the server's own words. */
+export function ErrorAlert({ error, onRetry }: ErrorAlertProps) {
+  const isDenied = isAccessDenied(error);
+  return (
+    <div role="alert">
+      <Alert
+        type={isDenied ? 'warning' : 'error'}
+        header={isDenied ? 'Access denied' : error instanceof ApiError ? error.code : undefined}
+        action={onRetry && !isDenied && <Button onClick={onRetry}>Try again</Button>}
+      >
+        {error.message}
+      </Alert>
+    </div>
+  );
+}

@@ -1,0 +1,20 @@
+import StatusIndicator from '@cloudscape-design/components/status-indicator';
+import type { UseQueryResult } from '@tanstack/react-query';
+import type { ReactNode } from 'react';
+import { ErrorAlert } from './error-alert.tsx';
+
+interface LoadedProps<Data> {
+  readonly query: UseQueryResult<Data>;
+  readonly children: (data: Data) => ReactNode;
+}
+
+export const Loading = () => <StatusIndicator type="loading">Loading</StatusIndicator>;
+
+/** Renders the result of a query once it has arrived. A failed reload keeps it, with the input of any form in it. */
+export const Loaded = <Data,>({ query, children }: LoadedProps<Data>) => (
+  <>
+    {query.error && <ErrorAlert error={query.error} onRetry={() => void query.refetch()} />}
+    {query.isPending && <Loading />}
+    {query.data !== undefined && children(query.data)}
+  </>
+);

@@ -1,0 +1,8 @@
+import { Link } from './link.tsx';
+import { Page } from './page.tsx';
+
+export const NotFound = () => (
+  <Page title="Page not found" description="The console has no page at this address.">
+    <Link to="/">Go to the home page</Link>
+  </Page>
+);

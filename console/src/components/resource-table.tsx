@@ -1,0 +1,173 @@
+import { useCollection } from '@cloudscape-design/collection-hooks';
+import Box from '@cloudscape-design/components/box';
+import Button from '@cloudscape-design/components/button';
+import Header from '@cloudscape-design/components/header';
+import Pagination from '@cloudscape-design/components/pagination';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import Table, { type TableProps } from '@cloudscape-design/components/table';
+import TextFilter from '@cloudscape-design/components/text-filter';
+import { type ReactNode, useMemo, useState } from 'react';
+import type { List } from '../api/queries.ts';
+import { ErrorAlert } from './error-alert.tsx';
+
+export interface Column<Item> {
+  /** Unique in its table. */
+  readonly header: string;
+  /** What the column is sorted by. Texts are also searched. It is shown unless the column has a `cell`. */
+  readonly value?: (item: Item) => string | number | undefined;
+  /** Called for visible rows only, so its component may load the details of its row. */
+  readonly cell?: (item: Item) => ReactNode;
+}
+
+export interface ResourceTableProps<Item> {
+  /** In the plural: `Users`. */
+  readonly title: string;
+  readonly description?: ReactNode;
+  readonly list: List<Item>;
+  readonly columns: readonly Column<Item>[];
+  /** Unique in the list. Screen readers use it as the name of the row. */
+  readonly idOf: (item: Item) => string;
+  /** Shown if the list has no items. */
+  readonly empty: ReactNode;
+  readonly selectionType?: 'single' | 'multi';
+  readonly actions?: (selected: readonly Item[]) => ReactNode;
+  /** Replaces the search field, if the server does the filtering. */
+  readonly filter?: ReactNode;
+  readonly variant?: TableProps.Variant;
+}
+
+const PAGE_SIZE = 25;
+const collator = new Intl.Collator(undefined, { numeric: true });
+const orDash = (value: string | number = '') => (value === '' ? '-' : value);
+
+/** A list with search, sorting and pages, and its states: loading, empty, failed and denied. It renders one page at a time. */
+export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
+  const {
+    title,
+    description,
+    list,
+    columns,
+    idOf,
+    empty,
+    selectionType,
+    actions,
+    variant = 'container',
+  } = props;
+  const [sorting, setSorting] = useState<{ header: string; isDescending: boolean }>();
+  const sorted = useSorted(list.items, columns, sorting);
+  const { items, filteredItemsCount, collectionProps, filterProps, paginationProps } = useCollection(sorted, {
+    filtering: { filteringFunction: (item, text) => matches(item, columns, text) },
+    pagination: { pageSize: PAGE_SIZE },
+    selection: { trackBy: idOf },
+  });
+  // The selection keeps items as they were when they were selected.
+  const selectedIds = new Set(collectionProps.selectedItems?.map(idOf));
+  const selected = items.filter((item) => selectedIds.has(idOf(item)));
+  const noun = title.replace(/^[A-Z](?=[a-z])/, (first) => first.toLowerCase());
+  const failure = list.error && <ErrorAlert error={list.error} onRetry={list.refresh} />;
+  const hasItems = list.items.length > 0;
+  const count = `(${list.items.length.toLocaleString('en')}${list.loadMore ? '+' : ''})`;
+  return (
+    <Table
+      {...collectionProps}
+      {...(selectionType && { selectionType })}
+      variant={variant}
+      items={items}
+      trackBy={idOf}
+      wrapLines
+      columnDefinitions={columns.map(({ header, value, cell }, i) => ({
+        id: header,
+        header,
+        isRowHeader: i === 0,
+        cell: cell ?? ((item: Item) => orDash(value?.(item))),
+        ...(value && { sortingField: header }),
+      }))}
+      {...(sorting && {
+        sortingColumn: { sortingField: sorting.header },
+        sortingDescending: sorting.isDescending,
+      })}
+      onSortingChange={({ detail }) =>
+        setSorting({
+          header: detail.sortingColumn.sortingField ?? '',
+          isDescending: detail.isDescending ?? false,
+        })
+      }
+      ariaLabels={{
+        tableLabel: title,
+        selectionGroupLabel: `Select ${noun}`,
+        allItemsSelectionLabel: () => 'Select all on this page',
+        itemSelectionLabel: (_, item) => idOf(item),
+      }}
+      loading={list.isPending}
+      loadingText={`Loading ${noun}`}
+      empty={
+        failure ? (
+          <Box textAlign="left">{failure}</Box>
+        ) : (
+          <Box color="inherit">{hasItems ? 'Nothing matches the search.' : empty}</Box>
+        )
+      }
+      header={
+        <Header
+          {...(!list.isPending && (hasItems || !failure) && { counter: count })}
+          description={description}
+          actions={
+            <SpaceBetween direction="horizontal" size="xs">
+              <Button
+                iconName="refresh"
+                ariaLabel={`Refresh ${noun}`}
+                loading={list.isFetching}
+                onClick={list.refresh}
+              />
+              {actions?.(selected)}
+            </SpaceBetween>
+          }
+        >
+          {title}
+        </Header>
+      }
+      filter={
+        props.filter ??
+        (hasItems && (
+          <TextFilter
+            {...filterProps}
+            filteringPlaceholder={`Find ${noun}`}
+            filteringAriaLabel={`Find ${noun}`}
+            countText={filteredItemsCount === 1 ? '1 match' : `${filteredItemsCount} matches`}
+          />
+        ))
+      }
+      pagination={paginationProps.pagesCount > 1 && <Pagination {...paginationProps} />}
+      footer={
+        (items.length > 0 && failure) ||
+        (list.loadMore && (
+          <Button loading={list.isFetching} onClick={list.loadMore}>
+            Load more
+          </Button>
+        ))
+      }
+    />
+  );
+}
+
+function useSorted<Item>(
+  items: readonly Item[],
+  columns: readonly Column<Item>[],
+  sorting: { header: string; isDescending: boolean } | undefined,
+): readonly Item[] {
+  const value = columns.find(({ header }) => header === sorting?.header)?.value;
+  const sign = sorting?.isDescending ? -1 : 1;
+  return useMemo(
+    () => (value === undefined ? items : items.toSorted((a, b) => sign * compare(value(a), value(b)))),
+    [items, value, sign],
+  );
+}
+
+const compare = (a: string | number = '', b: string | number = ''): number =>
+  typeof a === 'number' && typeof b === 'number' ? a - b : collator.compare(String(a), String(b));
+
+function matches<Item>(item: Item, columns: readonly Column<Item>[], text: string): boolean {
+  const wanted = text.trim().toLowerCase();
+  const has = (value: unknown) => typeof value === 'string' && value.toLowerCase().includes(wanted);
+  return wanted === '' || columns.some(({ value }) => has(value?.(item)));
+}

@@ -1,0 +1,5 @@
+const format = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'long' });
+
+/** A time in the browser's time zone. `value` is in milliseconds since the epoch. */
+export const Time = ({ value }: { readonly value: number | undefined }) =>
+  value === undefined ? '-' : <time dateTime={new Date(value).toISOString()}>{format.format(value)}</time>;

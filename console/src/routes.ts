@@ -1,0 +1,30 @@
+/** The only list of the console's areas, in the order of the navigation. See "Adding a page" in console/README.md. */
+import { type ComponentType, lazy } from 'react';
+
+export interface Area {
+  /** A route of React Router. With `/*` at its end, the component has `<Routes>` of its own. */
+  readonly path: string;
+  readonly component: ComponentType;
+  /** The entries of the navigation. */
+  readonly links: readonly { readonly text: string; readonly path: string; readonly section?: string }[];
+}
+
+export const areas: readonly Area[] = [
+  {
+    path: '/access/*',
+    component: lazy(() => import('./access/routes.tsx')),
+    links: [
+      { section: 'Access', text: 'Users', path: '/access/users' },
+      { section: 'Access', text: 'Groups', path: '/access/groups' },
+      { section: 'Access', text: 'Roles', path: '/access/roles' },
+      { section: 'Access', text: 'Policies', path: '/access/policies' },
+    ],
+  },
+];
+
+/** Returns the path of the navigation's entry that a page belongs to. */
+export const linkAbove = (page: string): string | undefined =>
+  areas
+    .flatMap(({ links }) => links.map(({ path }) => path))
+    .filter((path) => page === path || page.startsWith(`${path}/`))
+    .toSorted((a, b) => b.length - a.length)[0];

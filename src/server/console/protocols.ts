@@ -1,0 +1,44 @@
+/** Narrows the API to what the console's origin may carry (docs/decisions/console.md). */
+import { accessDenied, ServiceError } from '../../core/errors.ts';
+import type { HttpHead } from '../../core/http-head.ts';
+import type { Protocol, Route } from '../../platform/api/protocol.ts';
+import type { BoundOperation } from '../../platform/api/services.ts';
+import { isPresigned } from '../../platform/auth/sigv4/presigned.ts';
+import type { ServiceDefinition } from '../../platform/service/definition.ts';
+
+/** A browser never sends this header when it follows a link, submits a form or loads a frame. */
+export const isSignedInHeader = (head: HttpHead): boolean =>
+  head.get('authorization')?.startsWith('AWS4-HMAC-SHA256 ') === true && !isPresigned(head);
+
+const notServed = (what: string): ServiceError =>
+  accessDenied(`The console's address does not serve ${what}. Send this request to the API's address.`);
+
+/** Returns protocols that serve only the operations in each service's `inConsole`, and allow no cross-origin requests. */
+export function consoleProtocols(
+  protocols: readonly Protocol[],
+  services: readonly ServiceDefinition[],
+): readonly Protocol[] {
+  const declared = new Map(services.map(({ name, inConsole }) => [name, inConsole]));
+  const isDeclared = ({ service, operation }: BoundOperation): boolean => {
+    const names = declared.get(service.name) ?? [];
+    return names === 'all' || names.includes(operation.name);
+  };
+  const check = <R extends Route>(route: R | ServiceError, head: HttpHead): R | ServiceError => {
+    if (route instanceof ServiceError) return route;
+    if (route.streamed || !isDeclared(route.bound)) return notServed(route.bound.operation.name);
+    // An operation that is authenticated by its input has its own authenticator, and is posted to the root.
+    const isSignIn = route.authenticator !== undefined && head.method === 'POST' && head.isForRoot;
+    return isSignedInHeader(head) || isSignIn ? route : notServed('presigned or unsigned requests');
+  };
+  return protocols.map((protocol) => ({
+    authenticator: protocol.authenticator,
+    errorReply: (error) => protocol.errorReply(error),
+    route(head) {
+      const route = protocol.route(head);
+      if (route === undefined) return undefined;
+      return 'find' in route
+        ? { ...route, find: (body) => check(route.find(body), head) }
+        : check(route, head);
+    },
+  }));
+}

@@ -1,0 +1,113 @@
+/** Serves the console's built files. They are held in memory, so no request names a path on disk. */
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { extname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
+import type { HttpHead } from '../../core/http-head.ts';
+import { programFolder } from '../../core/program-file.ts';
+import type { Reply } from '../../platform/api/protocol.ts';
+import type { ConsoleConfig } from './config.ts';
+
+/** The same path in a clone and in an installation. */
+const BUILT = join(programFolder, '..', 'console', 'dist');
+const INDEX = '/index.html';
+const TYPES: Readonly<Record<string, string>> = {
+  '.css': 'text/css; charset=utf-8',
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.svg': 'image/svg+xml',
+};
+
+const POLICY = [
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  'font-src data:',
+  "img-src 'self' data:",
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  "require-trusted-types-for 'script'",
+  'trusted-types xml',
+  "connect-src 'self'",
+].join('; ');
+
+/** The headers of every response of the console's listener. */
+export const SECURITY_HEADERS = Object.entries({
+  'Content-Security-Policy': POLICY,
+  'Cross-Origin-Opener-Policy': 'same-origin',
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'Referrer-Policy': 'no-referrer',
+  'X-Content-Type-Options': 'nosniff',
+});
+
+interface BuiltFile {
+  readonly plain: Buffer;
+  compressed?: Promise<Buffer>;
+}
+
+const text = (status: number, body: string, headers: readonly string[] = []): Reply => ({
+  status,
+  contentType: 'text/plain; charset=utf-8',
+  body,
+  headers: ['Cache-Control', 'no-store', ...headers],
+});
+
+const notBuilt = text(
+  503,
+  'The console is not built yet. This page reloads until it is.\n' +
+    '`npm run up` builds it in the background, and `npm run console` builds it now.\n',
+  ['Refresh', '3'],
+);
+
+export class ConsoleSite {
+  readonly #config: () => ConsoleConfig;
+  readonly #folder: string;
+  #files = new Map<string, BuiltFile>();
+  /** When the index was written. In a clone, a new build can appear at any time. */
+  #builtAt: number | undefined;
+
+  constructor(config: () => ConsoleConfig, folder = BUILT) {
+    this.#config = config;
+    this.#folder = folder;
+  }
+
+  /** Answers a GET or HEAD. The page does its own routing, so every path that is not an asset gets the index. */
+  async answer(head: HttpHead): Promise<Reply> {
+    if (head.path === '/console.json')
+      return { ...text(200, JSON.stringify(this.#config())), contentType: 'application/json' };
+    const isAsset = head.path.startsWith('/assets/');
+    const path = isAsset ? head.path : INDEX;
+    if (!isAsset || this.#builtAt === undefined) this.#reload();
+    const file = this.#files.get(path);
+    if (file === undefined) return isAsset ? text(404, 'The console has no such file.\n') : notBuilt;
+    const isCompressed = /\bgzip\b/.test(head.get('accept-encoding') ?? '');
+    if (isCompressed) file.compressed ??= promisify(gzip)(file.plain);
+    const bytes = (isCompressed && (await file.compressed)) || file.plain;
+    return {
+      status: 200,
+      contentType: TYPES[extname(path)] ?? 'application/octet-stream',
+      headers: [
+        // The name of an asset contains a hash of its content.
+        ...['Cache-Control', isAsset ? 'max-age=31536000, immutable' : 'no-store', 'Vary', 'Accept-Encoding'],
+        ...(isCompressed ? ['Content-Encoding', 'gzip'] : []),
+      ],
+      body: '',
+      stream: { length: bytes.length, chunks: [bytes], close: async () => undefined },
+    };
+  }
+
+  #reload(): void {
+    const read = (path: string) => [path, { plain: readFileSync(join(this.#folder, path)) }] as const;
+    try {
+      const { mtimeMs } = statSync(join(this.#folder, INDEX));
+      if (mtimeMs === this.#builtAt) return;
+      const assets = readdirSync(join(this.#folder, 'assets')).map((name) => `/assets/${name}`);
+      this.#files = new Map([INDEX, ...assets].map(read));
+      this.#builtAt = mtimeMs;
+    } catch (error) {
+      // The build is missing, or is being replaced.
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
+  }
+}

@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { checkPage, goTo, startConsole } from '../support/console.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('chromium');
+const { open, query, createUser } = await startConsole();
+const MARKUP = '<img src=x onerror=alert(1)><b>bold</b>';
+
+test('a user leads to its group, the group to its policy, and the policy to its document', async (t) => {
+  await createUser('alice', ['kms:ListKeys']);
+  const PolicyDocument = JSON.stringify({
+    Version: '2012-10-17',
+    Statement: [{ Effect: 'Allow', Action: 'kms:Decrypt', Resource: `arn:aws:s3:::${MARKUP}` }],
+  });
+  await query('iam', 'CreatePolicy', {
+    PolicyName: 'decrypt',
+    Path: '/team/',
+    PolicyDocument,
+    Description: MARKUP,
+  });
+  await query('iam', 'CreateGroup', { GroupName: 'readers' });
+  await query('iam', 'AddUserToGroup', { GroupName: 'readers', UserName: 'alice' });
+  const PolicyArn = 'arn:aws:iam::000000000000:policy/team/decrypt';
+  await query('iam', 'AttachGroupPolicy', { GroupName: 'readers', PolicyArn });
+
+  const page = await open(t, '/access/users');
+  await page.getByRole('link', { name: 'alice' }).waitFor();
+  await checkPage(page, 'users');
+  await page.getByRole('link', { name: 'alice' }).click();
+  await page.getByRole('button', { name: 'rights' }).click();
+  await page.getByText('"kms:ListKeys"').waitFor();
+  await checkPage(page, 'user');
+  await page.getByRole('link', { name: 'readers' }).click();
+  await page.getByRole('link', { name: 'decrypt' }).click();
+  await page.getByText('"kms:Decrypt"').waitFor();
+  await page.getByText(MARKUP, { exact: true }).waitFor();
+  assert.equal(await page.locator('main img, main b').count(), 0);
+  assert.equal(await page.title(), 'decrypt | Lockholm');
+  await checkPage(page, 'policy');
+});
+
+test('a restricted user sees what is empty, and what is denied', async (t) => {
+  const page = await open(t, '/access/roles', await createUser('bob', ['iam:ListRoles']));
+  await page.getByText('This account has no roles.').waitFor();
+  await goTo(page, '/access/users');
+  await page.getByRole('alert').getByText('is not authorized to perform: iam:ListUsers').waitFor();
+  await checkPage(page, 'denied');
+});

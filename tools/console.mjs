@@ -1,0 +1,65 @@
+/** npm run console: installs the console's dependencies and builds it into console/dist/, unless that is up to date. */
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { ensureInstalled, npm } from './install.mjs';
+import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
+
+const inConsole = (...parts) => inRoot('console', ...parts);
+export const consoleFiles = inConsole('dist');
+
+const filesIn = (folder) =>
+  readdirSync(folder, { withFileTypes: true }).flatMap((entry) =>
+    entry.isDirectory() ? filesIn(join(folder, entry.name)) : [join(folder, entry.name)],
+  );
+
+const digestOf = (files) =>
+  files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
+
+const hasStamp = (file, digest) => existsSync(file) && readFileSync(file, 'utf8') === digest;
+
+/** The console imports the shapes and a few helpers from src/core/. */
+const sourceDigest = () =>
+  digestOf([
+    ...['package-lock.json', 'index.html', 'vite.config.js'].map((name) => inConsole(name)),
+    ...filesIn(inConsole('src')).sort(),
+    ...filesIn(inRoot('src', 'core')).sort(),
+  ]);
+
+export const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());
+
+export async function ensureConsoleInstalled() {
+  const stamp = inConsole('node_modules', '.installed-lock');
+  const digest = digestOf([inConsole('package-lock.json')]);
+  if (hasStamp(stamp, digest)) return;
+  const options = ['--include=dev', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
+  const { code, output } = await npm(['ci', '--prefix', inConsole(), ...options], { capture: true });
+  if (code !== 0) throw new Failure(`The console's dependencies could not be installed:\n${output}`);
+  // The file is replaced, not rewritten, because a copy of node_modules may share it by a hard link.
+  rmSync(stamp, { force: true });
+  writeFileSync(stamp, digest);
+}
+
+/** The build is moved into place when it is complete, so that a running server never reads a part of it. */
+export async function ensureConsoleBuilt() {
+  if (isConsoleBuilt()) return;
+  await ensureConsoleInstalled();
+  const digest = sourceDigest();
+  const made = `${consoleFiles}.${process.pid}`;
+  const vite = inConsole('node_modules', 'vite', 'bin', 'vite.js');
+  const { code, output } = await run(pinnedNode, [vite, 'build', inConsole(), '--outDir', made], {
+    capture: true,
+  });
+  if (code !== 0) throw new Failure(`The console could not be built:\n${output}`);
+  writeFileSync(join(made, '.sources'), digest);
+  rmSync(consoleFiles, { recursive: true, force: true });
+  renameSync(made, consoleFiles);
+}
+
+if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+  await main(async () => {
+    if (!existsSync(pinnedNode)) await ensureInstalled();
+    await ensureConsoleBuilt();
+  });
+}
