@@ -85,12 +85,12 @@ test('the checksums match, and the bill of materials has every dependency and No
   const { components }: { components: Record<string, string>[] } = JSON.parse(
     readFileSync(inRelease('.cdx.json'), 'utf8'),
   );
-  const versions = Object.fromEntries(components.map(({ name, version }) => [name, version]));
-  assert.partialDeepStrictEqual(
-    versions,
-    JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).dependencies,
-  );
-  assert.equal(versions.typescript, undefined);
+  // A package can be there in several versions.
+  const listed = components.map(({ name, version }) => `${name}@${version}`);
+  const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  for (const dependency of Object.entries(dependencies).map((entry) => entry.join('@')))
+    assert.ok(listed.includes(dependency), dependency);
+  assert.ok(!components.some(({ name }) => name === 'typescript'));
   assert.deepEqual(
     components.filter(({ cpe }) => cpe).map(({ version }) => version),
     [process.versions.node],

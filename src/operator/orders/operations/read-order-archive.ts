@@ -8,7 +8,7 @@ import { orderArchivePath } from '../../data-files.ts';
 import { orderId, requireProduced } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 
-/** Returns the next 2 MiB of an archive, or nothing at its end. Confined staff cannot read the data folder. */
+/** Returns the next 512 KiB of an archive, or nothing at its end. Confined staff cannot read the data folder. */
 export const readOrderArchive = ({ rows, data }: OrderParts) =>
   operatorOperation({
     name: 'ReadOrderArchive',
@@ -24,7 +24,7 @@ export const readOrderArchive = ({ rows, data }: OrderParts) =>
         throw validationError(
           'The archive was discarded, or this server was restored without it. Open the order again.',
         );
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(2 * MIB), { position: Offset });
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(MIB / 2), { position: Offset });
       return { Bytes: buffer.subarray(0, bytesRead) };
     },
   });
