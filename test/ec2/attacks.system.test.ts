@@ -127,6 +127,23 @@ test('each way to the content needs its KMS permission, even while the owner has
   }
 });
 
+test('the custody report counts a user who may only create grants for EC2, because that user can read', async () => {
+  const VolumeId = await site.newVolume({ SnapshotId: secret });
+  const Condition = { Bool: { 'kms:GrantIsForAWSResource': false } };
+  const user = await site.newUser(
+    'grantor',
+    { Action: undefined, NotAction: ['ec2:AttachVolume', 'kms:CreateGrant'] },
+    { Action: 'kms:CreateGrant', Condition },
+  );
+  const ability = async () => {
+    const question = { Who: 'arn:aws:iam::000000000000:user/grantor', Subject: VolumeId };
+    return (await site.operator<{ Ability: string }>('AskCustody', question)).Ability;
+  };
+  assert.notEqual(await ability(), 'no');
+  using disk = await site.attach(VolumeId, user);
+  assert.equal(String(await disk.read(0, 4)), 'mine');
+});
+
 test('the key of an earlier attachment opens nothing', async () => {
   for (const input of [{}, encrypted]) {
     const VolumeId = await site.newVolume(input);
@@ -343,6 +360,53 @@ test('racing calls on one volume have one winner, and leave no grant or image be
   await until(async () => (await images()).every((name) => before.has(name)));
   for (const KeyId of [key, second])
     await until(async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0);
+});
+
+test('a copy under another key survives kill -9 and the deletion of its source', async () => {
+  const source = await ebs.upload({ 0: 'kept', 7: 'also' }, { Encrypted: true, KmsKeyArn: KmsKeyId });
+  const KeyId = await site.newKey();
+  const copy = element(
+    await ec2('CopySnapshot', { ...copyOf(source), Encrypted: true, KmsKeyId: KeyId }),
+    'snapshotId',
+  );
+  await ec2('DeleteSnapshot', { SnapshotId: source });
+  await site.server().kill();
+  await site.use('data');
+  assert.deepEqual(await ebs.read(await site.settled(copy)), { 0: 'kept', 7: 'also' });
+  await until(async () => (await site.kms('ListGrants', { KeyId })).Grants.length === 0);
+});
+
+test('after a restart, a volume whose grant was revoked stays closed', async () => {
+  const KeyId = await site.newKey();
+  const VolumeId = await site.newVolume({ Encrypted: true, KmsKeyId: KeyId });
+  await ec2('AttachVolume', attachment(VolumeId));
+  const [{ GrantId }] = (await site.kms('ListGrants', { KeyId })).Grants;
+  await site.kms('RevokeGrant', { KeyId, GrantId });
+  await site.use('data');
+  await until(async () => /impaired/.test(await ec2('DescribeVolumeStatus', { VolumeIds: [VolumeId] })));
+  await refused('lockholm:GetVolumeConnection', { VolumeId });
+  await ec2('DetachVolume', { VolumeId });
+  await site.settled(VolumeId);
+});
+
+test('a restored server gives nothing to an old connection key, or to a share, while the owner is suspended', async () => {
+  const SnapshotId = await ebs.upload({ 0: 'open' });
+  await site.share(SnapshotId);
+  const VolumeId = await site.newVolume({ SnapshotId });
+  await ec2('AttachVolume', attachment(VolumeId));
+  const old = await connection(VolumeId);
+  await site.operator('PruneBackup');
+  await site.lose();
+  await site.restore('data');
+  await site.use('data');
+  await refused('lockholm:GetVolumeConnection', { VolumeId });
+  await refused('CreateVolume', { ...ZONE, SnapshotId }, other);
+  await site.operator('PromoteServer', { UpToDate: true });
+  await ec2('AttachVolume', attachment(await site.settled(VolumeId)));
+  const given = await connection(VolumeId);
+  await assert.rejects(NbdClient.open({ ...old, port: given.port }));
+  using disk = await NbdClient.open(given);
+  assert.equal(String(await disk.read(0, 4)), 'open');
 });
 
 test('one account cannot take all connections of the volume host, even with concurrent calls', async () => {
