@@ -43,12 +43,6 @@ export function imageHandlers(store: VolumeStore): ImageHandlers {
         blocks: map.blocks,
         poolBlocks: pool.slots.used,
       })),
-    list: ({ after }) => ({
-      ids: store.ids
-        .filter((id) => id > after)
-        .sort()
-        .slice(0, MAX_PAGE),
-    }),
     listBlocks: ({ id, from, limit }) => use(id, (image) => listBlocks(image, from, limit)),
     listChanges: (request) =>
       use(request.first, (first) => use(request.second, (second) => listChanges(first, second, request))),

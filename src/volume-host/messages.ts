@@ -34,7 +34,7 @@ const key = optional(bytes);
 /** The block index at which to continue; absent at the end. */
 const next = optional(u32);
 
-/** The most items in a reply of `list`, `listBlocks` or `listChanges`. */
+/** The most items in a reply of `listBlocks` or `listChanges`. */
 export const MAX_PAGE = 10_000;
 
 export const toVolumeHost = {
@@ -57,8 +57,6 @@ export const toVolumeHost = {
     struct({ id }),
     struct({ pool: id, size: u64, encrypted: flag, frozen: flag, blocks: u32, poolBlocks: u32 }),
   ),
-  /** Lists image ids that sort after `after`, in order. An empty reply is the end. */
-  list: define(7, struct({ after: text }), struct({ ids: list(id) })),
 
   /**
    * Lists mapped blocks from index `from` on. Two blocks of frozen images that have the same pool, index and `version`

@@ -150,6 +150,7 @@ test('the key of an earlier attachment opens nothing', async () => {
     await ec2('AttachVolume', attachment(VolumeId));
     const old = await connection(VolumeId);
     using disk = await NbdClient.open(old);
+    assert.equal(await outcome('DeleteVolume', { VolumeId }), 'VolumeInUse');
     await ec2('DetachVolume', { VolumeId });
     await disk.closed;
     await ec2('AttachVolume', attachment(VolumeId));

@@ -5,14 +5,24 @@ import { type TestContext, test } from 'node:test';
 import { Captures, type CapturesParts } from '../../src/operator/backup/volumes/captures.ts';
 import { JobRunner, type JobRunnerOptions } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import type { OperationRow, ServiceCall } from '../../src/platform/service/operation.ts';
+import { completeSnapshot, putSnapshotBlock } from '../../src/services/ebs/operations/index.ts';
 import { Attachments } from '../../src/services/ec2/attachments.ts';
-import { scheduleFor } from '../../src/services/ec2/cleanup.ts';
+import { scheduleFor, Undo } from '../../src/services/ec2/cleanup.ts';
 import type { Ec2 } from '../../src/services/ec2/ec2.ts';
 import { volumeJobs } from '../../src/services/ec2/jobs.ts';
+import { newImage } from '../../src/services/ec2/new-image.ts';
 import { rowId } from '../../src/services/ec2/resources.ts';
-import { type Attachment, type VolumeRecord, volumeTable } from '../../src/services/ec2/tables.ts';
+import {
+  type Attachment,
+  type SnapshotRecord,
+  snapshotTable,
+  type VolumeRecord,
+  volumeTable,
+} from '../../src/services/ec2/tables.ts';
 import { VolumeError } from '../../src/volume-host/errors.ts';
 import { setUp } from '../backup/fixture.ts';
+import { blockOf, putInput } from '../support/ebs.ts';
 
 const clock = { now: () => 1 };
 
@@ -71,4 +81,47 @@ test('a backup waits once for a volume host that is down, not once for each volu
   const parts = { rows, clock, data, host: { call }, log: { error() {} }, signal: t.signal };
   const { failed } = await new Captures(parts as unknown as CapturesParts).take(true);
   assert.deepEqual([failed, call.mock.callCount()], [volumes.map(({ id }) => id), 1]);
+});
+
+/** Returns an unencrypted snapshot, and a way to run operations on it with a volume host that does `onMessage`. */
+async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
+  const { rows } = await withVolumes(t, 0);
+  const scope = { account: '000000000000', region: 'us-east-1' };
+  const value = { ...scope, id: 'snap-00000000', size: 1, state, earlier: [] } as unknown as SnapshotRecord;
+  await rows.commit(snapshotTable.insert(rowId(value, value.id), value));
+  const found = (await rows.get(snapshotTable, rowId(value, value.id))) ?? assert.fail();
+  const commit: ServiceCall['commit'] = async (change) => void (await rows.commit(change));
+  const call = { ...scope, time: 1, record: {}, commit } as unknown as ServiceCall;
+  const depsOf = (onMessage: () => Promise<unknown> = async () => undefined) =>
+    ({ rows, clock, volumeHost: { call: onMessage } }) as unknown as Ec2;
+  const run = async (row: OperationRow<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>
+    row.bind(depsOf(onMessage), '').run(input, call, () => found);
+  return { rows, found, call, depsOf, run, block: putInput(value.id, 0, blockOf('late')) };
+}
+
+test('an upload does not complete with a block that was written after its blocks were checked', async (t) => {
+  const { run, block } = await withSnapshot(t, 'pending');
+  const beforeFreeze = () => run(putSnapshotBlock, block);
+  await assert.rejects(run(completeSnapshot, { ChangedBlocksCount: 0 }, beforeFreeze), /blocks written is 1/);
+});
+
+test('an upload does not complete until a write with an unknown outcome has been repeated', async (t) => {
+  const { run, block } = await withSnapshot(t, 'pending');
+  await assert.rejects(
+    run(putSnapshotBlock, block, () => Promise.reject(new VolumeError('unavailable', ''))),
+  );
+  await assert.rejects(run(completeSnapshot, { ChangedBlocksCount: 0 }), /block 0 has not succeeded/);
+  await run(putSnapshotBlock, block);
+  await run(completeSnapshot, { ChangedBlocksCount: 1 });
+});
+
+test('a call that copies a snapshot runs again if the snapshot is unshared or deleted meanwhile', async (t) => {
+  const { rows, found, call, depsOf } = await withSnapshot(t, 'ready');
+  const request = { id: 'vol-00000000', size: 1, tags: [], keyArn: undefined, source: found };
+  const create = (ec2: Ec2) => newImage(ec2, call, new Undo(ec2, call), request);
+  const { change } = await create(depsOf());
+  await rows.commit(snapshotTable.update(found, { ...found.value, sharedWith: [] }));
+  await assert.rejects(rows.commit(change), { code: 'conflict' });
+  const removed = depsOf(() => Promise.reject(new VolumeError('not-found', '')));
+  await assert.rejects(create(removed), { code: 'conflict' });
 });

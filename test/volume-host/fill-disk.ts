@@ -1,7 +1,7 @@
 /** Fills the small file system at the path of the argument with a volume. It exits with 0 if the volume behaves. */
 import assert from 'node:assert/strict';
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { BLOCK_SIZE } from '../../src/volume-host/layout.ts';
 import { openLocalVolumes } from '../../src/volume-host/local.ts';
 import { NbdClient, TRIM, WRITE } from '../support/nbd-client.ts';
@@ -40,4 +40,7 @@ const expected = Buffer.concat(
   (count + 1) * BLOCK_SIZE,
 );
 assert.ok((await reader.read(0, expected.length)).equals(expected));
-assert.deepEqual((await second.client.call('list', { after: '' })).ids, [volume.id]);
+assert.deepEqual(
+  globSync('**/*.map', { cwd: data }).map((path) => basename(path, '.map')),
+  [volume.id],
+);
