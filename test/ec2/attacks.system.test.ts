@@ -1,55 +1,35 @@
-/** Attempts to read without permission, to pass a Deny, and to race two calls. The tests share one server. */
+/** Attempts to read without permission, to race two calls, and to lose or leak content. */
 
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
-import { after, test } from 'node:test';
+import { test } from 'node:test';
 import { deriveBlocks } from '../../src/core/kdf.ts';
 import { storePath } from '../../src/operator/data-files.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { listDisks } from '../../src/services/ec2/index.ts';
 import { until } from '../backup/site.ts';
-import { OTHER, startVolumeSite } from '../ebs/site.ts';
-import type { S3Options } from '../s3/s3-raw.ts';
-import { element, policyOf, succeeded } from '../support/any-service.ts';
+import { OTHER } from '../ebs/site.ts';
+import { element, policyOf } from '../support/any-service.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 import { NbdClient } from '../support/nbd-client.ts';
-
-const site = await startVolumeSite();
-after(() => site[Symbol.asyncDispose]());
-const { ebs, ec2, other } = site;
-const ZONE = { AvailabilityZone: 'us-east-1a' };
-const KmsKeyId = await site.newKey();
-const encrypted = { Encrypted: true, KmsKeyId };
-const secret = await ebs.upload({ 0: 'mine' }, { Encrypted: true, KmsKeyArn: KmsKeyId });
-
-/** Returns the code of a call's error, or `ok`. */
-async function outcome(name: string, input: object, as?: S3Options): Promise<string> {
-  const { status, text } = await site.call(name.includes(':') ? name : `ec2:${name}`, input, as);
-  return status < 300 ? 'ok' : element(text, 'Code') || JSON.parse(text).__type;
-}
-const refused = async (...args: Parameters<typeof outcome>) =>
-  assert.match(
-    await outcome(...args),
-    /UnauthorizedOperation|AccessDenied/,
-    JSON.stringify(args.slice(0, 2)),
-  );
-const allowed = async (...args: Parameters<typeof outcome>) =>
-  assert.equal(await outcome(...args), 'ok', JSON.stringify(args.slice(0, 2)));
-
-let users = 0;
-const denied = (Action: string, Condition?: object, Resource = '*') =>
-  site.newUser(`user${users++}`, { Action, Condition, Resource });
-const attachment = (VolumeId: string) => ({ VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: 'sdf' });
-const copyOf = (SourceSnapshotId: string) => ({ SourceSnapshotId, SourceRegion: 'us-east-1' });
-const tagged = (ResourceType: string, Key = 'team') => ({
-  TagSpecifications: [{ ResourceType, Tags: [{ Key, Value: 'red' }] }],
-});
-
-async function connection(VolumeId: string) {
-  const given = JSON.parse(succeeded(await site.call('lockholm:GetVolumeConnection', { VolumeId })));
-  return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
-}
+import {
+  allowed,
+  attachment,
+  connection,
+  copyOf,
+  denied,
+  ebs,
+  ec2,
+  encrypted,
+  KmsKeyId,
+  other,
+  outcome,
+  refused,
+  secret,
+  site,
+  ZONE,
+} from './target.ts';
 
 test('another account reaches no volume, and a shared snapshot only with its key and while it is shared', async () => {
   const VolumeId = await site.newVolume({ SnapshotId: secret });
@@ -171,140 +151,6 @@ test('a copy of the database does not give the key of an unencrypted volume', as
   );
   assert.notDeepEqual(deriveBlocks(salt, 'lockholm/volume-attachment/1', salt, 1), given.psk);
   assert.deepEqual((await connection(VolumeId)).psk, given.psk);
-});
-
-test('a Deny sees a new volume or snapshot as it will be', async () => {
-  const large = await ebs.upload({}, { VolumeSize: 5 });
-  await site.kms('CreateAlias', { AliasName: 'alias/other-name', TargetKeyId: KmsKeyId });
-  const [VolumeId, one] = [await site.newVolume(), { ...ZONE, Size: 1 }];
-  const clear = { Bool: { 'ec2:Encrypted': false } };
-  const cases: [action: string, condition: object, ...inputs: object[]][] = [
-    ['CreateVolume', clear, one, { ...ZONE, SnapshotId: large }],
-    ['CreateVolume', { NumericGreaterThan: { 'ec2:VolumeSize': 4 } }, { ...ZONE, SnapshotId: large }],
-    ['CreateVolume', { StringEquals: { 'ec2:VolumeType': 'gp2' } }, one],
-    ['CreateVolume', { NumericEquals: { 'ec2:VolumeIops': 3000 } }, { ...one, VolumeType: 'gp3' }],
-    [
-      'CreateVolume',
-      { ArnLike: { 'ec2:ParentSnapshot': `arn:aws:ec2:*::snapshot/${large}` } },
-      { ...ZONE, SnapshotId: large },
-    ],
-    [
-      'CreateVolume',
-      { StringEquals: { 'ec2:AvailabilityZone': 'us-east-1a' } },
-      { Size: 1, AvailabilityZoneId: 'use1-az1' },
-    ],
-    [
-      'CreateVolume',
-      { StringEquals: { 'ec2:KmsKeyId': KmsKeyId } },
-      { ...one, Encrypted: true, KmsKeyId: 'alias/other-name' },
-      { ...ZONE, SnapshotId: secret },
-    ],
-    [
-      'CreateVolume',
-      { StringEquals: { 'aws:RequestTag/team': 'red' } },
-      { ...one, ...tagged('volume', 'TEAM') },
-    ],
-    ['CreateSnapshot', clear, { VolumeId }],
-    ['CopySnapshot', clear, copyOf(large)],
-  ];
-  for (const [action, condition, ...inputs] of cases) {
-    const user = await denied(
-      `ec2:${action}`,
-      condition,
-      `arn:aws:ec2:*:*:${action === 'CreateVolume' ? 'volume' : 'snapshot'}/*`,
-    );
-    for (const input of inputs) await refused(action, input, user);
-  }
-  const untagged = await denied('ec2:CreateTags', { Null: { 'ec2:CreateAction': false } });
-  await refused('CreateVolume', { ...one, ...tagged('volume') }, untagged);
-  await refused('CreateSnapshot', { VolumeId, ...tagged('snapshot') }, untagged);
-  await refused('CopySnapshot', { ...copyOf(large), ...tagged('snapshot') }, untagged);
-  const start = { VolumeSize: 1, Tags: [{ Key: 'team' }] };
-  assert.equal((await ebs.send('StartSnapshot', start, untagged)).status, 403);
-  await allowed('CreateTags', { Resources: [VolumeId], Tags: [{ Key: 'team' }] }, untagged);
-});
-
-test('a Deny by tag protects the source of a copy, and the tag itself', async () => {
-  const VolumeId = await site.newVolume(tagged('volume'));
-  const SnapshotId = element(await ec2('CreateSnapshot', { VolumeId, ...tagged('snapshot') }), 'snapshotId');
-  for (const prefix of ['aws', 'ec2']) {
-    const user = await denied('ec2:*', { StringEquals: { [`${prefix}:ResourceTag/team`]: 'red' } });
-    await refused('CreateSnapshot', { VolumeId }, user);
-    await refused('AttachVolume', attachment(VolumeId), user);
-    await refused('CreateVolume', { ...ZONE, SnapshotId }, user);
-    await refused('CopySnapshot', copyOf(SnapshotId), user);
-    await refused('DeleteTags', { Resources: [secret, VolumeId] }, user);
-  }
-  const user = await denied('ec2:DeleteTags', { 'ForAnyValue:StringEquals': { 'aws:TagKeys': 'team' } });
-  await refused('DeleteTags', { Resources: [VolumeId] }, user);
-});
-
-test('an allowed account carries no other into a share', async () => {
-  const user = await denied('ec2:ModifySnapshotAttribute', { StringNotEquals: { 'ec2:Add/userId': OTHER } });
-  const input = { SnapshotId: await ebs.upload({}), OperationType: 'add', UserIds: [OTHER] };
-  await allowed('ModifySnapshotAttribute', input, user);
-  await refused('ModifySnapshotAttribute', { ...input, UserIds: [OTHER, '222233334444'] }, user);
-  const CreateVolumePermission = { Add: [{ UserId: '222233334444' }] };
-  await refused('ModifySnapshotAttribute', { ...input, CreateVolumePermission }, user);
-});
-
-test('ModifyVolume: a Deny on what a volume is cannot be passed by asking for something else', async () => {
-  const VolumeId = await site.newVolume({ VolumeType: 'standard' });
-  const user = await denied('ec2:ModifyVolume', { StringEquals: { 'ec2:VolumeType': 'standard' } });
-  await refused('ModifyVolume', { VolumeId, VolumeType: 'gp2' }, user);
-});
-
-test('ModifyVolume: a Deny sees the result, with its defaults', async () => {
-  const VolumeId = await site.newVolume();
-  for (const [key, limit, change] of [
-    ['ec2:VolumeSize', 1, { Size: 2 }],
-    ['ec2:VolumeIops', 1000, { VolumeType: 'gp3' }],
-    ['ec2:VolumeIops', 1000, { Size: 1000 }],
-    ['ec2:VolumeThroughput', 100, { VolumeType: 'gp3' }],
-  ] as const) {
-    const user = await denied('ec2:ModifyVolume', { NumericGreaterThan: { [key]: limit } });
-    await refused('ModifyVolume', { VolumeId, ...change }, user);
-  }
-});
-
-test('ModifyVolume: an allowed attribute carries no other along', async () => {
-  const VolumeId = await site.newVolume({ VolumeType: 'gp3' });
-  const user = await denied('ec2:ModifyVolume', { StringNotEquals: { 'ec2:Attribute': 'Iops' } });
-  await allowed('ModifyVolume', { VolumeId, Iops: 4000 }, user);
-  await refused('ModifyVolume', { VolumeId, Iops: 5000, Size: 2 }, user);
-});
-
-test('hostile ids are errors of the client', async () => {
-  for (const id of [
-    'vol-\0',
-    'snap-\0',
-    'vol-\u{ffff}<',
-    `vol-${'a'.repeat(100_000)}`,
-    `snap-${'a'.repeat(100_000)}`,
-    '',
-    '../x',
-  ])
-    for (const [name, input] of Object.entries({
-      'ec2:DeleteVolume': { VolumeId: id },
-      'ec2:DeleteSnapshot': { SnapshotId: id },
-      'ec2:CreateTags': { Resources: [id], Tags: [{ Key: 'a' }] },
-      'ec2:DescribeVolumes': { VolumeIds: [id] },
-      'ec2:AttachVolume': { VolumeId: 'vol-00000000', InstanceId: id, Device: id },
-      'ec2:CreateVolume': { ...ZONE, SnapshotId: id },
-      'ec2:ModifyEbsDefaultKmsKeyId': { KmsKeyId: id },
-      'lockholm:GetVolumeConnection': { VolumeId: id },
-    })) {
-      const { status, text } = await site.call(name, input);
-      assert.ok(status >= 400 && status < 500, `${name} ${id.slice(0, 9)}: ${text.slice(0, 300)}`);
-    }
-});
-
-test('a call that names many resources gets an answer', async () => {
-  const ids = Array.from({ length: 1000 }, (_, i) => `vol-${String(i).padStart(17, '0')}`);
-  const tag = (Resources: string[]) => outcome('CreateTags', { Resources, Tags: [{ Key: 'a' }] });
-  assert.equal(await tag(ids.slice(0, 150)), 'InvalidVolume.NotFound');
-  assert.equal(await tag(ids), 'InvalidParameterValue');
-  assert.equal(await tag(ids.slice(0, 150).map((id) => id.padEnd(200, '0'))), 'InvalidID');
 });
 
 test('concurrent calls with one ClientToken create one volume', async () => {
