@@ -347,3 +347,22 @@ test('imported keys and keys in a key store protect volumes, until their materia
     await refused('InvalidKMSKey.InvalidState', 'AttachVolume', { VolumeId, ...place });
   }
 });
+
+test('the tagging API tags and finds volumes and snapshots', async () => {
+  const VolumeId = await create({ Size: 1024 });
+  const SnapshotId = await completed('CreateSnapshot', { VolumeId });
+  const ResourceARNList = [
+    `arn:aws:ec2:us-east-1::snapshot/${SnapshotId}`,
+    `arn:aws:ec2:us-east-1:${OWN}:volume/${VolumeId}`,
+  ];
+  const tagging = async (name: string, input: object) =>
+    JSON.parse(succeeded(await site.call(`tagging:${name}`, input)));
+  const { FailedResourcesMap } = await tagging('TagResources', { ResourceARNList, Tags: { found: 'yes' } });
+  assert.deepEqual(FailedResourcesMap, {});
+  const { ResourceTagMappingList } = await tagging('GetResources', { TagFilters: [{ Key: 'found' }] });
+  assert.deepEqual(
+    ResourceTagMappingList.map(({ ResourceARN }: { ResourceARN: string }) => ResourceARN).sort(),
+    ResourceARNList.toSorted(),
+  );
+  assert.deepEqual((await describe(VolumeId)).Tags, [{ Key: 'found', Value: 'yes' }]);
+});
