@@ -9,24 +9,29 @@ import { packReport } from './report/packed.ts';
 import type { ExplainedPath, Reporter } from './report/reporter.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
-const PAGE = 200;
+export const PAGE = 200;
 
-export function custodyApi(reporter: Reporter): CustodyApi {
+export type SharedApi = Pick<CustodyApi, 'AskCustody' | 'ExplainCustody' | 'ReportCustody'>;
+
+export function custodyApi(reporter: Reporter): SharedApi {
   const asked = (isStopped: boolean) => (isStopped ? reporter.whenStopped() : reporter);
   return {
-    async AskCustody({ Who, Subject, Stopped = false }) {
-      const found = await asked(Stopped).ask(Who, Subject).catch(refuseUnknown);
+    async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], WithDiagrams = false }) {
+      const found = await asked(Stopped).supposing(WhatIf).ask(Who, Subject).catch(refuseUnknown);
+      const isHypothetical = WhatIf.length > 0;
       return {
         Subject: found.subject,
         Actor: found.actor,
         Stopped,
         Ability: found.ability,
-        Answer: found.answer,
+        Answer: isHypothetical ? `Hypothetically: ${found.answer}` : found.answer,
         Because: found.because,
         Noticed: found.noticed,
         Stops: found.stops,
         Steps: found.steps,
         Notes: found.notes,
+        Supposed: isHypothetical ? found.supposed : undefined,
+        Diagrams: WithDiagrams ? await found.diagrams().catch(refuseUnknown) : undefined,
       };
     },
 

@@ -58,7 +58,10 @@ function membersOf({ classes }: Judged, others: Coalition, actor: Actor): readon
  * Proves what is true for these people, each by the first clause that led to it, so that no step depends on
  * itself.
  */
-function prove(clauses: readonly Clause[], people: readonly string[]): (atom: Atom) => Step | undefined {
+export function prove(
+  clauses: readonly Clause[],
+  people: readonly string[],
+): (atom: Atom) => Step | undefined {
   const steps = new Map<Atom, Step>(
     people.map((party) => [
       member(party),

@@ -18,17 +18,16 @@ export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): reado
     if (path?.steps.length) return;
     const [atom = ''] = conclusion.split(' by opening ');
     if (facts.length === 0 || steps.has(atom)) return;
-    const reasons = facts.map((fact) => ({
-      Text: `${capitalize(factWords(fact))}.`,
-      Basis: basisText(fact.basis),
-    }));
-    steps.set(atom, { Gain: gainWords(atom), Rule: rule, Because: reasons });
+    steps.set(atom, { Gain: gainWords(atom), Rule: rule, Because: reasonsOf(facts) });
   };
   visit(proof);
   return [...steps.values()];
 }
 
-const callStep = (call: AccessStep, Rule: number): PathStep => ({
+export const reasonsOf = (facts: readonly Fact[]): PathStep['Because'] =>
+  facts.map((fact) => ({ Text: `${capitalize(factWords(fact))}.`, Basis: basisText(fact.basis) }));
+
+export const callStep = (call: AccessStep, Rule: number): PathStep => ({
   Gain: `${call.isCertain ? '' : 'possibly '}${call.action === '' ? 'use these credentials' : `call ${call.action}`}`,
   Rule,
   Because: [{ Text: stepSentence(call), Basis: 'recorded in the store' }],
@@ -52,7 +51,7 @@ const verbs = new Map([
   ['next', 'replace the program of'],
 ]);
 
-function gainWords(atom: string): string {
+export function gainWords(atom: string): string {
   const open = atom.indexOf('(');
   const verb = verbs.get(atom.slice(0, open));
   return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;

@@ -20,7 +20,11 @@ test('an account with two open questions is throttled, and others are answered',
     return {
       ReportCustody: async () => ({ Report: account }),
       AskCustody: () => assert.fail(),
+      CompareEncryption: () => assert.fail(),
+      DescribeCustody: () => assert.fail(),
       ExplainCustody: () => assert.fail(),
+      ListCustodyFindings: () => assert.fail(),
+      ListKeyDependents: () => assert.fail(),
     };
   });
   const ask = (account: AccountId) => questions.answer(account, 'ReportCustody', {});

@@ -1,5 +1,6 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { printable } from '../../core/printable.ts';
+import type { WhatIf } from '../../core/shapes/lockholm.ts';
 import type { Ability } from '../../custody/report/read-access.ts';
 import { withTarget } from '../command-line.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
@@ -14,6 +15,12 @@ const exitCodes: Readonly<Record<Ability, number>> = {
   'not known': 4,
 };
 
+const whatIfs: readonly WhatIf[] = ['own-hsms', 'disconnected', 'exported'];
+
+interface AskOptions extends CustodyOptions {
+  readonly whatIf?: readonly WhatIf[];
+}
+
 export function registerAsk(custody: Command): void {
   const command = custody
     .command('ask')
@@ -23,15 +30,26 @@ export function registerAsk(custody: Command): void {
     )
     .argument('<what>', 'a key, a bucket, an object or an HSM cluster, as for the report')
     .description('could they read it? yes or no, why, who would notice, what would stop it')
+    .addOption(
+      new Option(
+        '--what-if <change...>',
+        'suppose a new key in HSMs on your machine, a disconnected key store, or an export to KMS',
+      ).choices(whatIfs),
+    )
     .addHelpText(
       'after',
       '\nExit codes: 0 no, not alone; 3 yes; 4 not known; 1 and 2 the question could not be answered.',
     );
-  addCustodyOptions(command).action(async (who: string, what: string, options: CustodyOptions) => {
-    const found = await callCustody(options, 'AskCustody', { Who: who, Subject: what });
+  addCustodyOptions(command).action(async (who: string, what: string, options: AskOptions) => {
+    const found = await callCustody(options, 'AskCustody', {
+      Who: who,
+      Subject: what,
+      WhatIf: options.whatIf,
+    });
     if (options.json) printJson(found);
     else {
       printLines([
+        ...(found.Supposed ?? []).map((sentence) => `What if: ${sentence}`),
         found.Answer,
         found.Because,
         found.Noticed,

@@ -3,7 +3,8 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import * as model from '../../core/shapes/lockholm.ts';
-import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
+import type { SharedApi } from '../../custody/api.ts';
+import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';
 import { ApiClient } from '../api-client.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
@@ -20,7 +21,7 @@ export const addCustodyOptions = (command: Command): Command =>
     addProfileOptions(command.option('--stopped', 'answer as if the server and its HSMs were stopped')),
   );
 
-export async function callCustody<N extends CustodyOperation>(
+export async function callCustody<N extends keyof SharedApi>(
   options: CustodyOptions,
   name: N,
   given: CustodyInput<N>,

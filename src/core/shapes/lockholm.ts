@@ -12,13 +12,51 @@ export const metadata = {
   targetPrefix: 'Lockholm',
 } as const;
 
+export type WhatIf = 'own-hsms' | 'disconnected' | 'exported';
+
 export interface AskCustodyRequest {
   readonly Who: string;
   readonly Subject: string;
   readonly Stopped?: boolean | undefined;
+  readonly WhatIf?: readonly WhatIf[] | undefined;
+  readonly WithDiagrams?: boolean | undefined;
 }
 
 export type Ability = 'yes' | 'after restart' | 'not known' | 'with others' | 'no';
+
+export type Question = 'M' | 'U' | 'P';
+
+export type NodeKind =
+  | 'actor'
+  | 'party'
+  | 'machine'
+  | 'memory'
+  | 'place'
+  | 'secret'
+  | 'call'
+  | 'use'
+  | 'data';
+
+export interface Reason {
+  readonly Text: string;
+  readonly Basis: string;
+}
+
+export interface DiagramNode {
+  readonly Id: string;
+  readonly Kind: NodeKind;
+  readonly Label: string;
+  readonly Needs: readonly string[];
+  readonly IsReached: boolean;
+  readonly Because: readonly Reason[];
+  readonly CutBy?: string | undefined;
+}
+
+export interface Diagram {
+  readonly Question: Question;
+  readonly Ability: Ability;
+  readonly Nodes: readonly DiagramNode[];
+}
 
 export interface AskCustodyResponse {
   readonly Subject: string;
@@ -31,6 +69,37 @@ export interface AskCustodyResponse {
   readonly Stops: string;
   readonly Steps: readonly string[];
   readonly Notes: readonly string[];
+  readonly Supposed?: readonly string[] | undefined;
+  readonly Diagrams?: readonly Diagram[] | undefined;
+}
+
+export type CompareEncryptionRequest = Readonly<Record<string, never>>;
+
+export type ReaderGroup = 'operator' | 'provider' | 'authority' | 'thief' | 'outsider' | 'owner';
+
+export interface Reader {
+  readonly Actor: string;
+  readonly Name: string;
+  readonly Group: ReaderGroup;
+  readonly Ability: Ability;
+  readonly Answer: string;
+  readonly Noticed: string;
+}
+
+export interface EncryptionWay {
+  readonly Id: string;
+  readonly Name: string;
+  readonly Effort: string;
+  readonly Commands: readonly string[];
+  readonly MonthlyCents: number;
+  readonly Price: string;
+  readonly Readers: readonly Reader[];
+}
+
+export interface CompareEncryptionResponse {
+  readonly Ways: readonly EncryptionWay[];
+  readonly Supposed: readonly string[];
+  readonly Warnings: readonly string[];
 }
 
 export type EventCategory = 'Management' | 'Data';
@@ -77,18 +146,36 @@ export interface CountEventsResponse {
   readonly NextToken?: string | undefined;
 }
 
-export type Question = 'M' | 'U' | 'P';
+export interface DescribeCustodyRequest {
+  readonly Subject: string;
+  readonly WhatIf?: readonly WhatIf[] | undefined;
+  readonly Stopped?: boolean | undefined;
+}
+
+export interface CustodySubject {
+  readonly Name: string;
+  readonly Label: string;
+  readonly Kind: string;
+  readonly About: string;
+  readonly Ability: Ability;
+}
+
+export interface DescribeCustodyResponse {
+  readonly Subject: CustodySubject;
+  readonly Time: number;
+  readonly Supposed: readonly string[];
+  readonly Readers: readonly Reader[];
+  readonly Warnings: readonly string[];
+  readonly Notes: readonly string[];
+  readonly Declared: readonly string[];
+  readonly Exposures: readonly string[];
+}
 
 export interface ExplainCustodyRequest {
   readonly Subject: string;
   readonly Actor: string;
   readonly Question?: Question | undefined;
   readonly Stopped?: boolean | undefined;
-}
-
-export interface Reason {
-  readonly Text: string;
-  readonly Basis: string;
 }
 
 export interface Step {
@@ -145,6 +232,31 @@ export interface GetVolumeConnectionResponse {
   readonly PreSharedKey: string;
 }
 
+export interface ListCustodyFindingsRequest {
+  readonly After?: string | undefined;
+}
+
+export interface Finding {
+  readonly Rank: number;
+  readonly Title: string;
+  readonly Text: string;
+  readonly Actor: string;
+  readonly Subjects: readonly string[];
+}
+
+export interface OmittedSubject {
+  readonly Name: string;
+  readonly Reason: string;
+}
+
+export interface ListCustodyFindingsResponse {
+  readonly Subjects: readonly CustodySubject[];
+  readonly Findings: readonly Finding[];
+  readonly Omitted: readonly OmittedSubject[];
+  readonly Warnings: readonly string[];
+  readonly Next?: string | undefined;
+}
+
 export interface ListEventsRequest {
   readonly Filter?: EventFilter | undefined;
   readonly StartTime?: number | undefined;
@@ -177,6 +289,29 @@ export interface ListEventsResponse {
   readonly Events: readonly LogEvent[];
   readonly NextToken?: string | undefined;
   readonly FollowToken: string;
+}
+
+export interface ListKeyDependentsRequest {
+  readonly KeyArn: string;
+}
+
+export type DependentKind = 'bucket' | 'volume' | 'snapshot';
+
+export interface KeyDependent {
+  readonly Kind: DependentKind;
+  readonly Name: string;
+  readonly Objects?: number | undefined;
+  readonly HasUploads?: boolean | undefined;
+  readonly IsDefault?: boolean | undefined;
+  readonly IsAttached?: boolean | undefined;
+}
+
+export interface ListKeyDependentsResponse {
+  readonly Dependents: readonly KeyDependent[];
+  readonly Omitted: number;
+  readonly IsVolumeDefault: boolean;
+  readonly Ciphertexts: number;
+  readonly OtherAccounts: readonly string[];
 }
 
 export interface ListOperatorActionsRequest {
@@ -255,9 +390,14 @@ const name: Shape = { type: 'string', min: 1, max: 2048 };
 
 const flag: Shape = { type: 'boolean' };
 
+export const whatIfValues = ['own-hsms', 'disconnected', 'exported'] as const;
+const whatIf: Shape = { type: 'string', enum: whatIfValues };
+
+const whatIfs: Shape = { type: 'list', member: whatIf, max: 3 };
+
 const askCustodyRequest: StructureShape = {
   type: 'structure',
-  members: { Who: name, Subject: name, Stopped: flag },
+  members: { Who: name, Subject: name, Stopped: flag, WhatIf: whatIfs, WithDiagrams: flag },
   required: ['Who', 'Subject'],
 };
 
@@ -267,6 +407,54 @@ export const abilityValues = ['yes', 'after restart', 'not known', 'with others'
 const ability: Shape = { type: 'string', enum: abilityValues };
 
 const texts: Shape = { type: 'list', member: text };
+
+export const questionValues = ['M', 'U', 'P'] as const;
+const question: Shape = { type: 'string', enum: questionValues };
+
+export const nodeKindValues = [
+  'actor',
+  'party',
+  'machine',
+  'memory',
+  'place',
+  'secret',
+  'call',
+  'use',
+  'data',
+] as const;
+const nodeKind: Shape = { type: 'string', enum: nodeKindValues };
+
+const reason: StructureShape = {
+  type: 'structure',
+  members: { Text: text, Basis: text },
+  required: ['Text', 'Basis'],
+};
+
+const reasons: Shape = { type: 'list', member: reason };
+
+const diagramNode: StructureShape = {
+  type: 'structure',
+  members: {
+    Id: text,
+    Kind: nodeKind,
+    Label: text,
+    Needs: texts,
+    IsReached: flag,
+    Because: reasons,
+    CutBy: text,
+  },
+  required: ['Id', 'Kind', 'Label', 'Needs', 'IsReached', 'Because'],
+};
+
+const diagramNodes: Shape = { type: 'list', member: diagramNode };
+
+const diagram: StructureShape = {
+  type: 'structure',
+  members: { Question: question, Ability: ability, Nodes: diagramNodes },
+  required: ['Question', 'Ability', 'Nodes'],
+};
+
+const diagrams: Shape = { type: 'list', member: diagram };
 
 const askCustodyResponse: StructureShape = {
   type: 'structure',
@@ -281,6 +469,8 @@ const askCustodyResponse: StructureShape = {
     Stops: text,
     Steps: texts,
     Notes: texts,
+    Supposed: texts,
+    Diagrams: diagrams,
   },
   required: [
     'Subject',
@@ -294,6 +484,43 @@ const askCustodyResponse: StructureShape = {
     'Steps',
     'Notes',
   ],
+};
+
+const compareEncryptionRequest: StructureShape = { type: 'structure', members: {}, required: [] };
+
+const count: Shape = { type: 'integer' };
+
+export const readerGroupValues = ['operator', 'provider', 'authority', 'thief', 'outsider', 'owner'] as const;
+const readerGroup: Shape = { type: 'string', enum: readerGroupValues };
+
+const reader: StructureShape = {
+  type: 'structure',
+  members: { Actor: text, Name: text, Group: readerGroup, Ability: ability, Answer: text, Noticed: text },
+  required: ['Actor', 'Name', 'Group', 'Ability', 'Answer', 'Noticed'],
+};
+
+const readers: Shape = { type: 'list', member: reader };
+
+const encryptionWay: StructureShape = {
+  type: 'structure',
+  members: {
+    Id: text,
+    Name: text,
+    Effort: text,
+    Commands: texts,
+    MonthlyCents: count,
+    Price: text,
+    Readers: readers,
+  },
+  required: ['Id', 'Name', 'Effort', 'Commands', 'MonthlyCents', 'Price', 'Readers'],
+};
+
+const encryptionWays: Shape = { type: 'list', member: encryptionWay };
+
+const compareEncryptionResponse: StructureShape = {
+  type: 'structure',
+  members: { Ways: encryptionWays, Supposed: texts, Warnings: texts },
+  required: ['Ways', 'Supposed', 'Warnings'],
 };
 
 export const eventCategoryValues = ['Management', 'Data'] as const;
@@ -335,8 +562,6 @@ const countEventsRequest: StructureShape = {
   required: [],
 };
 
-const count: Shape = { type: 'integer' };
-
 const eventCount: StructureShape = {
   type: 'structure',
   members: {
@@ -362,22 +587,38 @@ const countEventsResponse: StructureShape = {
   required: ['Counts'],
 };
 
-export const questionValues = ['M', 'U', 'P'] as const;
-const question: Shape = { type: 'string', enum: questionValues };
+const describeCustodyRequest: StructureShape = {
+  type: 'structure',
+  members: { Subject: name, WhatIf: whatIfs, Stopped: flag },
+  required: ['Subject'],
+};
+
+const custodySubject: StructureShape = {
+  type: 'structure',
+  members: { Name: text, Label: text, Kind: text, About: text, Ability: ability },
+  required: ['Name', 'Label', 'Kind', 'About', 'Ability'],
+};
+
+const describeCustodyResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    Subject: custodySubject,
+    Time: time,
+    Supposed: texts,
+    Readers: readers,
+    Warnings: texts,
+    Notes: texts,
+    Declared: texts,
+    Exposures: texts,
+  },
+  required: ['Subject', 'Time', 'Supposed', 'Readers', 'Warnings', 'Notes', 'Declared', 'Exposures'],
+};
 
 const explainCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, Actor: name, Question: question, Stopped: flag },
   required: ['Subject', 'Actor'],
 };
-
-const reason: StructureShape = {
-  type: 'structure',
-  members: { Text: text, Basis: text },
-  required: ['Text', 'Basis'],
-};
-
-const reasons: Shape = { type: 'list', member: reason };
 
 const step: StructureShape = {
   type: 'structure',
@@ -408,8 +649,6 @@ const explainCustodyResponse: StructureShape = {
   },
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
-
-const getCustodianRulesRequest: StructureShape = { type: 'structure', members: {}, required: [] };
 
 const getCustodianRulesResponse: StructureShape = {
   type: 'structure',
@@ -451,6 +690,42 @@ const getVolumeConnectionResponse: StructureShape = {
     PreSharedKey: preSharedKey,
   },
   required: ['Port', 'ExportName', 'Identity', 'PreSharedKey'],
+};
+
+const listCustodyFindingsRequest: StructureShape = {
+  type: 'structure',
+  members: { After: name },
+  required: [],
+};
+
+const custodySubjects: Shape = { type: 'list', member: custodySubject };
+
+const finding: StructureShape = {
+  type: 'structure',
+  members: { Rank: count, Title: text, Text: text, Actor: text, Subjects: texts },
+  required: ['Rank', 'Title', 'Text', 'Actor', 'Subjects'],
+};
+
+const findings: Shape = { type: 'list', member: finding };
+
+const omittedSubject: StructureShape = {
+  type: 'structure',
+  members: { Name: text, Reason: text },
+  required: ['Name', 'Reason'],
+};
+
+const omittedSubjects: Shape = { type: 'list', member: omittedSubject };
+
+const listCustodyFindingsResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    Subjects: custodySubjects,
+    Findings: findings,
+    Omitted: omittedSubjects,
+    Warnings: texts,
+    Next: text,
+  },
+  required: ['Subjects', 'Findings', 'Omitted', 'Warnings'],
 };
 
 const eventLimit: Shape = { type: 'integer', min: 1, max: 1000 };
@@ -511,6 +786,44 @@ const listEventsResponse: StructureShape = {
   type: 'structure',
   members: { Events: logEvents, NextToken: text, FollowToken: text },
   required: ['Events', 'FollowToken'],
+};
+
+const listKeyDependentsRequest: StructureShape = {
+  type: 'structure',
+  members: { KeyArn: name },
+  required: ['KeyArn'],
+};
+
+export const dependentKindValues = ['bucket', 'volume', 'snapshot'] as const;
+const dependentKind: Shape = { type: 'string', enum: dependentKindValues };
+
+const keyDependent: StructureShape = {
+  type: 'structure',
+  members: {
+    Kind: dependentKind,
+    Name: text,
+    Objects: count,
+    HasUploads: flag,
+    IsDefault: flag,
+    IsAttached: flag,
+  },
+  required: ['Kind', 'Name'],
+};
+
+const keyDependents: Shape = { type: 'list', member: keyDependent };
+
+const total: Shape = { type: 'long' };
+
+const listKeyDependentsResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    Dependents: keyDependents,
+    Omitted: count,
+    IsVolumeDefault: flag,
+    Ciphertexts: total,
+    OtherAccounts: texts,
+  },
+  required: ['Dependents', 'Omitted', 'IsVolumeDefault', 'Ciphertexts', 'OtherAccounts'],
 };
 
 const recordLimit: Shape = { type: 'integer', min: 1, max: 50 };
@@ -629,10 +942,20 @@ const reportCustodyResponse: StructureShape = {
 
 export const operations = {
   AskCustody: op<AskCustodyRequest, AskCustodyResponse>('AskCustody', askCustodyRequest, askCustodyResponse),
+  CompareEncryption: op<CompareEncryptionRequest, CompareEncryptionResponse>(
+    'CompareEncryption',
+    compareEncryptionRequest,
+    compareEncryptionResponse,
+  ),
   CountEvents: op<CountEventsRequest, CountEventsResponse>(
     'CountEvents',
     countEventsRequest,
     countEventsResponse,
+  ),
+  DescribeCustody: op<DescribeCustodyRequest, DescribeCustodyResponse>(
+    'DescribeCustody',
+    describeCustodyRequest,
+    describeCustodyResponse,
   ),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
     'ExplainCustody',
@@ -641,12 +964,12 @@ export const operations = {
   ),
   GetCustodianRules: op<GetCustodianRulesRequest, GetCustodianRulesResponse>(
     'GetCustodianRules',
-    getCustodianRulesRequest,
+    compareEncryptionRequest,
     getCustodianRulesResponse,
   ),
   GetRootRecipient: op<GetRootRecipientRequest, GetRootRecipientResponse>(
     'GetRootRecipient',
-    getCustodianRulesRequest,
+    compareEncryptionRequest,
     getRootRecipientResponse,
   ),
   GetVolumeConnection: op<GetVolumeConnectionRequest, GetVolumeConnectionResponse>(
@@ -654,7 +977,17 @@ export const operations = {
     getVolumeConnectionRequest,
     getVolumeConnectionResponse,
   ),
+  ListCustodyFindings: op<ListCustodyFindingsRequest, ListCustodyFindingsResponse>(
+    'ListCustodyFindings',
+    listCustodyFindingsRequest,
+    listCustodyFindingsResponse,
+  ),
   ListEvents: op<ListEventsRequest, ListEventsResponse>('ListEvents', listEventsRequest, listEventsResponse),
+  ListKeyDependents: op<ListKeyDependentsRequest, ListKeyDependentsResponse>(
+    'ListKeyDependents',
+    listKeyDependentsRequest,
+    listKeyDependentsResponse,
+  ),
   ListOperatorActions: op<ListOperatorActionsRequest, ListOperatorActionsResponse>(
     'ListOperatorActions',
     listOperatorActionsRequest,

@@ -25,6 +25,13 @@ export interface Advice {
   readonly stops: string;
   /** In order. A command starts in lower case, and work by hand is a sentence. */
   readonly steps: readonly string[];
+  /** Evaluates each advised remedy on its own. */
+  changes(): Promise<readonly Change[]>;
+}
+
+export interface Change {
+  readonly what: string;
+  readonly after: Judged;
 }
 
 export interface AdviceRequest extends Situation {
@@ -84,11 +91,15 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   return {
     stops: `${aim}, ${joinWords(needed.map(({ what }) => what))}.`,
     steps: needed.flatMap(({ steps }) => steps),
+    changes: () =>
+      Array.fromAsync(needed, async (remedy) => ({
+        what: remedy.what,
+        after: await judgeAfter(request, [remedy]),
+      })),
   };
 }
 
-/** Returns the actor's rank once the remedies are applied. */
-async function rankAfter(request: Trial, remedies: readonly Remedy[]): Promise<number> {
+async function judgeAfter(request: Trial, remedies: readonly Remedy[]): Promise<Judged> {
   const found = remedies.reduce(
     (before, { changeSubject }) => changeSubject?.(before) ?? before,
     request.found,
@@ -104,10 +115,12 @@ async function rankAfter(request: Trial, remedies: readonly Remedy[]): Promise<n
     ...request.supposed,
   ] as readonly Fact[]);
   await request.pause();
-  const judged = judge(
-    { at: collected.facts.at, facts: await collected.checkSoleHolders(facts) },
-    found.subject,
-  );
+  return judge({ at: collected.facts.at, facts: await collected.checkSoleHolders(facts) }, found.subject);
+}
+
+/** Returns the actor's rank once the remedies are applied. */
+async function rankAfter(request: Trial, remedies: readonly Remedy[]): Promise<number> {
+  const judged = await judgeAfter(request, remedies);
   const all = actorsOf(judged);
   // An account that lost its last path is no longer a party, and has what anybody has.
   const actors = request.actors.flatMap(({ id, kind }) =>

@@ -4,7 +4,7 @@ import type { Facts } from '../facts.ts';
 import type { Subject } from '../judge.ts';
 import { detectionSentences } from '../report/headline.ts';
 import { capitalize, partyWords, tenantKinds } from '../report/party-names.ts';
-import { type Ability, abilities, type ReadAccess, readAccessOfActor } from '../report/read-access.ts';
+import { type Ability, abilities, type ReadAccess, readAccessOfActors } from '../report/read-access.ts';
 import { othersWords } from '../report/verdict-words.ts';
 import { explainByHiddenPath, explainByPath, isNegative, limitsOfNo } from './by-path.ts';
 import { type FoundActors, findActors, UNDER_EVERY_LAW } from './find-actors.ts';
@@ -71,9 +71,9 @@ export function ask(
 
 /** Returns the actor with the most access, and that access. */
 export const mostCapable = ({ judged, actors }: FoundActors) =>
-  actors
-    .map((actor) => ({ actor, access: readAccessOfActor(judged, actor) }))
-    .reduce((a, b) => (abilities.indexOf(b.access.ability) < abilities.indexOf(a.access.ability) ? b : a));
+  readAccessOfActors(judged, actors).reduce((a, b) =>
+    abilities.indexOf(b.access.ability) < abilities.indexOf(a.access.ability) ? b : a,
+  );
 
 function answerOf(who: string, { ability, ways }: ReadAccess, what: string): string {
   switch (ability) {

@@ -35,8 +35,12 @@ export interface FoundActors {
 }
 
 /** Returns the actors that `who` names. If there are none, it throws a SubjectError that suggests valid names. */
-export function findActors(facts: Facts, subject: Subject, who: string): FoundActors {
-  const judged = judge(facts, subject);
+export function findActors(
+  facts: Facts,
+  subject: Subject,
+  who: string,
+  judged = judge(facts, subject),
+): FoundActors {
   const all = actorsOf(judged);
   const name = normalizeName(who === 'any other authority' ? UNDECLARED_AUTHORITY : who);
   const kinds = kindsCalled(name);

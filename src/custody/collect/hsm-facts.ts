@@ -44,6 +44,8 @@ export interface HsmCluster {
   readonly isRemoteAtLocalAddress?: boolean;
   /** The device that holds the material. `host` is the machine of the HSMs, or undefined if that is unknown. */
   readonly device?: { readonly name: string; readonly host: string | undefined; readonly isErased: boolean };
+  /** Set for a supposed cluster on `OWN_MACHINE`, where only the tenant is root. */
+  readonly isOnOwnMachine?: boolean;
   readonly savedSecrets?: readonly SavedSecrets[];
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];

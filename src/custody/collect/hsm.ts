@@ -18,6 +18,7 @@ import {
   hsmName,
   hsmStoreName,
   kmsUserName,
+  OWN_MACHINE,
   SEAL,
   SECRETS_COPY,
   SECRETS_FOLDER,
@@ -51,9 +52,14 @@ interface HsmContext {
 }
 
 /** Returns the facts about a material in one cluster: users, members, backups and past exposure. */
-export function hsmFacts(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
+export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { cluster } = holding;
+  const supposed = cluster.isOnOwnMachine
+    ? withBasis(assumed('the question'), { fact: 'root', party: given.tenant, host: OWN_MACHINE })
+    : [];
+  const context = { ...given, people: given.people.with(supposed) };
   return [
+    ...supposed,
     ...usersOf(context, holding).facts,
     ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
       fact: 'extractable',

@@ -59,6 +59,8 @@ export interface KeyHistory {
   /** Undefined if this is not a KMS key, or if the key was destroyed. */
   readonly record?: KeyRecord;
   readonly materials: readonly MaterialHistory[];
+  /** Set if a question supposes the materials, so that `record` does not describe them. */
+  readonly isSupposed?: boolean;
 }
 
 /** Returns the history of a KMS key, even a destroyed one. Returns undefined if it has neither a row nor a lineage. */

@@ -37,6 +37,7 @@ export function clusterState({ state, hsms }: ClusterRecord, { facts }: Facts): 
 /** Whether the key has usable material. `inHsms` is true if the key's custom key store is connected, or one call can connect it. */
 export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean {
   const { record } = key;
+  if (key.isSupposed) return inHsms || key.materials.some(isPresent);
   if (key.name === undefined)
     return key.materials.some((each) => each.backend === 'volume' || isPresent(each));
   if (record === undefined) return false;

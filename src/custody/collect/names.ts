@@ -8,6 +8,8 @@ export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
 export const DATA_FOLDER = 'data-folder';
+/** The tenant's machine in a question that supposes one. */
+export const OWN_MACHINE = 'your own machine';
 export const SEAL_FILE = 'seal-file';
 export const SEAL = 'seal';
 /** The name of the seal on another machine that runs HSMs. */

@@ -25,6 +25,10 @@ export class People {
     this.#declared = declared;
   }
 
+  with(facts: readonly Fact[]): People {
+    return new People([...this.#declared, ...facts]);
+  }
+
   each<Name extends FactName>(name: Name): readonly FactOf<Name>[] {
     return factsOfKind(this.#declared, name);
   }

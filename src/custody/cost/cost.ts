@@ -15,7 +15,9 @@ export interface Cost {
 }
 
 /** The number of HSMs that AWS requires for a custom key store, for redundancy. */
-const HSMS_OF_A_STORE = 2;
+export const HSMS_OF_A_STORE = 2;
+/** The hours for which an HSM runs to generate and export a key. */
+export const EXPORT_HOURS = 2;
 const cents = (usd: number): number => Math.round(usd * 100) / 100;
 
 /** Returns fixed reference costs: a KMS key, two HSMs for a year, and one HSM for a single export. */
@@ -30,8 +32,8 @@ export function classicCosts(): readonly Figure[] {
     },
     {
       what: 'one HSM for the hours of an export: made there, imported into KMS',
-      usd: cents(2 * hsm.usd),
-      how: '2 hours of one HSM, once',
+      usd: cents(EXPORT_HOURS * hsm.usd),
+      how: `${EXPORT_HOURS} hours of one HSM, once`,
     },
   ];
 }

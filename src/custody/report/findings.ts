@@ -4,13 +4,19 @@ import type { AccessPath } from '../collect/access-path.ts';
 import { ANY_ACCOUNT, ANYBODY, credentialName, HIDDEN_ACCOUNT, SEAL, unlockName } from '../collect/names.ts';
 import { CLEAR, type Fact, factsOfKind, TENANT } from '../facts.ts';
 import { namesOf } from './answer-rows.ts';
-import { joinWords, partyWords } from './party-names.ts';
+import { joinWords, OPERATOR_AS_ONE, partyWords } from './party-names.ts';
 import { readAccessOf } from './read-access.ts';
 import { diskStates, type SubjectReport } from './report.ts';
 import { shortName } from './words.ts';
 
 export interface Finding {
+  /** The lowest is the most serious. */
+  readonly rank: number;
   readonly title: string;
+  /** `text` without the names. */
+  readonly start: string;
+  /** The actor to ask about for advice on the first subject. */
+  readonly actor: string;
   /** A sentence that names the subjects. */
   readonly text: string;
   readonly subjects: readonly SubjectReport[];
@@ -20,21 +26,33 @@ interface Check {
   readonly title: string;
   /** Whether every subject is named, however many there are. */
   readonly namesAll?: true;
+  /** Returns the actor that a sentence is about. The default is a thief of the disk. */
+  readonly actor?: (subject: SubjectReport, start: string) => string;
   /** Returns the starts of sentences, which the subjects' names complete. */
   readonly find: (subject: SubjectReport) => readonly string[];
 }
 
 const when = (holds: boolean, text: string): readonly string[] => (holds ? [text] : []);
 
+const operator = (): string => OPERATOR_AS_ONE;
+/** These sentences begin with the party's name. */
+const outsider = ({ rows }: SubjectReport, start: string): string =>
+  rows
+    .map(({ actor }) => actor.id)
+    .filter((id) => start.startsWith(partyWords(id)))
+    .reduce((a, b) => (b.length > a.length ? b : a), '') || ANYBODY;
+
 const checks: readonly Check[] = [
   {
     title: 'Disclosed',
+    actor: outsider,
     namesAll: true,
     find: ({ facts }) =>
       factsOfKind(facts, 'disclosed').map(({ party }) => `${party} has received content of`),
   },
   {
     title: 'Public',
+    actor: outsider,
     namesAll: true,
     find: ({ paths }) => paths.filter(isPublic).map((path) => `${path.party} ${reads(path)}`),
   },
@@ -46,6 +64,7 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Attached under an unusable key',
+    actor: operator,
     namesAll: true,
     find: ({ state }) =>
       when(
@@ -53,9 +72,15 @@ const checks: readonly Check[] = [
         'the KMS key cannot be used, but only detaching stops access to',
       ),
   },
-  { title: 'Shared with another jurisdiction', namesAll: true, find: (subject) => sharing(subject, true) },
+  {
+    title: 'Shared with another jurisdiction',
+    actor: outsider,
+    namesAll: true,
+    find: (subject) => sharing(subject, true),
+  },
   {
     title: 'Exported from an HSM',
+    actor: operator,
     find: ({ arrangements, kind }) =>
       when(
         kind === 'hsm-key' || arrangements.includes('HSM key exported to KMS'),
@@ -91,6 +116,7 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Destroyed, but in a backup',
+    actor: operator,
     find: ({ lineage }) =>
       when(
         lineage.some((each) => each.outlivedByBackup),
@@ -99,21 +125,30 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Shared snapshot',
+    actor: ({ paths }) => paths[0]?.party ?? ANYBODY,
     find: ({ state }) =>
       when(state === diskStates.shared, 'other accounts have permission to create volumes from'),
   },
-  { title: 'Shared', find: (subject) => sharing(subject, false) },
+  { title: 'Shared', actor: outsider, find: (subject) => sharing(subject, false) },
 ];
 
 export const findingsOf = (all: readonly SubjectReport[]): readonly Finding[] =>
-  checks.flatMap(({ title, namesAll, find }) => {
+  checks.flatMap(({ title, namesAll, actor, find }, rank) => {
     // An S3 root only repeats the findings of its buckets.
     const found = all
       .filter(({ kind }) => kind !== 's3-root')
       .flatMap((subject) => [...new Set(find(subject))].map((start) => ({ start, subject })));
     return [...Map.groupBy(found, ({ start }) => start)].map(([start, same]) => {
       const subjects = same.map(({ subject }) => subject);
-      return { title, subjects, text: `${start} ${namesOf(subjects.map(shortName), namesAll && Infinity)}.` };
+      const text = `${start} ${namesOf(subjects.map(shortName), namesAll && Infinity)}.`;
+      return {
+        rank,
+        title,
+        start,
+        actor: (subjects[0] && actor?.(subjects[0], start)) ?? THIEF,
+        subjects,
+        text,
+      };
     });
   });
 

@@ -59,7 +59,16 @@ export function readAccessBy(cell: CellReport, by: Question): ReadAccess {
 
 /** Evaluates all three questions for an actor, and combines them into one answer. */
 export function readAccessOfActor(judged: Judged, actor: Actor): ReadAccess {
+  return accessBy(verdictsOf(judged), actor);
+}
+
+/** Like `readAccessOfActor`, but the actors share the evaluation of who would notice. */
+export function readAccessOfActors(judged: Judged, actors: readonly Actor[]) {
   const verdicts = verdictsOf(judged);
+  return actors.map((actor) => ({ actor, access: accessBy(verdicts, actor) }));
+}
+
+function accessBy(verdicts: ReturnType<typeof verdictsOf>, actor: Actor): ReadAccess {
   const of = (question: Question) => reportCell(verdicts(actor, question), actor);
   return readAccessOf({ M: of('M'), U: of('U'), P: of('P') });
 }

@@ -1,35 +1,30 @@
 /** The entry point of the custody report on a running server. */
 
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Step } from '../../core/shapes/lockholm.ts';
+import type { Diagram, Step, WhatIf } from '../../core/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';
-import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
-import { leafHash } from '../../platform/audit/entry.ts';
 import { cellText, fullText } from '../answers.ts';
-import { type Advice, advise } from '../ask/advice.ts';
+import { advise } from '../ask/advice.ts';
 import { type Answer, ask, mostCapable } from '../ask/ask.ts';
 import { inUseNotes, isNegative } from '../ask/by-path.ts';
 import { findActors } from '../ask/find-actors.ts';
 import { findCaller } from '../ask/find-caller.ts';
-import { toIsoTime } from '../basis.ts';
 import type { Cuts } from '../collect/access-path.ts';
-import { backupExists } from '../collect/backups.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
-import { declaredFacts } from '../collect/declared.ts';
 import { countObjects } from '../collect/objects.ts';
 import type { Reach } from '../collect/reach.ts';
-import type { KnownBackup, Sources } from '../collect/sources.ts';
+import type { Sources } from '../collect/sources.ts';
 import { type Permitted, whoCan } from '../collect/who-can.ts';
-import { allPrices, classicCosts } from '../cost/cost.ts';
 import { missingDeclarations } from '../declarations.ts';
+import { diagramsOf } from '../diagram.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
 import { explain } from '../explain.ts';
-import { type Fact, factText } from '../facts.ts';
 import type { Question } from '../judge.ts';
 import { pathSteps } from '../sentences.ts';
 import { factsWhileStopped } from '../stopped-server.ts';
 import { verdictsOf } from '../table.ts';
-import { assumptionsOf } from './assumptions.ts';
+import { supposedSentences, supposeHsms, supposeSubject } from '../what-if.ts';
+import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
 import { custodianNotes } from './custodian-notes.ts';
@@ -41,13 +36,8 @@ import { unsavedSecretsNotes } from './notes.ts';
 import type { Group } from './packed.ts';
 import { pageOfSubjects } from './pages.ts';
 import { readAccessBy } from './read-access.ts';
-import {
-  type Omitted,
-  REPORT_FORMAT,
-  REPORT_VERSION,
-  type ReportPage,
-  type SubjectReport,
-} from './report.ts';
+import { readersOf } from './readers.ts';
+import type { Omitted, ReportPage, SubjectReport } from './report.ts';
 import { findWithHistory } from './subjects.ts';
 import { accessWords } from './verdict-words.ts';
 import { shortName } from './words.ts';
@@ -56,8 +46,17 @@ export interface ReporterParts extends Sources {
   readonly journal: Pick<Journal, 'size' | 'read'>;
   /** Whether to answer as if this machine were switched off. */
   readonly isStopped?: boolean;
+  readonly whatIf?: readonly WhatIf[];
   /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
   readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;
+}
+
+export interface FullAnswer extends Answer {
+  readonly subject: string;
+  readonly steps: readonly string[];
+  /** What the question supposed. Empty if it is about the present. */
+  readonly supposed: readonly string[];
+  diagrams(): Promise<readonly Diagram[]>;
 }
 
 export interface Explanation {
@@ -115,6 +114,11 @@ export class Reporter {
     return new Reporter({ ...this.#parts, isStopped: true });
   }
 
+  /** Returns a reporter whose `ask` and `describe` answer as if these changes had been made. */
+  supposing(whatIf: readonly WhatIf[]): Pick<Reporter, 'ask' | 'describe'> {
+    return whatIf.length === 0 ? this : new Reporter({ ...this.#parts, whatIf });
+  }
+
   /** Reports on one subject. Rejects with SubjectError if it is unknown, or TooManyWays if it cannot be evaluated. */
   async about(name: string): Promise<ReportPage> {
     const { rows, now } = this.#parts;
@@ -126,6 +130,40 @@ export class Reporter {
     const subject = await subjectReport(found, parts);
     const { subjects, omitted } = await this.#evaluateAll(await transferredKeySubjects(rows, found), parts);
     return this.#page(collector, [subject, ...subjects], [...omitted, ...this.#missing(collector)]);
+  }
+
+  /** Returns the report on a subject as it is, and the answers for all its actors under what is supposed. */
+  async describe(name: string) {
+    const present = await Collector.open(this.#parts);
+    const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
+    const real = await findWithHistory(this.#parts, name);
+    const subject = await subjectReport(real, parts);
+    const found = this.#suppose(real);
+    const collected = await this.#collecting(this.#parts.whatIf ? await this.#openSupposing() : present)(
+      found,
+    );
+    return {
+      report: await this.#page(present, [subject], this.#missing(present)),
+      subject,
+      readers: readersOf(collected.facts, found.subject),
+      supposed: this.#supposed(found, collected),
+    };
+  }
+
+  #openSupposing(): Promise<Collector> {
+    const { hsm, whatIf, now } = this.#parts;
+    return Collector.open(whatIf ? { ...this.#parts, hsm: supposeHsms(hsm, whatIf, now) } : this.#parts);
+  }
+
+  #suppose(found: FoundSubject): FoundSubject {
+    const { whatIf, now } = this.#parts;
+    return whatIf ? supposeSubject(found, whatIf, now()) : found;
+  }
+
+  #supposed(found: FoundSubject, collected: Collected): readonly string[] {
+    const { whatIf = [], isStopped } = this.#parts;
+    const stopped = 'The server’s machine is switched off, and nothing is left in its memory.';
+    return [...supposedSentences(whatIf, found, collected), ...(isStopped ? [stopped] : [])];
   }
 
   /** Returns the page of the full report that starts at `cursor`, with about `limit` subjects. */
@@ -237,7 +275,7 @@ export class Reporter {
   }
 
   /** Answers whether `who` can read a subject. Rejects like `about`, and also for an unknown actor. */
-  async ask(actorName: string, name: string): Promise<Answer & Advice & { readonly subject: string }> {
+  async ask(actorName: string, name: string): Promise<FullAnswer> {
     const { collector, found, who } = await this.#openQuestion(actorName, name);
     const collect = this.#collecting(collector);
     const collected = await collect(found);
@@ -249,8 +287,22 @@ export class Reporter {
     return {
       subject: found.name,
       ...answer,
-      steps: [],
-      ...advice,
+      steps: advice?.steps ?? [],
+      stops: advice?.stops ?? answer.stops,
+      supposed: this.#supposed(found, collected),
+      async diagrams() {
+        await pause();
+        const named = findActors(collected.facts, found.subject, who);
+        const { actor, access } = mostCapable(named);
+        const drawn = {
+          judged: named.judged,
+          actor,
+          by: access.by,
+          ability: answer.ability,
+          what: shortName(found),
+        };
+        return diagramsOf({ ...drawn, calls: collected.paths, changes: (await advice?.changes()) ?? [] });
+      },
       notes: [
         ...this.#warnings(collector),
         ...collected.readNotes,
@@ -269,9 +321,9 @@ export class Reporter {
   }
 
   async #openQuestion(actorName: string, name: string) {
-    const collector = await Collector.open(this.#parts);
+    const collector = await this.#openSupposing();
     const found = {
-      ...(await findWithHistory(this.#parts, name)),
+      ...this.#suppose(await findWithHistory(this.#parts, name)),
       caller: await findCaller(this.#parts, actorName),
     };
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };
@@ -285,84 +337,7 @@ export class Reporter {
     return missingDeclarations(this.#parts.declarationsEntries(), history).map(missingOf);
   }
 
-  async #page(
-    collector: Collector,
-    subjects: readonly SubjectReport[],
-    omitted: ReportPage['omitted'],
-  ): Promise<ReportPage> {
-    const { journal, now } = this.#parts;
-    const { machine, history, backups } = collector;
-    const entries = journal.size;
-    return {
-      format: REPORT_FORMAT,
-      version: REPORT_VERSION,
-      validAt: { time: toIsoTime(now()), journalEntries: entries, logHead: await headOf(journal, entries) },
-      host: machine.host,
-      endpoint: machine.endpoint,
-      stopped: this.#parts.isStopped === true,
-      warnings: this.#warnings(collector),
-      custodians: await custodianNotes(collector, this.#parts),
-      subjects,
-      backups: backupsOf(backups),
-      omitted,
-      declared: [
-        ...declaredFacts(this.#parts.declared).map(declaredOf),
-        ...backups.flatMap(declaredDeletion),
-      ],
-      declaredBefore: history.slice(0, -1).map(({ from, facts }, i) => ({
-        from: toIsoTime(from),
-        to: toIsoTime(history[i + 1]?.from ?? from),
-        facts: declaredFacts(facts).map(factText),
-      })),
-      unknown: assumptionsOf(
-        [...new Set(subjects.map(({ facts }) => facts))].map((facts) => ({ at: toIsoTime(now()), facts })),
-      ),
-      cost: { figures: classicCosts(), prices: allPrices },
-    };
+  #page(collector: Collector, subjects: readonly SubjectReport[], omitted: ReportPage['omitted']) {
+    return assemblePage(this.#parts, collector, { subjects, omitted, warnings: this.#warnings(collector) });
   }
 }
-
-/** The leaf hash of the last entry, hexadecimal; empty for a journal without entries. */
-async function headOf(journal: ReporterParts['journal'], entries: number): Promise<string> {
-  if (entries === 0) return '';
-  for await (const { envelope } of journal.read(entries - 1)) return leafHash(envelope).toString('hex');
-  return '';
-}
-
-/** Lists a backup deleted with `--gone` as a declaration, because the only evidence is the operator's word. */
-const declaredDeletion = ({ id, deleted }: KnownBackup): ReportPage['declared'] =>
-  deleted?.how === 'declared'
-    ? [
-        {
-          fact: `backup ${id} is gone, with every copy of it`,
-          by: 'the operator',
-          at: toIsoTime(deleted.time),
-        },
-      ]
-    : [];
-
-/** Sorts existing backups first, by creation time, so that packed.ts can store them as ranges. */
-const backupsOf = (backups: readonly KnownBackup[]): ReportPage['backups'] =>
-  backups
-    .toSorted((a, b) => Number(!backupExists(a)) - Number(!backupExists(b)) || a.created - b.created)
-    .map(({ id, path, created, deleted }) => ({
-      id,
-      path,
-      created: toIsoTime(created),
-      ...(deleted === undefined ? {} : { deleted: toIsoTime(deleted.time) }),
-    }));
-
-/** Reports lost declarations. They make every answer incomplete, because a former keeper may still have the seal. */
-const missingOf = ({ id, time }: DeclarationsEntry): Omitted => ({
-  name: `declarations of ${toIsoTime(time)}`,
-  reason:
-    id === undefined
-      ? `Declarations from before ${toIsoTime(time)} may be missing from the database: the journal has no entries of that time any more, and the list of them is gone. This report may omit parties who could have taken a copy then.`
-      : `The declarations of ${toIsoTime(time)} are missing from the database, although the journal records them (entry ${id}): they were deleted, or the database is older than the journal. This report omits parties who could have taken a copy then.`,
-  empty: false,
-});
-
-const declaredOf = (fact: Fact): ReportPage['declared'][number] => ({
-  fact: factText(fact),
-  ...(fact.basis.basis === 'declared' ? { by: fact.basis.by, at: fact.basis.at } : { by: '', at: '' }),
-});

@@ -4,6 +4,7 @@ import { custodyApi } from '../../custody/api.ts';
 import { Clusters } from '../../custody/collect/clusters.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
 import { Reporter } from '../../custody/report/reporter.ts';
+import { tenantApi } from '../../custody/tenant/api.ts';
 import { Pacer } from '../../custody/tenant/pacer.ts';
 import { type ServerSources, tenantSources } from '../../custody/tenant/sources.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
@@ -37,7 +38,7 @@ export interface CustodyParts {
 export function bindCustody(parts: CustodyParts, server: ServerFacts): readonly OperatorOperation[] {
   const sources = sourcesOf(parts, server);
   parts.services.questions.connect(async (account) =>
-    custodyApi(new Reporter(await tenantSources(sources, account))),
+    tenantApi(await tenantSources(sources, account), account),
   );
   const reporter = new Reporter(sources.all);
   return [...custodyOperations(custodyApi(reporter)), listAccess(reporter)];

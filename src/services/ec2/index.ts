@@ -74,6 +74,7 @@ export { snapshotTarget, withTagging } from './rules/targets.ts';
 export { reserveStorage } from './storage-limit.ts';
 export {
   backedUpPoolTable,
+  defaultsTable,
   GIB,
   type Provenance,
   type SnapshotRecord,

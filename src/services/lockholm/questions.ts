@@ -4,7 +4,14 @@ import type { AccountId } from '../../core/ids.ts';
 import type * as model from '../../core/shapes/lockholm.ts';
 import type { InputOf, OutputOf } from '../../core/shapes/operation-model.ts';
 
-export type CustodyOperation = 'AskCustody' | 'ExplainCustody' | 'ReportCustody';
+export type CustodyOperation =
+  | 'AskCustody'
+  | 'CompareEncryption'
+  | 'DescribeCustody'
+  | 'ExplainCustody'
+  | 'ListCustodyFindings'
+  | 'ListKeyDependents'
+  | 'ReportCustody';
 export type CustodyInput<N extends CustodyOperation> = InputOf<typeof model, N>;
 export type CustodyOutput<N extends CustodyOperation> = OutputOf<typeof model, N>;
 export type CustodyApi = {

@@ -1,0 +1,67 @@
+/** The custody operations of one account: those that it shares with the operator, and those of the console. */
+
+import type { AccountId } from '../../core/ids.ts';
+import type { CustodySubject } from '../../core/shapes/lockholm.ts';
+import type { CustodyApi } from '../../services/lockholm/index.ts';
+import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
+import { compareEncryption } from '../compare.ts';
+import { listKeyDependents } from '../key-dependents.ts';
+import { findingsOf } from '../report/findings.ts';
+import { OPERATOR_AS_ONE } from '../report/party-names.ts';
+import { readAccessOf } from '../report/read-access.ts';
+import type { SubjectReport } from '../report/report.ts';
+import { Reporter, type ReporterParts } from '../report/reporter.ts';
+import { aboutWords, assumedWords, exposureLines, shortName } from '../report/words.ts';
+
+/** `sources` MUST be the view of `account`. */
+export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
+  const reporter = new Reporter(sources);
+  return {
+    ...custodyApi(reporter),
+    CompareEncryption: () => compareEncryption(sources, account).catch(refuseUnknown),
+    ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
+
+    async DescribeCustody({ Subject, WhatIf = [], Stopped = false }) {
+      const asked = (Stopped ? reporter.whenStopped() : reporter).supposing(WhatIf);
+      const { report, subject, readers, supposed } = await asked.describe(Subject).catch(refuseUnknown);
+      return {
+        Subject: summaryOf(subject),
+        Time: Date.parse(report.validAt.time),
+        Supposed: supposed,
+        Readers: readers,
+        Warnings: report.warnings,
+        Notes: [...subject.notes, ...report.custodians, ...assumedWords(report, true)],
+        Declared: report.declared.map(({ fact, by, at }) => `${fact}, declared by ${by} on ${at}`),
+        Exposures: [...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material)))],
+      };
+    },
+
+    async ListCustodyFindings({ After }) {
+      const { subjects, omitted, warnings, next } = await reporter.page(After, PAGE).catch(refuseUnknown);
+      return {
+        Subjects: subjects.map(summaryOf),
+        Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
+          Rank: rank,
+          Title: title,
+          Text: start,
+          Actor: actor,
+          Subjects: named.map(({ name }) => name),
+        })),
+        Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
+        Warnings: warnings,
+        Next: next,
+      };
+    },
+  };
+}
+
+function summaryOf(subject: SubjectReport): CustodySubject {
+  const cells = subject.rows.find(({ actor }) => actor.id === OPERATOR_AS_ONE)?.cells;
+  return {
+    Name: subject.name,
+    Label: shortName(subject),
+    Kind: subject.kind,
+    About: aboutWords(subject).join(', '),
+    Ability: cells ? readAccessOf(cells).ability : 'not known',
+  };
+}

@@ -1,0 +1,143 @@
+/**
+ * Changes that a question can suppose: docs/decisions/what-if.md. They replace what the collector reads, so the same
+ * collectors and rules judge them, with the subject's own policies, parties and history.
+ */
+
+import { type AccountId, HOME_REGION } from '../core/ids.ts';
+import type { WhatIf } from '../core/shapes/lockholm.ts';
+import type { Collected } from './collect/collector.ts';
+import type { HsmCluster, HsmFacts } from './collect/hsm-facts.ts';
+import type { KeyHistory, MaterialHistory } from './collect/key-history.ts';
+import { hsmKeyName, OWN_MACHINE } from './collect/names.ts';
+import type { FoundSubject } from './report/found-subject.ts';
+
+/** The clusters that do not exist. No real id has capitals. */
+export const newClusters = { onServer: 'NEW_CLUSTER', own: 'YOUR_CLUSTER' } as const;
+type NewCluster = (typeof newClusters)[keyof typeof newClusters];
+
+export const NEW_KEY = 'the new key';
+const NEW_MATERIAL = hsmKeyName('new');
+
+/** Returns the real clusters and the new ones, with all key stores disconnected if that is supposed. */
+export const supposeHsms = (real: HsmFacts, whatIf: readonly WhatIf[], now: () => number): HsmFacts => ({
+  names: () => real.names(),
+  askExports: (again) => real.askExports(again),
+  ownerOf: (id) => real.ownerOf(id),
+  hours: (place) => real.hours(place),
+  async clustersWithMaterial(material) {
+    const id = Object.values(newClusters).find((each) => each === material.clusterId);
+    const clusters = id ? [newCluster(id, now())] : await real.clustersWithMaterial(material);
+    return whatIf.includes('disconnected') ? clusters?.map(disconnect) : clusters;
+  },
+});
+
+/** An unlocked cluster with one backup, behind a connected key store. */
+function newCluster(id: NewCluster, now: number): HsmCluster {
+  const isOwn = id === newClusters.own;
+  const host = isOwn ? OWN_MACHINE : undefined;
+  return {
+    id,
+    mode: 'attended',
+    isOnOwnMachine: isOwn,
+    members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true, onDataDisk: true }],
+    backups: [{ id, until: undefined, host, onDataDisk: true, sealOpens: false }],
+    open: undefined,
+    extractable: false,
+    store: {
+      id: 'NEW_STORE',
+      isConnected: true,
+      canConnect: true,
+      passwordDiscarded: false,
+      passwordSince: now,
+    },
+  };
+}
+
+const disconnect = (cluster: HsmCluster): HsmCluster => ({
+  ...cluster,
+  store: cluster.store && {
+    ...cluster.store,
+    isConnected: false,
+    canConnect: false,
+    passwordDiscarded: true,
+  },
+});
+
+/** Returns key material that is generated now, in a new cluster or else in the engine. */
+export function newMaterial(account: AccountId, now: number, clusterId?: NewCluster): MaterialHistory {
+  const made = { event: 'made', time: now, eventId: '', holders: [], fingerprint: '' } as const;
+  const common = { id: NEW_MATERIAL, lineage: [made], leftHsms: [] };
+  if (clusterId === undefined) return { ...common, backend: 'engine', storagePeriods: [{ begin: at(now) }] };
+  const place = { account, region: HOME_REGION, clusterId, storeId: undefined };
+  const inHsm = { ...place, lineage: undefined, made: now, erased: undefined };
+  return { ...common, backend: 'hsm', storagePeriods: [], inHsm };
+}
+
+const at = (time: number) => ({ time, entry: '' });
+
+/** Returns the material after its import into KMS. The HSMs keep their copy. */
+export function exportToKms({ inHsm, ...material }: MaterialHistory, now: number): MaterialHistory {
+  if (inHsm === undefined) return material;
+  return { ...material, backend: 'engine', storagePeriods: [{ begin: at(now) }], leftHsms: [inHsm] };
+}
+
+/** Applies the changes that concern the subject's keys. */
+export function supposeSubject(found: FoundSubject, whatIf: readonly WhatIf[], now: number): FoundSubject {
+  const moved = whatIf.includes('own-hsms') ? inOwnHsms(found, now) : found;
+  if (!whatIf.includes('exported')) return moved;
+  const keys = moved.keys.map((key) =>
+    key.materials.some(({ inHsm }) => inHsm !== undefined)
+      ? { ...key, isSupposed: true, materials: key.materials.map((each) => exportToKms(each, now)) }
+      : key,
+  );
+  return { ...moved, keys };
+}
+
+/** Moving a key would not undo its exposure, so the material is new. A KMS key keeps its policy and grants. */
+function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
+  const materials = [newMaterial(found.account, now, newClusters.own)];
+  const keys = found.keys.map(
+    (key): KeyHistory => ({
+      ...(key.record ? key : { nameInFacts: NEW_KEY, account: key.account }),
+      materials,
+      isSupposed: true,
+    }),
+  );
+  return {
+    ...found,
+    subject: 'key' in found.subject ? { key: keys[0]?.nameInFacts ?? NEW_KEY } : found.subject,
+    keys,
+    materials: [NEW_MATERIAL],
+    earlier: [],
+    disk: found.disk && { ...found.disk, supposed: 'replaced' },
+  };
+}
+
+/** Says what was supposed, and which of the changes do not concern the subject. */
+export function supposedSentences(
+  whatIf: readonly WhatIf[],
+  { keys, disk }: FoundSubject,
+  { holdings }: Collected,
+): readonly string[] {
+  const isExported = keys.some(({ isSupposed, materials }) => isSupposed && materials[0]?.leftHsms.length);
+  const sentences: Readonly<Record<WhatIf, readonly string[]>> = {
+    'own-hsms': [
+      'The data is encrypted again under a new key, in HSMs on a machine that only you control. Their secrets are never on the server.',
+      disk
+        ? 'Your earlier volumes, snapshots and their backups are erased, and the new volume is neither attached nor shared.'
+        : 'All earlier copies and their backups are erased. Policies and grants stay as they are.',
+      'Whoever can read the data today may have kept a copy. This answer does not cover such copies.',
+    ],
+    disconnected: [
+      holdings.some(({ cluster }) => cluster.store)
+        ? 'The key store is disconnected, and its HSMs have discarded the server’s password.'
+        : 'Disconnecting changes nothing: its keys are not in a custom key store.',
+    ],
+    exported: [
+      isExported
+        ? 'The key is exported from the HSMs and imported into KMS. A real custom key store does not allow that.'
+        : 'Exporting changes nothing: its keys are not in HSMs.',
+    ],
+  };
+  return Object.entries(sentences).flatMap(([name, all]) => (whatIf.includes(name as WhatIf) ? all : []));
+}
