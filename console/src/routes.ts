@@ -10,6 +10,21 @@ export interface Area {
 }
 
 export const areas: readonly Area[] = [
+  { path: '/', component: lazy(() => import('./home/home.tsx')), links: [{ text: 'Home', path: '/' }] },
+  {
+    path: '/custody/*',
+    component: lazy(() => import('./custody/routes.tsx')),
+    links: [{ text: 'Who could read it', path: '/custody' }],
+  },
+  {
+    path: '/activity/*',
+    component: lazy(() => import('./activity/routes.tsx')),
+    links: [
+      { section: 'Activity', text: 'Log', path: '/activity' },
+      { section: 'Activity', text: 'Key use', path: '/activity/key-use' },
+      { section: 'Activity', text: 'Operator actions', path: '/activity/operator' },
+    ],
+  },
   {
     path: '/access/*',
     component: lazy(() => import('./access/routes.tsx')),

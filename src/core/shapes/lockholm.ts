@@ -84,6 +84,7 @@ export interface Reader {
   readonly Ability: Ability;
   readonly Answer: string;
   readonly Noticed: string;
+  readonly Kind: string;
 }
 
 export interface EncryptionWay {
@@ -495,8 +496,16 @@ const readerGroup: Shape = { type: 'string', enum: readerGroupValues };
 
 const reader: StructureShape = {
   type: 'structure',
-  members: { Actor: text, Name: text, Group: readerGroup, Ability: ability, Answer: text, Noticed: text },
-  required: ['Actor', 'Name', 'Group', 'Ability', 'Answer', 'Noticed'],
+  members: {
+    Actor: text,
+    Name: text,
+    Group: readerGroup,
+    Ability: ability,
+    Answer: text,
+    Noticed: text,
+    Kind: text,
+  },
+  required: ['Actor', 'Name', 'Group', 'Ability', 'Answer', 'Noticed', 'Kind'],
 };
 
 const readers: Shape = { type: 'list', member: reader };

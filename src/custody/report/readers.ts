@@ -21,6 +21,7 @@ export function readersOf(facts: Facts, subject: Subject): readonly Reader[] {
       Name: capitalize(
         hasLaws && actor.id === UNDECLARED_AUTHORITY ? 'any other authority' : actorWords(actor),
       ),
+      Kind: actor.kind,
       Group: groupOf(actor),
       Ability: access.ability,
       Answer: accessWords(access),

@@ -1,0 +1,129 @@
+import BarChart from '@cloudscape-design/components/bar-chart';
+import Box from '@cloudscape-design/components/box';
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import { colorChartsStatusHigh } from '@cloudscape-design/design-tokens';
+import { useQuery } from '@tanstack/react-query';
+import { type CountEventsRequest, type EventCount, lockholm } from '../api/lockholm.ts';
+import { asList } from '../api/queries.ts';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { type Column, ResourceTable } from '../components/resource-table.tsx';
+import { Time } from '../components/time.tsx';
+import { Filters, HOUR_MS, type Range, useFilters } from './filters.tsx';
+import { Caller } from './log.tsx';
+
+/** Loads the counts of all pages, so that no total is shown too low. */
+function useCounts(grouping: Pick<CountEventsRequest, 'Period' | 'ByCaller'>) {
+  const { range, filter } = useFilters();
+  return useQuery({
+    queryKey: ['key-uses', filter, range.value, grouping],
+    async queryFn({ signal }) {
+      const input = { ...grouping, Filter: { ...filter, UsesKey: true }, StartTime: Date.now() - range.ms };
+      const counts: EventCount[] = [];
+      let NextToken: string | undefined;
+      do {
+        const page = await lockholm.call('CountEvents', { ...input, NextToken }, { signal });
+        counts.push(...page.Counts);
+        ({ NextToken } = page);
+      } while (NextToken !== undefined);
+      return { counts, start: input.StartTime };
+    },
+  });
+}
+
+const total = (counts: readonly EventCount[]): number => counts.reduce((sum, { Count }) => sum + Count, 0);
+
+const idOf = ({ Principal, Name, SourceIPAddress, ErrorCode, OperatorCredential }: EventCount): string =>
+  [Principal, Name, SourceIPAddress, ErrorCode, OperatorCredential].join(' ');
+
+const byCaller = (counts: readonly EventCount[]): readonly EventCount[] =>
+  [...Map.groupBy(counts, idOf).values()]
+    .map((same) => ({ ...same.reduce((a, b) => (b.Last > a.Last ? b : a)), Count: total(same) }))
+    .sort((a, b) => b.Count - a.Count);
+
+const columns: readonly Column<EventCount>[] = [
+  { header: 'Caller', value: ({ Principal }) => Principal, cell: (count) => <Caller {...count} /> },
+  { header: 'Operation', value: ({ Name, ErrorCode }) => (ErrorCode ? `${Name} (${ErrorCode})` : Name) },
+  { header: 'Calls', value: ({ Count }) => Count, cell: ({ Count }) => Count.toLocaleString('en') },
+  { header: 'Address', value: ({ SourceIPAddress }) => SourceIPAddress },
+  { header: 'Last call', value: ({ Last }) => Last, cell: ({ Last }) => <Time value={Last} /> },
+];
+
+export function KeyUsePage() {
+  const { range } = useFilters();
+  const periods = useCounts({ Period: range.periodMs / 1000 });
+  const callers = useCounts({ ByCaller: true });
+  return (
+    <Page
+      title="Key use"
+      description="The calls that used a KMS key of your account. Reading the server’s memory or disk leaves no event."
+    >
+      <Filters hasKinds={false} />
+      <Container
+        header={
+          <Header counter={periods.data && `(${total(periods.data.counts).toLocaleString('en')})`}>
+            Calls
+          </Header>
+        }
+      >
+        <Loaded query={periods}>{(data) => <Chart {...data} range={range} />}</Loaded>
+      </Container>
+      <ResourceTable
+        title="Callers"
+        list={asList(callers, ({ counts }) => byCaller(counts))}
+        idOf={idOf}
+        columns={columns}
+        empty="No caller has used a key in this time."
+      />
+    </Page>
+  );
+}
+
+interface ChartProps {
+  readonly counts: readonly EventCount[];
+  /** Milliseconds since the epoch. */
+  readonly start: number;
+  readonly range: Range;
+}
+
+const FAILED = 'Failed';
+
+function Chart({ counts, start, range: { ms, periodMs, label } }: ChartProps) {
+  if (counts.length === 0)
+    return (
+      <Box textAlign="center" color="text-body-secondary">
+        No key was used in this time.
+      </Box>
+    );
+  const first = start - (start % periodMs);
+  // The server's clock may be ahead of the browser's.
+  const last = counts.reduce((latest, { Last }) => Math.max(latest, Last), start + ms);
+  const starts = Array.from(
+    { length: Math.floor((last - first) / periodMs) + 1 },
+    (_, i) => first + i * periodMs,
+  );
+  const format = new Intl.DateTimeFormat(undefined, {
+    ...(ms > 24 * HOUR_MS && { month: 'short', day: 'numeric' }),
+    ...(periodMs < 24 * HOUR_MS && { hour: '2-digit', minute: '2-digit' }),
+  });
+  const series = [...Map.groupBy(counts, ({ Name, ErrorCode }) => (ErrorCode ? FAILED : Name))].map(
+    ([title, all]) => {
+      const byPeriod = Map.groupBy(all, ({ PeriodStart }) => PeriodStart);
+      const data = starts.map((time) => ({ x: String(time), y: total(byPeriod.get(time) ?? []) }));
+      return { type: 'bar' as const, title, data, ...(title === FAILED && { color: colorChartsStatusHigh }) };
+    },
+  );
+  return (
+    <BarChart
+      ariaLabel={`Uses of keys by operation. ${label}.`}
+      series={series}
+      stackedBars
+      hideFilter
+      height={240}
+      xScaleType="categorical"
+      xTickFormatter={(time) => format.format(Number(time))}
+      yTickFormatter={(count) => (Number.isInteger(count) ? count.toLocaleString('en') : '')}
+    />
+  );
+}

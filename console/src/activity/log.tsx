@@ -1,0 +1,99 @@
+import Badge from '@cloudscape-design/components/badge';
+import Button from '@cloudscape-design/components/button';
+import Modal from '@cloudscape-design/components/modal';
+import StatusIndicator from '@cloudscape-design/components/status-indicator';
+import { useState } from 'react';
+import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
+import { useList } from '../api/queries.ts';
+import { CodeBlock } from '../components/code.tsx';
+import { Page } from '../components/page.tsx';
+import { type Column, ResourceTable } from '../components/resource-table.tsx';
+import { Time } from '../components/time.tsx';
+import { Filters, useFilters } from './filters.tsx';
+
+const PAGE = 200;
+
+export const Text = ({ children }: { readonly children: string }) => (
+  <span className="activity-text">{children || '-'}</span>
+);
+
+/** A caller of the same account is shown by its name, with a mark if the operator created its access key. */
+export function Caller({
+  Principal = '',
+  OperatorCredential,
+}: Pick<EventCount, 'Principal' | 'OperatorCredential'>) {
+  return (
+    <>
+      <Text>{Principal.replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
+      {OperatorCredential && <Badge color="severity-medium">Key from the operator</Badge>}
+    </>
+  );
+}
+
+const columns: readonly Column<LogEvent>[] = [
+  { header: 'Time', cell: (event) => <Time value={event.Time} /> },
+  { header: 'Caller', cell: (event) => <Caller {...event} /> },
+  {
+    header: 'Resource',
+    cell: ({ Resources }) => (
+      <Text>{Resources.map((arn) => arn.split(':').slice(5).join(':') || arn).join(', ')}</Text>
+    ),
+  },
+  {
+    header: 'Result',
+    cell: ({ ErrorCode }) => (
+      <StatusIndicator type={ErrorCode ? 'error' : 'success'} wrapText={false}>
+        {ErrorCode ?? 'Success'}
+      </StatusIndicator>
+    ),
+  },
+  { header: 'Address', cell: ({ SourceIPAddress }) => SourceIPAddress },
+];
+
+export function LogPage() {
+  const { range, kind, filter } = useFilters();
+  const [opened, open] = useState<LogEvent>();
+  const Filter = { ...filter, ...kind.filter };
+  const list = useList(
+    ['events', Filter, range.value],
+    async (NextToken, signal) => {
+      const input = { Filter, StartTime: Date.now() - range.ms, MaxResults: PAGE, NextToken };
+      const page = await lockholm.call('ListEvents', input, { signal });
+      return { items: page.Events, next: page.NextToken };
+    },
+    PAGE,
+  );
+  const name: Column<LogEvent> = {
+    header: 'Event',
+    cell: (event) => (
+      <Button variant="inline-link" wrapText={false} onClick={() => open(event)}>
+        {event.Name}
+      </Button>
+    ),
+  };
+  return (
+    <Page title="Log" description="The calls in your account, in all Regions, newest first.">
+      <Filters hasKinds />
+      <ResourceTable
+        key={JSON.stringify([Filter, range.value])}
+        title="Events"
+        list={{ ...list, isPending: list.items.length === 0 && list.isFetching }}
+        idOf={({ EventId }) => EventId}
+        columns={[name, ...columns]}
+        filter={false}
+        empty="No event matches the filters."
+      />
+      {opened && (
+        <Modal
+          visible
+          size="large"
+          header={opened.Name}
+          closeAriaLabel="Close"
+          onDismiss={() => open(undefined)}
+        >
+          <CodeBlock name="record">{JSON.stringify(JSON.parse(opened.Record), null, 2)}</CodeBlock>
+        </Modal>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,33 @@
+/** The custody calls of the console. */
+import { useQuery } from '@tanstack/react-query';
+import type { InputOf, NameIn, OutputOf } from '../../../src/core/shapes/operation-model.ts';
+import type * as model from '../api/lockholm.ts';
+import { lockholm } from '../api/lockholm.ts';
+import { type List, useList } from '../api/queries.ts';
+
+type Model = typeof import('../../../src/core/shapes/lockholm.ts');
+
+let last: Promise<unknown> = Promise.resolve();
+
+/** The server answers two questions of an account at a time, and finishes abandoned ones. So they wait here in turn. */
+function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, signal: AbortSignal) {
+  const result = last.then((): Promise<OutputOf<Model, N>> => {
+    signal.throwIfAborted();
+    return lockholm.call(name, input);
+  });
+  last = result.catch(() => {});
+  return result;
+}
+
+export const useCustody = <N extends NameIn<Model>>(name: N, input: InputOf<Model, N>) =>
+  useQuery({
+    queryKey: [lockholm.name, name, input],
+    queryFn: ({ signal }) => callInTurn(name, input, signal),
+  });
+
+/** Loads all pages of the account's subjects and findings. */
+export const useFindingPages = (): List<model.ListCustodyFindingsResponse> =>
+  useList(['custody-findings'], async (After, signal) => {
+    const page = await callInTurn('ListCustodyFindings', { After }, signal);
+    return { items: [page], next: page.Next };
+  });

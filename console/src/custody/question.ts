@@ -1,0 +1,53 @@
+/** The question of a custody page. It is kept in the address, so that it can be shared. */
+import { useSearchParams } from 'react-router';
+import type { Reader, WhatIf } from '../api/lockholm.ts';
+
+export const OPERATOR = 'operator-as-one';
+
+export const parents = [{ text: 'Who could read it', path: '/custody' }];
+
+/** The parties that most people ask about. */
+export const isMain = ({ Kind }: Reader): boolean =>
+  ['authority', 'host-provider', OPERATOR, 'thief-of-disk'].includes(Kind);
+
+export const changes = {
+  'own-hsms': 'HSMs on my machine',
+  disconnected: 'Key store disconnected',
+  exported: 'Key exported to KMS',
+  stopped: 'Server switched off',
+} as const satisfies Record<WhatIf | 'stopped', string>;
+export type Change = keyof typeof changes;
+export const allChanges = Object.keys(changes) as readonly Change[];
+
+export interface Question {
+  readonly subject: string;
+  readonly who: string;
+  readonly supposed: readonly Change[];
+}
+
+export function useQuestion(): readonly [Question, (change: Partial<Question>) => void] {
+  const [search, setSearch] = useSearchParams();
+  const question = {
+    subject: search.get('subject') ?? '',
+    who: search.get('who') || OPERATOR,
+    supposed: allChanges.filter((change) => search.getAll('if').includes(change)),
+  };
+  return [question, (change) => setSearch(searchOf({ ...question, ...change }))];
+}
+
+const searchOf = ({ subject = '', who = OPERATOR, supposed = [] }: Partial<Question>) =>
+  new URLSearchParams([
+    ['subject', subject],
+    ...(who === OPERATOR ? [] : [['who', who]]),
+    ...supposed.map((change) => ['if', change]),
+  ]);
+
+export const custodyPath = (question: Partial<Question>, page = ''): string =>
+  `/custody${page}?${searchOf(question)}`;
+
+/** Returns the members that AskCustody and DescribeCustody share. */
+export const inputOf = ({ subject, supposed }: Omit<Question, 'who'>) => ({
+  Subject: subject,
+  WhatIf: supposed.filter((change) => change !== 'stopped'),
+  Stopped: supposed.includes('stopped'),
+});

@@ -1,0 +1,135 @@
+/** Who could read one key, bucket, object or volume. */
+import Alert from '@cloudscape-design/components/alert';
+import Container from '@cloudscape-design/components/container';
+import ExpandableSection from '@cloudscape-design/components/expandable-section';
+import Header from '@cloudscape-design/components/header';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import Toggle from '@cloudscape-design/components/toggle';
+import { useRef } from 'react';
+import { quote } from '../api/command.ts';
+import type { DescribeCustodyResponse } from '../api/lockholm.ts';
+import { CodeBlock } from '../components/code.tsx';
+import { ErrorAlert } from '../components/error-alert.tsx';
+import { LinkButton } from '../components/link.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { Answer, Headline } from './answer.tsx';
+import { useCustody } from './queries.ts';
+import {
+  allChanges,
+  changes,
+  custodyPath,
+  inputOf,
+  parents,
+  type Question,
+  useQuestion,
+} from './question.ts';
+import { Readers } from './readers.tsx';
+import { capitalize, Palette, Sentences, Warnings } from './verdict.tsx';
+
+export function SubjectPage() {
+  const [question] = useQuestion();
+  const today = useCustody('DescribeCustody', inputOf({ ...question, supposed: [] }));
+  const subject = today.data?.Subject;
+  return (
+    <Page
+      title={`Who could read ${subject?.Label ?? question.subject}?`}
+      description={subject && capitalize(subject.About)}
+      parents={parents}
+      actions={
+        subject && (
+          <LinkButton to={custodyPath(question, '/report')} iconName="file">
+            Printable report
+          </LinkButton>
+        )
+      }
+    >
+      <Loaded query={today}>{(described) => <Explorer today={described} />}</Loaded>
+    </Page>
+  );
+}
+
+function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
+  const [question, change] = useQuestion();
+  const { who, supposed } = question;
+  const asked = useCustody('AskCustody', { ...inputOf(question), Who: who, WithDiagrams: true });
+  const described = useCustody('DescribeCustody', inputOf(question));
+  const headline = useRef<HTMLDivElement>(null);
+  const { Readers: readers } = described.data ?? today;
+  const isOwner = readers.some(({ Actor, Group }) => Actor === who && Group === 'owner');
+  function choose(next: string): void {
+    change({ who: next });
+    headline.current?.scrollIntoView({ block: 'nearest' });
+  }
+  return (
+    <Palette>
+      {today.Warnings.length > 0 && <Warnings all={today.Warnings} />}
+      <Container>
+        <SpaceBetween size="m">
+          {described.error && <ErrorAlert error={described.error} onRetry={() => void described.refetch()} />}
+          <Readers
+            readers={readers}
+            today={today.Readers}
+            isStale={!described.data}
+            who={who}
+            onChoose={choose}
+          />
+          <fieldset className="what-if">
+            <legend>What if</legend>
+            {allChanges.map((name) => (
+              <Toggle
+                key={name}
+                checked={supposed.includes(name)}
+                onChange={({ detail }) =>
+                  change({
+                    supposed: detail.checked ? [...supposed, name] : supposed.filter((each) => each !== name),
+                  })
+                }
+              >
+                {changes[name]}
+              </Toggle>
+            ))}
+          </fieldset>
+          {supposed.length > 0 && described.data && <Supposed all={described.data.Supposed} />}
+        </SpaceBetween>
+      </Container>
+      <Container>
+        <div className="answer">
+          <div ref={headline} className="announcement" aria-live="polite">
+            <Loaded query={asked}>{(answer) => <Headline answer={answer} isOwner={isOwner} />}</Loaded>
+          </div>
+          {asked.data && <Answer key={JSON.stringify(question)} answer={asked.data} isOwner={isOwner} />}
+        </div>
+      </Container>
+      <Container header={<Header>What the answers rest on</Header>}>
+        <Sentences all={today.Notes} />
+        {basisOf(today).map(([title, all]) => (
+          <ExpandableSection key={title} headerText={title}>
+            <Sentences all={all} />
+          </ExpandableSection>
+        ))}
+        <ExpandableSection headerText="Equivalent command">
+          <CodeBlock name="command">{commandOf(question)}</CodeBlock>
+        </ExpandableSection>
+      </Container>
+    </Palette>
+  );
+}
+
+export const Supposed = ({ all }: { readonly all: readonly string[] }) => (
+  <Alert header="Hypothetical: nothing has been changed">{all.join(' ')}</Alert>
+);
+
+export const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>
+  Object.entries({
+    'Who could have copied the key': Exposures,
+    'What the operator has declared': Declared,
+  }).filter(([, all]) => all.length > 0);
+
+function commandOf(question: Question): string {
+  const { Subject, WhatIf, Stopped } = inputOf(question);
+  const options = [...(Stopped ? ['--stopped'] : []), ...(WhatIf.length > 0 ? ['--what-if', ...WhatIf] : [])];
+  return ['lockholm', 'custody', 'ask', question.who, Subject, '--profile', 'PROFILE', ...options]
+    .map(quote)
+    .join(' ');
+}

@@ -1,0 +1,85 @@
+import Box from '@cloudscape-design/components/box';
+import Button from '@cloudscape-design/components/button';
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import { Fragment, useState } from 'react';
+import type { Finding, ListCustodyFindingsResponse } from '../api/lockholm.ts';
+import { Link, LinkButton } from '../components/link.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { Advice } from '../custody/answer.tsx';
+import { useCustody } from '../custody/queries.ts';
+import { custodyPath } from '../custody/question.ts';
+import { capitalize } from '../custody/verdict.tsx';
+
+const FIRST_NAMES = 3;
+const MORE_NAMES = 100;
+
+/** Joins the findings that several pages have in common, most serious first. */
+export function mergeFindings(pages: readonly ListCustodyFindingsResponse[]): readonly Finding[] {
+  const alike = Map.groupBy(
+    pages.flatMap(({ Findings }) => Findings),
+    ({ Rank, Text }) => `${Rank} ${Text}`,
+  );
+  return [...alike.values()]
+    .flatMap((same) =>
+      same.slice(0, 1).map((first) => ({ ...first, Subjects: same.flatMap(({ Subjects }) => Subjects) })),
+    )
+    .sort((a, b) => a.Rank - b.Rank);
+}
+
+interface FindingProps {
+  readonly finding: Finding;
+  /** The names to show, by the full names of subjects. */
+  readonly labels: ReadonlyMap<string, string>;
+}
+
+export function FindingItem({ finding: { Title, Text, Actor, Subjects }, labels }: FindingProps) {
+  const [limit, setLimit] = useState(FIRST_NAMES);
+  const hidden = Subjects.length - limit;
+  return (
+    <li>
+      <h3>{Title}</h3>
+      {capitalize(Text)}{' '}
+      {Subjects.slice(0, limit).map((subject, i) => (
+        <Fragment key={subject}>
+          {i > 0 && ', '}
+          <Link variant="primary" to={custodyPath({ subject, who: Actor })}>
+            {labels.get(subject) ?? subject}
+          </Link>
+        </Fragment>
+      ))}
+      {hidden > 0 && (
+        <>
+          {' and '}
+          <Button variant="inline-link" onClick={() => setLimit(limit + MORE_NAMES)}>
+            {hidden.toLocaleString('en')} more
+          </Button>
+        </>
+      )}
+      .
+    </li>
+  );
+}
+
+/** The advice for the first subject of a finding. The server has tried it on that subject's facts. */
+export function FirstStep({ finding: { Title, Actor, Subjects } }: Pick<FindingProps, 'finding'>) {
+  const [subject = ''] = Subjects;
+  const asked = useCustody('AskCustody', { Who: Actor, Subject: subject });
+  return (
+    <Container fitHeight header={<Header description={Title}>What to do first</Header>}>
+      <Loaded query={asked}>
+        {(answer) => (
+          <>
+            <Box fontWeight="bold">{answer.Answer}</Box>
+            <Advice answer={answer} />
+            <Box margin={{ top: 's' }}>
+              <LinkButton variant="primary" to={custodyPath({ subject, who: Actor })}>
+                See the path
+              </LinkButton>
+            </Box>
+          </>
+        )}
+      </Loaded>
+    </Container>
+  );
+}

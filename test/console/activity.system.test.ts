@@ -1,0 +1,82 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
+import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('chromium');
+const { server, open, json, request, createUser } = await startConsole();
+const MARKUP = '<img src=x onerror=alert(1)><b>bold';
+
+const created = await json<{ KeyMetadata: { Arn: string } }>('kms', 'TrentService.CreateKey', {
+  Description: MARKUP,
+});
+const encryption = { KeyId: created.KeyMetadata.Arn, Plaintext: 'eA==' };
+const app = apiOf(server, await createUser('app', ['kms:Encrypt']));
+for (let i = 0; i < 3; i++) await app.json('kms', 'TrentService.Encrypt', encryption);
+await json('kms', 'TrentService.GenerateDataKey', { KeyId: encryption.KeyId, KeySpec: 'AES_256' });
+await assert.rejects(app.json('kms', 'TrentService.DisableKey', { KeyId: encryption.KeyId }));
+
+test('the log is filtered, and shows a record as text', async (t) => {
+  const page = await open(t, '/activity');
+  await page.getByRole('button', { name: 'CreateKey' }).waitFor();
+  await checkPage(page, 'log');
+  await page.getByRole('button', { name: 'CreateKey' }).click();
+  await page.getByRole('dialog').getByText(MARKUP).waitFor();
+  assert.equal(await page.locator('[role=dialog] :is(img, b)').count(), 0);
+  await page.keyboard.press('Escape');
+
+  await page.getByRole('button', { name: 'Show' }).click();
+  await page.getByRole('option', { name: 'Failed calls' }).click();
+  await page.getByRole('button', { name: 'CreateKey' }).waitFor({ state: 'detached' });
+  await page.getByRole('row', { name: /DisableKey.*user\/app.*AccessDenied/ }).waitFor();
+  await page.getByLabel('Event name').fill('Decrypt');
+  await page.keyboard.press('Enter');
+  await page.getByText('No event matches the filters.').waitFor();
+  assert.match(page.url(), /show=failures&name=Decrypt$/);
+});
+
+test('the chart and the table count the uses of keys', async (t) => {
+  const page = await open(t, '/activity/key-use');
+  await page.getByRole('heading', { name: 'Calls (4)' }).waitFor();
+  await page.getByRole('row', { name: 'user/app Encrypt 3' }).waitFor();
+  await checkPage(page, 'key-use');
+  await page.getByLabel('Resource').fill('ffffffff-none');
+  await page.keyboard.press('Enter');
+  await page.getByText('No key was used in this time.').waitFor();
+});
+
+test('a legal order appears with its approvers', async (t) => {
+  const page = await open(t, '/activity/operator');
+  await page.getByText('This server has no custodians').waitFor();
+  await establishCustodians(server.data);
+  await request('s3', '/mail', { method: 'PUT' });
+  await request('s3', '/mail/a', { method: 'PUT', body: 'x' });
+  const Recipient = await identityToRecipient(await generateIdentity());
+  const order = await callOperator<object>(server.data, 'OpenOrder', {
+    ...{ AccountId: FIRST_ACCOUNT, Authority: 'Example Court', Law: 'US', Basis: MARKUP },
+    ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://mail'] },
+  });
+  await runApproved(server.data, 'ProduceOrder', order);
+
+  const later = await open(t, '/activity/operator');
+  await later
+    .getByRole('row', { name: /Example Court \(US\).*ben, dee/ })
+    .getByText(MARKUP)
+    .waitFor();
+  await checkPage(later, 'operator');
+  await later.getByRole('button', { name: 'ProduceOrder' }).click();
+  await later.getByRole('dialog').getByText('ana, ben, dee').waitFor();
+});
+
+test('a restricted user is told what is denied', async (t) => {
+  const page = await open(t, '/activity', await createUser('nobody', []));
+  const pages = { '': 'ListEvents', '/key-use': 'CountEvents', '/operator': 'ListOrders' };
+  for (const [path, action] of Object.entries(pages)) {
+    await goTo(page, `/activity${path}`);
+    await page.getByRole('alert').getByText(`lockholm:${action}`).first().waitFor();
+  }
+});
