@@ -20,7 +20,7 @@ interface Way extends Omit<EncryptionWay, 'Readers' | 'MonthlyCents'> {
 const key = { usd: keyMonth(0), Price: 'One key.' };
 const inOwnHsms = {
   usd: key.usd,
-  Price: 'One key in an external key store, without your own hardware.',
+  Price: 'One key, plus your own hardware.',
   material: (account: AccountId, now: number) => newMaterial(account, now, newClusters.own),
 };
 
@@ -88,6 +88,7 @@ const ways: readonly Way[] = [
 const SUPPOSED = [
   'Each key is new, and only your own account may use it.',
   'HSMs are unlocked, and their secrets were never saved on the machine of the server or of the HSMs.',
+  'An authority can order every party under its law, including you. A party with no declared law counts for all.',
   `Prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests and storage.`,
 ];
 

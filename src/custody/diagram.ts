@@ -3,12 +3,12 @@
 import type { Diagram, DiagramNode, NodeKind } from '../core/shapes/lockholm.ts';
 import type { Actor } from './actors.ts';
 import type { Change } from './ask/advice.ts';
-import type { AccessPath } from './collect/access-path.ts';
+import { type AccessPath, isCut } from './collect/access-path.ts';
 import { ANYBODY, credentialName } from './collect/names.ts';
 import { explain, prove, type Step } from './explain.ts';
 import { type Judged, type Question, questions } from './judge.ts';
 import { cell } from './report/cell.ts';
-import { actorWords, capitalize, partyWords } from './report/party-names.ts';
+import { actorWords, capitalize, joinWords, partyWords } from './report/party-names.ts';
 import { type Ability, abilityOf } from './report/read-access.ts';
 import { type Atom, member } from './rules/clause.ts';
 import { callStep, gainWords, reasonsOf } from './sentences.ts';
@@ -104,11 +104,20 @@ class Graph {
     for (const call of path?.steps ?? []) {
       const { Gain, Because } = callStep(call, step.rule);
       const node = { Id: `call(${call.to})`, Label: capitalize(Gain), Needs, IsReached, Because };
-      Needs = [this.#add({ ...node, Kind: 'call' })];
+      const cut = this.#cut(({ cuts }) => call.permits.some((permit) => isCut(cuts, permit)));
+      Needs = [this.#add({ ...node, Kind: 'call', ...cut })];
     }
     const Label = capitalize(gainWords(Id));
     return [
-      this.#add({ Id, Kind, Label, Needs, IsReached, Because: reasonsOf(step.facts), ...this.#cut(step) }),
+      this.#add({
+        Id,
+        Kind,
+        Label,
+        Needs,
+        IsReached,
+        Because: reasonsOf(step.facts),
+        ...this.#cut((change) => this.#removes(change, step)),
+      }),
     ];
   }
 
@@ -120,14 +129,28 @@ class Graph {
     return this.#add({ Id: member(party), Kind: 'party', Label, Needs: IsReached ? [ACTOR] : [], IsReached });
   }
 
-  #cut(step: Step): Pick<DiagramNode, 'CutBy'> {
-    const [atom, premises] = [atomOf(step), step.because.map(atomOf).join()];
-    const cutting = [...this.#unplaced].filter(
-      ({ after }) =>
-        !after[this.#from].clauses.some(({ head, body }) => head === atom && body.join() === premises),
-    );
+  #cut(isRemovedBy: (change: Change) => boolean): Pick<DiagramNode, 'CutBy'> {
+    const cutting = [...this.#unplaced].filter(isRemovedBy);
     for (const change of cutting) this.#unplaced.delete(change);
-    return cutting.length === 0 ? {} : { CutBy: capitalize(cutting.map(({ what }) => what).join('; or ')) };
+    return cutting.length === 0
+      ? {}
+      : {
+          CutBy: capitalize(
+            joinWords(
+              cutting.map(({ what }) => what),
+              'or',
+            ),
+          ),
+        };
+  }
+
+  /** A change that removes permits is shown at their call instead. */
+  #removes({ cuts, after }: Change, step: Step): boolean {
+    const [atom, premises] = [atomOf(step), step.because.map(atomOf).join()];
+    const remains = after[this.#from].clauses.some(
+      ({ head, body }) => head === atom && body.join() === premises,
+    );
+    return cuts.length === 0 && !remains;
   }
 }
 

@@ -2,7 +2,17 @@
 
 import type { Step as PathStep } from '../core/shapes/lockholm.ts';
 import { type AccessPath, type AccessStep, stepSentence } from './collect/access-path.ts';
-import { ANYBODY, credentialName, isApprovable } from './collect/names.ts';
+import {
+  ANY_ACCOUNT,
+  ANYBODY,
+  credentialName,
+  hsmBackupName,
+  hsmName,
+  hsmStoreName,
+  isApprovable,
+  OWN_CLUSTER,
+  OWN_MACHINE,
+} from './collect/names.ts';
 import type { Step } from './explain.ts';
 import { basisText, CLEAR, type Fact, factText } from './facts.ts';
 import { capitalize, joinWords, partyWords } from './report/party-names.ts';
@@ -52,6 +62,7 @@ const verbs = new Map([
 ]);
 
 export function gainWords(atom: string): string {
+  if (atom === `at(${OWN_MACHINE})`) return `control ${OWN_MACHINE}`;
   const open = atom.indexOf('(');
   const verb = verbs.get(atom.slice(0, open));
   return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;
@@ -83,12 +94,20 @@ const things = new Map([
   ['kmsuser', 'the password of key store'],
 ]);
 
+const wholeNames = new Map([
+  [credentialName(ANY_ACCOUNT), 'the credentials of any account'],
+  [hsmName(OWN_CLUSTER), 'your HSM'],
+  [hsmStoreName(hsmName(OWN_CLUSTER)), 'the files of your HSM'],
+  [hsmBackupName(OWN_CLUSTER), 'a backup of your HSMs'],
+]);
+
 /** Keys are not named, because all subjects of a group share one picture. */
 function thing(name: string): string {
   if (/^(?:[0-9a-f]{64}$|hsm-key:|customer-keys:)/.test(name)) return 'the key material';
   if (/^(?:arn:aws:kms:|sse-)/.test(name)) return 'the key';
   const [kind = '', ...id] = name.split(':');
-  return things.has(kind) ? `${things.get(kind)} ${id.join(':')}`.trim() : name;
+  const words = things.has(kind) ? `${things.get(kind)} ${id.join(':')}`.trim() : name;
+  return wholeNames.get(name) ?? words;
 }
 
 const states = { run: 'runs', locked: 'is locked', stop: 'is stopped' } as const;

@@ -8,11 +8,11 @@ import type { WhatIf } from '../core/shapes/lockholm.ts';
 import type { Collected } from './collect/collector.ts';
 import type { HsmCluster, HsmFacts } from './collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from './collect/key-history.ts';
-import { hsmKeyName, OWN_MACHINE } from './collect/names.ts';
+import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from './collect/names.ts';
 import type { FoundSubject } from './report/found-subject.ts';
 
-/** The clusters that do not exist. No real id has capitals. */
-export const newClusters = { onServer: 'NEW_CLUSTER', own: 'YOUR_CLUSTER' } as const;
+/** The clusters that do not exist. No real id has a space. */
+export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as const;
 type NewCluster = (typeof newClusters)[keyof typeof newClusters];
 
 export const NEW_KEY = 'the new key';

@@ -42,7 +42,7 @@ test('the log is filtered, and shows a record as text', async (t) => {
 test('the chart and the table count the uses of keys', async (t) => {
   const page = await open(t, '/activity/key-use');
   await page.getByRole('heading', { name: 'Calls (4)' }).waitFor();
-  await page.getByRole('row', { name: 'user/app Encrypt 3' }).waitFor();
+  await page.getByRole('row', { name: /user\/app .* Encrypt 3/ }).waitFor();
   await checkPage(page, 'key-use');
   await page.getByLabel('Resource').fill('ffffffff-none');
   await page.keyboard.press('Enter');

@@ -84,7 +84,7 @@ test('Home ranks the findings, and leads to the path of the first', async (t) =>
   await checkPage(page, 'home');
   await page.getByRole('link', { name: 'See the path' }).click();
   await heading(page, /^Yes, .* can read alias\/public\./);
-  await page.getByText('Stop it here: Remove statement').first().waitFor();
+  await page.locator('.node', { hasText: 'Call kms:Decrypt' }).getByText('Stop it here').waitFor();
   await checkPage(page, 'custody-public');
 });
 

@@ -2,7 +2,6 @@ import BarChart from '@cloudscape-design/components/bar-chart';
 import Box from '@cloudscape-design/components/box';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
-import { colorChartsStatusHigh } from '@cloudscape-design/design-tokens';
 import { useQuery } from '@tanstack/react-query';
 import { type CountEventsRequest, type EventCount, lockholm } from '../api/lockholm.ts';
 import { asList } from '../api/queries.ts';
@@ -11,7 +10,7 @@ import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
 import { Filters, HOUR_MS, type Range, useFilters } from './filters.tsx';
-import { Caller } from './log.tsx';
+import { Caller, Text } from './log.tsx';
 
 /** Loads the counts of all pages, so that no total is shown too low. */
 function useCounts(grouping: Pick<CountEventsRequest, 'Period' | 'ByCaller'>) {
@@ -47,7 +46,15 @@ const columns: readonly Column<EventCount>[] = [
   { header: 'Operation', value: ({ Name, ErrorCode }) => (ErrorCode ? `${Name} (${ErrorCode})` : Name) },
   { header: 'Calls', value: ({ Count }) => Count, cell: ({ Count }) => Count.toLocaleString('en') },
   { header: 'Address', value: ({ SourceIPAddress }) => SourceIPAddress },
-  { header: 'Last call', value: ({ Last }) => Last, cell: ({ Last }) => <Time value={Last} /> },
+  {
+    header: 'Last call',
+    value: ({ Last }) => Last,
+    cell: ({ Last }) => (
+      <Text>
+        <Time value={Last} />
+      </Text>
+    ),
+  },
 ];
 
 export function KeyUsePage() {
@@ -88,6 +95,7 @@ interface ChartProps {
 }
 
 const FAILED = 'Failed';
+const FAILED_COLOR = '#d63f38';
 
 function Chart({ counts, start, range: { ms, periodMs, label } }: ChartProps) {
   if (counts.length === 0)
@@ -111,7 +119,7 @@ function Chart({ counts, start, range: { ms, periodMs, label } }: ChartProps) {
     ([title, all]) => {
       const byPeriod = Map.groupBy(all, ({ PeriodStart }) => PeriodStart);
       const data = starts.map((time) => ({ x: String(time), y: total(byPeriod.get(time) ?? []) }));
-      return { type: 'bar' as const, title, data, ...(title === FAILED && { color: colorChartsStatusHigh }) };
+      return { type: 'bar' as const, title, data, ...(title === FAILED && { color: FAILED_COLOR }) };
     },
   );
   return (

@@ -1,8 +1,8 @@
-import Badge from '@cloudscape-design/components/badge';
+import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Modal from '@cloudscape-design/components/modal';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
 import { useList } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
@@ -13,7 +13,7 @@ import { Filters, useFilters } from './filters.tsx';
 
 const PAGE = 200;
 
-export const Text = ({ children }: { readonly children: string }) => (
+export const Text = ({ children }: { readonly children: ReactNode }) => (
   <span className="activity-text">{children || '-'}</span>
 );
 
@@ -25,13 +25,20 @@ export function Caller({
   return (
     <>
       <Text>{Principal.replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
-      {OperatorCredential && <Badge color="severity-medium">Key from the operator</Badge>}
+      {OperatorCredential && <Box variant="small">via a key from the operator</Box>}
     </>
   );
 }
 
 const columns: readonly Column<LogEvent>[] = [
-  { header: 'Time', cell: (event) => <Time value={event.Time} /> },
+  {
+    header: 'Time',
+    cell: (event) => (
+      <Text>
+        <Time value={event.Time} />
+      </Text>
+    ),
+  },
   { header: 'Caller', cell: (event) => <Caller {...event} /> },
   {
     header: 'Resource',

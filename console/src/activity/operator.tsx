@@ -25,7 +25,15 @@ const reviews: Readonly<Record<ReviewStatus, readonly [StatusIndicatorProps.Type
 };
 
 const actionColumns: readonly Column<OperatorAction>[] = [
-  { header: 'Time', value: (action) => action.Time, cell: (action) => <Time value={action.Time} /> },
+  {
+    header: 'Time',
+    value: (action) => action.Time,
+    cell: (action) => (
+      <Text>
+        <Time value={action.Time} />
+      </Text>
+    ),
+  },
   { header: 'Reason', value: ({ Reason }) => Reason, cell: ({ Reason }) => <Text>{Reason}</Text> },
   { header: 'Requested by', value: ({ Requester }) => Requester },
   { header: 'Approved by', value: ({ Approvers }) => Approvers.join(', ') },
@@ -107,9 +115,21 @@ const orderColumns = (actions: readonly OperatorAction[]): readonly Column<Order
   {
     header: 'Approved',
     value: ({ Approved }) => Approved,
-    cell: ({ Approved }) => <Time value={Approved} />,
+    cell: ({ Approved }) => (
+      <Text>
+        <Time value={Approved} />
+      </Text>
+    ),
   },
-  { header: 'Notified', value: ({ Noticed }) => Noticed, cell: ({ Noticed }) => <Time value={Noticed} /> },
+  {
+    header: 'Notified',
+    value: ({ Noticed }) => Noticed,
+    cell: ({ Noticed }) => (
+      <Text>
+        <Time value={Noticed} />
+      </Text>
+    ),
+  },
 ];
 
 function RulesNotice({ rules }: { readonly rules: string | undefined }) {

@@ -9,7 +9,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { PathDiagram, Steps } from './diagram.tsx';
-import { Sentences, type Tone, verdicts } from './verdict.tsx';
+import { capitalize, Sentences, type Tone, verdicts } from './verdict.tsx';
 
 const questions: Readonly<Record<Question, string>> = {
   M: 'Take the key',
@@ -34,7 +34,7 @@ export function Headline({ answer, isOwner }: AnswerProps) {
           {answer.Answer}
         </h2>
         <p>
-          {answer.Because} {answer.Noticed}
+          {capitalize(answer.Because)} {answer.Noticed}
         </p>
       </div>
     </div>
@@ -50,7 +50,7 @@ export function Answer({ answer, isOwner }: AnswerProps) {
   const hasSteps = diagram.Nodes.length > 2;
   return (
     <SpaceBetween size="m">
-      <PathDiagram key={diagram.Question} diagram={diagram} tone={tone} />
+      <PathDiagram key={diagram.Question} diagram={diagram} tone={tone} medium="screen" />
       {Diagrams.length > 1 && (
         <div className="centered">
           <SegmentedControl

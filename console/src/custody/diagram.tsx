@@ -1,8 +1,8 @@
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import { useId, useLayoutEffect, useRef, useState } from 'react';
 import type { Diagram, DiagramNode, NodeKind } from '../api/lockholm.ts';
-import { NODE_WIDTH, type Placement, place } from './layout.ts';
-import { type Tone, verdicts } from './verdict.tsx';
+import { type Medium, NODE_WIDTH, type Placement, place } from './layout.ts';
+import { capitalize, type Tone, verdicts } from './verdict.tsx';
 
 const kinds: Readonly<Record<NodeKind, { icon: IconProps.Name; caption: string }>> = {
   actor: { icon: 'user-profile', caption: 'Who' },
@@ -20,7 +20,7 @@ const stepsOf = ({ Nodes }: Diagram): readonly DiagramNode[] =>
   Nodes.filter(({ Because }) => Because.length > 0);
 
 /** Measures the nodes, and places them again whenever the room changes. */
-function usePlacement(diagram: Diagram) {
+function usePlacement(diagram: Diagram, medium: Medium) {
   const frame = useRef<HTMLDivElement>(null);
   const [placement, setPlacement] = useState<Placement>();
   useLayoutEffect(() => {
@@ -29,19 +29,25 @@ function usePlacement(diagram: Diagram) {
     const boxes = [...element.querySelectorAll<HTMLElement>('.node')];
     const update = () => {
       const heights = new Map(diagram.Nodes.map(({ Id }, i) => [Id, boxes[i]?.offsetHeight ?? 0]));
-      setPlacement(place(diagram, heights, element.clientWidth));
+      setPlacement(place(diagram, heights, element.clientWidth, medium));
     };
     const observer = new ResizeObserver(update);
     for (const each of [element, ...boxes]) observer.observe(each);
     update();
     return () => observer.disconnect();
-  }, [diagram]);
+  }, [diagram, medium]);
   return { frame, placement };
 }
 
+interface DiagramProps {
+  readonly diagram: Diagram;
+  readonly tone: Tone;
+  readonly medium: Medium;
+}
+
 /** Draws one path from an actor to the data. `Steps` is its text alternative. */
-export function PathDiagram({ diagram, tone }: { readonly diagram: Diagram; readonly tone: Tone }) {
-  const { frame, placement } = usePlacement(diagram);
+export function PathDiagram({ diagram, tone, medium }: DiagramProps) {
+  const { frame, placement } = usePlacement(diagram, medium);
   const { width = 0, height = 0, scale = 1 } = placement ?? {};
   const steps = stepsOf(diagram);
   const label = `${verdicts[diagram.Ability].words}: ${diagram.Nodes.map(({ Label }) => Label).join('; ')}`;
@@ -141,10 +147,10 @@ export function Steps({ diagram, withBasis }: { readonly diagram: Diagram; reado
           <strong>{Label}.</strong> {!IsReached && <em>Out of its own reach. </em>}
           {Because.map(({ Text, Basis }) => (
             <span key={Text}>
-              {Text} {withBasis && <span className="basis">({Basis}) </span>}
+              {capitalize(Text)} {withBasis && <span className="basis">({Basis}) </span>}
             </span>
           ))}
-          {CutBy && <span className="remedy">Stop it here: {CutBy}.</span>}
+          {CutBy && <span className="remedy">Stops this path: {CutBy}.</span>}
         </li>
       ))}
     </ol>

@@ -3,8 +3,9 @@ import { Graph, layout } from '@dagrejs/dagre';
 import type { Diagram, DiagramNode } from '../api/lockholm.ts';
 
 export const NODE_WIDTH = 136;
-/** Below this scale the text is too small, so the path runs downwards instead. */
-const MIN_SCALE = 0.72;
+/** Below the minimum the text is too small, so the path runs downwards instead. */
+const scales = { screen: { min: 0.72, max: 1.1 }, paper: { min: 0.54, max: 0.8 } } as const;
+export type Medium = keyof typeof scales;
 
 export interface Edge {
   readonly from: string;
@@ -40,9 +41,16 @@ function edgesOf({ Nodes }: Diagram): readonly Edge[] {
 }
 
 /** Lays the path out from left to right if that fits into `room`, and downwards otherwise. */
-export function place(diagram: Diagram, heights: ReadonlyMap<string, number>, room: number): Placement {
+export function place(
+  diagram: Diagram,
+  heights: ReadonlyMap<string, number>,
+  room: number,
+  medium: Medium,
+): Placement {
+  const { min, max } = scales[medium];
   const across = placeInDirection(diagram, heights, room, 'LR');
-  return across.scale >= MIN_SCALE ? across : placeInDirection(diagram, heights, room, 'TB');
+  const chosen = across.scale >= min ? across : placeInDirection(diagram, heights, room, 'TB');
+  return { ...chosen, scale: Math.min(max, chosen.scale) };
 }
 
 function placeInDirection(
@@ -70,7 +78,7 @@ function placeInDirection(
   return {
     width,
     height,
-    scale: Math.min(1, room / width),
+    scale: room / width,
     corners: new Map(
       ids.map((id) => {
         const { x, y, height } = graph.node(nameOf(id));

@@ -121,7 +121,11 @@ function Path({ who, isOwner }: { readonly who: string; readonly isOwner: boolea
           <Headline answer={answer} isOwner={isOwner} />
           {answer.Diagrams?.slice(0, 1).map((diagram) => (
             <div key={diagram.Question}>
-              <PathDiagram diagram={diagram} tone={isOwner ? 'own' : verdicts[diagram.Ability].tone} />
+              <PathDiagram
+                medium="paper"
+                diagram={diagram}
+                tone={isOwner ? 'own' : verdicts[diagram.Ability].tone}
+              />
               <Steps diagram={diagram} withBasis />
             </div>
           ))}

@@ -23,7 +23,11 @@ const columns: readonly Column<CustodySubject>[] = [
     value: ({ Ability }) => verdicts[Ability].words,
     cell: ({ Ability }) => <Verdict ability={Ability} />,
   },
-  { header: 'Kind', value: ({ About }) => capitalize(About) },
+  {
+    header: 'Kind',
+    value: ({ About }) => About,
+    cell: ({ About }) => <span className="about">{capitalize(About)}</span>,
+  },
 ];
 
 export function SubjectTable({ pages }: { readonly pages: List<ListCustodyFindingsResponse> }) {

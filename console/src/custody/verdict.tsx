@@ -2,8 +2,7 @@
 import Alert from '@cloudscape-design/components/alert';
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import SpaceBetween from '@cloudscape-design/components/space-between';
-import * as tokens from '@cloudscape-design/design-tokens';
-import type { CSSProperties, ReactNode } from 'react';
+import type { ReactNode } from 'react';
 import type { Ability, Reader } from '../api/lockholm.ts';
 import './custody.css';
 
@@ -21,28 +20,13 @@ export const verdicts: Readonly<Record<Ability, { tone: Tone; icon: IconProps.Na
 export const toneOf = ({ Group, Ability }: Reader): Tone =>
   Group === 'owner' ? 'own' : verdicts[Ability].tone;
 
-export const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
-
-/** The names of Cloudscape's variables are hashed, so custody.css gets them under names of its own. */
-const palette = {
-  '--open': tokens.colorTextStatusError,
-  '--open-fill': tokens.colorBackgroundStatusError,
-  '--part': tokens.colorTextStatusWarning,
-  '--part-fill': tokens.colorBackgroundStatusWarning,
-  '--shut': tokens.colorTextStatusSuccess,
-  '--shut-fill': tokens.colorBackgroundStatusSuccess,
-  '--own': tokens.colorTextStatusInfo,
-  '--own-fill': tokens.colorBackgroundStatusInfo,
-  '--text': tokens.colorTextBodyDefault,
-  '--soft': tokens.colorTextBodySecondary,
-  '--faint': tokens.colorTextStatusInactive,
-  '--line': tokens.colorBorderDividerDefault,
-  '--paper': tokens.colorBackgroundContainerContent,
-} as CSSProperties;
+/** An ARN keeps its case. */
+export const capitalize = (text: string): string =>
+  text.startsWith('arn:') ? text : text.charAt(0).toUpperCase() + text.slice(1);
 
 /** Gives its children the colours. */
 export const Palette = ({ children }: { readonly children: ReactNode }) => (
-  <div className="custody" style={palette}>
+  <div className="custody">
     <SpaceBetween size="l">{children}</SpaceBetween>
   </div>
 );

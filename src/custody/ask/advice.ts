@@ -31,6 +31,7 @@ export interface Advice {
 
 export interface Change {
   readonly what: string;
+  readonly cuts: Cuts;
   readonly after: Judged;
 }
 
@@ -74,7 +75,9 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   const inPlace = [...remediesInPlace(request), ...cuts];
   // A key on this server is worse than the present one unless the operator has that one too.
   const isHere = request.found.keys.every(({ materials }) => materials.every(isPresent));
-  for (const move of [[], ...(isHere ? [[newKeyHere(request)]] : []), [newKeyInOwnHsms(request)]]) {
+  const moves = [...(isHere ? [[newKeyHere(request)]] : []), [newKeyInOwnHsms(request)]];
+  // A question that supposes other keys gets no advice to replace them.
+  for (const move of [[], ...(found.keys.some(({ isSupposed }) => isSupposed) ? [] : moves)]) {
     const remedies = [...inPlace, ...move];
     const rank = await rankAfter(request, remedies);
     if (rank > best.rank) best = { rank, remedies };
@@ -94,6 +97,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
     changes: () =>
       Array.fromAsync(needed, async (remedy) => ({
         what: remedy.what,
+        cuts: remedy.cuts ?? [],
         after: await judgeAfter(request, [remedy]),
       })),
   };

@@ -1,7 +1,14 @@
 /** Explains an answer in one short sentence. */
 
 import type { Actor } from '../actors.ts';
-import { isApprovable, OBJECT_KEY, SECRETS_COPY, SECRETS_FOLDER, UNENCRYPTED } from '../collect/names.ts';
+import {
+  isApprovable,
+  OBJECT_KEY,
+  OWN_MACHINE,
+  SECRETS_COPY,
+  SECRETS_FOLDER,
+  UNENCRYPTED,
+} from '../collect/names.ts';
 import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
 import { keptSecrets } from '../former-parties.ts';
@@ -83,8 +90,9 @@ function entry(step: Step | undefined, { kind }: Actor): string {
   const fact = step?.facts.find((each) => each.fact === 'root' || each.fact === 'provider');
   if (fact === undefined) return 'It can act as the server’s own user';
   const { host, party } = fact as FactOf<'root'>;
-  if (kind === 'authority') return `It can order ${partyWords(party)}, who controls the machine ${host}`;
-  return fact.fact === 'provider' ? `It provides the machine ${host}` : `It controls the machine ${host}`;
+  const machine = host === OWN_MACHINE ? host : `the machine ${host}`;
+  if (kind === 'authority') return `It can order ${partyWords(party)}, who controls ${machine}`;
+  return `It ${fact.fact === 'provider' ? 'provides' : 'controls'} ${machine}`;
 }
 
 const needsBackup = ({ kind }: Actor): boolean => kind === 'thief-of-backup' || kind === 'backup-provider';

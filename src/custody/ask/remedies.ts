@@ -353,7 +353,7 @@ export const newKeyHere = (situation: Situation): Remedy => ({
 export const newKeyInOwnHsms = (situation: Situation): Remedy => ({
   what: 'encrypt under a new key in HSMs on a machine of your own, and disconnect them when nobody needs the data',
   steps: [
-    'Run lockholm hsm-host on your machine, and declare that it is yours: docs/use/hsms-on-your-machine.md. Create the key store from there.',
+    'Run lockholm hsm-host on your machine, and declare that it is yours: docs/use/hsms-on-your-machine.md. Create the key store from there. Declare the jurisdiction of its HSM administrator and users too.',
     'lockholm key-store create NEW_STORE',
     'Move its secrets off that machine, and record that with the command that it prints.',
     'lockholm key create NEW_KEY --key-store NEW_STORE',

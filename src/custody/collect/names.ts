@@ -8,8 +8,9 @@ export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
 export const DATA_FOLDER = 'data-folder';
-/** The tenant's machine in a question that supposes one. */
+/** The tenant's machine and cluster in a question that supposes them. */
 export const OWN_MACHINE = 'your own machine';
+export const OWN_CLUSTER = 'your cluster';
 export const SEAL_FILE = 'seal-file';
 export const SEAL = 'seal';
 /** The name of the seal on another machine that runs HSMs. */

@@ -35,7 +35,8 @@ export function readersOf(facts: Facts, subject: Subject): readonly Reader[] {
   return [...all.values()].sort((a, b) => abilities.indexOf(a.Ability) - abilities.indexOf(b.Ability));
 }
 
-function groupOf({ kind, isOperators }: Actor): ReaderGroup {
+function groupOf({ id, kind, isOperators }: Actor): ReaderGroup {
+  if (id === ANYBODY) return 'outsider';
   if (kind === 'authority') return 'authority';
   if (tenantKinds.includes(kind)) return 'owner';
   if (kind.startsWith('thief')) return 'thief';
