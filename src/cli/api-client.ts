@@ -7,6 +7,7 @@ import type { InputOf, Model, NameIn, OutputOf } from '../core/shapes/operation-
 import { compileDecoder } from '../platform/api/json/decode.ts';
 import { compileEncoder } from '../platform/api/json/encode.ts';
 import { parseXml, type XmlNode } from '../platform/api/rest-xml/xml.ts';
+import { parseXmlError, type S3Query, s3Path } from '../platform/bucket/s3-wire.ts';
 import { loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
 import { Failure } from './failure.ts';
 
@@ -30,8 +31,7 @@ export interface S3Request {
   readonly bucket: string;
   /** Not encoded. */
   readonly key?: string | undefined;
-  /** Parameters without a value are left out; a subresource is `{ versions: '' }`. */
-  readonly query?: Readonly<Record<string, string | undefined>>;
+  readonly query?: S3Query;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Buffer;
 }
@@ -98,11 +98,8 @@ export class ApiClient {
   }
 
   /** Sends a path-style S3 request, and buffers the response. */
-  async s3({ bucket, key, query = {}, ...request }: S3Request): Promise<ApiReply> {
-    const parameters = Object.entries(query).flatMap(([name, value]) =>
-      value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
-    );
-    const path = s3Path(bucket, key) + (parameters.length > 0 ? `?${parameters.join('&')}` : '');
+  async s3({ bucket, key, query, ...request }: S3Request): Promise<ApiReply> {
+    const path = s3Path(bucket, key, query);
     const reply = await this.#send('s3', { ...request, path });
     if (reply.status >= 300) throw xmlFailure(reply) ?? new ApiFailure(reply.status);
     // A long copy or completion can fail after its status 200 was sent.
@@ -141,10 +138,6 @@ export class ApiClient {
   }
 }
 
-/** Returns the encoded path of a bucket or object, which is also the form of `x-amz-copy-source`. */
-export const s3Path = (bucket: string, key?: string): string =>
-  ['', bucket, ...(key?.split('/') ?? [])].map(encodeURIComponent).join('/');
-
 async function readReply(reply: IncomingMessage): Promise<ApiReply> {
   const chunks: Buffer[] = [];
   let size = 0;
@@ -165,12 +158,7 @@ function jsonFailure({ status, body }: ApiReply): ApiFailure {
   }
 }
 
-function xmlFailure({ status, body }: ApiReply, root = 'Error'): ApiFailure | undefined {
-  try {
-    const document = parseXml(body, root);
-    const error = document.one('Error') ?? document;
-    return new ApiFailure(status, error.one('Code')?.text, error.one('Message')?.text);
-  } catch {
-    return undefined;
-  }
+function xmlFailure({ status, body }: ApiReply, root?: string): ApiFailure | undefined {
+  const error = parseXmlError(body, root);
+  return error && new ApiFailure(status, error.code, error.message);
 }

@@ -6,6 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { type AwsCredentials, credentialsIn, parseSection } from '../platform/bucket/aws-files.ts';
 import { readFileIfExists } from '../platform/database/durable-file.ts';
 import { Failure } from './failure.ts';
 
@@ -19,11 +20,7 @@ export interface ProfileOptions {
 export interface Profile {
   readonly endpoint: URL;
   readonly region: string;
-  readonly credentials: {
-    readonly accessKeyId: string;
-    readonly secretAccessKey: string;
-    readonly sessionToken?: string;
-  };
+  readonly credentials: AwsCredentials;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
 }
@@ -93,19 +90,14 @@ export async function selectProfile({ data, profile }: ProfileOptions, env: Sett
 }
 
 function credentialsOf(settings: Settings, profile: string | undefined): Profile['credentials'] {
-  const {
-    aws_access_key_id: accessKeyId,
-    aws_secret_access_key: secretAccessKey,
-    aws_session_token: sessionToken,
-  } = settings;
-  if (settings.role_arn || (!accessKeyId && settings.credential_process)) {
+  const credentials = credentialsIn(settings);
+  if (settings.role_arn || (!credentials && settings.credential_process)) {
     throw new Failure(
       'Profiles with role_arn or credential_process are not supported. Put their credentials in the environment: ' +
         'aws configure export-credentials --format env',
     );
   }
-  if (accessKeyId && secretAccessKey)
-    return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+  if (credentials) return credentials;
   throw new Failure(
     profile === undefined
       ? 'No credentials were found. Name a profile with --profile, or the data folder with --data.'
@@ -118,19 +110,5 @@ const readProfile = async (name: string, config: string, credentials: string): P
   ...(await readSection(credentials, name)),
 });
 
-/** Returns the settings of a section. Those nested under another, such as `s3 =`, are skipped. */
-async function readSection(file: string, section: string): Promise<Settings> {
-  const settings = new Map<string, string>();
-  let current: string | undefined;
-  let depth = Infinity;
-  for (const line of ((await readFileIfExists(file)) ?? '').split('\n')) {
-    const text = line.trim();
-    const [equals, indent] = [text.indexOf('='), line.length - line.trimStart().length];
-    if (text.startsWith('[')) [current, depth] = [text.slice(1, text.indexOf(']')).trim(), Infinity];
-    else if (current === section && equals > 0 && indent <= depth && !/^[#;]/.test(text)) {
-      depth = indent;
-      settings.set(text.slice(0, equals).trim().toLowerCase(), text.slice(equals + 1).trim());
-    }
-  }
-  return Object.fromEntries(settings);
-}
+const readSection = async (file: string, section: string): Promise<Settings> =>
+  parseSection((await readFileIfExists(file)) ?? '', section);

@@ -14,6 +14,7 @@ export const order = [
   'platform/audit',
   'platform/auth',
   'platform/api',
+  'platform/bucket',
   'hsm-host',
   'volume-host',
   'platform/service',

@@ -52,6 +52,7 @@ const sources = {
   },
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
+  weed: { command: 'install micromamba, then npm run test:system', conda: 'seaweedfs=4.18' },
 } satisfies Record<string, Source>;
 
 type Program = keyof typeof sources;

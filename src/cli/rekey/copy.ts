@@ -2,7 +2,8 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isDeepStrictEqual } from 'node:util';
 import { parseXml, writeXml } from '../../platform/api/rest-xml/xml.ts';
-import { type ApiClient, ApiFailure, type ApiReply, s3Path } from '../api-client.ts';
+import { s3Path } from '../../platform/bucket/s3-wire.ts';
+import { type ApiClient, ApiFailure, type ApiReply } from '../api-client.ts';
 import { headOf, KEY_ID, lockOf, SSE, tagsOf, textOf, UNTIL, type Version } from './objects.ts';
 
 export interface CopyPlan {

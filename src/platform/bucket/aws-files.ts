@@ -1,0 +1,37 @@
+/** Reads AWS's settings files (AWS SDKs and Tools reference guide, "Shared config and credentials files"). */
+
+export interface AwsCredentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+export type AwsSection = Readonly<Record<string, string | undefined>>;
+
+/** Returns the settings of a section. Those nested under another, such as `s3 =`, are skipped. */
+export function parseSection(content: string, section: string): AwsSection {
+  const settings = new Map<string, string>();
+  let current: string | undefined;
+  let depth = Infinity;
+  for (const line of content.split('\n')) {
+    const text = line.trim();
+    const [equals, indent] = [text.indexOf('='), line.length - line.trimStart().length];
+    if (text.startsWith('[')) [current, depth] = [text.slice(1, text.indexOf(']')).trim(), Infinity];
+    else if (current === section && equals > 0 && indent <= depth && !/^[#;]/.test(text)) {
+      depth = indent;
+      settings.set(text.slice(0, equals).trim().toLowerCase(), text.slice(equals + 1).trim());
+    }
+  }
+  return Object.fromEntries(settings);
+}
+
+/** Returns the access key of a section, if it has both halves. */
+export function credentialsIn(section: AwsSection): AwsCredentials | undefined {
+  const {
+    aws_access_key_id: accessKeyId,
+    aws_secret_access_key: secretAccessKey,
+    aws_session_token: sessionToken,
+  } = section;
+  if (!accessKeyId || !secretAccessKey) return undefined;
+  return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+}

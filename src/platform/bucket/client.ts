@@ -1,0 +1,200 @@
+/** The client for a bucket of another S3 store. It encrypts nothing, so callers MUST pass only ciphertext and opaque keys. */
+import { randomUUID } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
+import { parseLongXml, type XmlNode } from '../api/rest-xml/xml.ts';
+import { BucketError } from './errors.ts';
+import type { BucketSettings } from './settings.ts';
+import { defaultLimits, type RetryLimits, Transport } from './transport.ts';
+import { type Chunks, PartBudget, Upload, type WriteOptions } from './upload.ts';
+
+const MAX_PAGE_BYTES = 4 * 1024 ** 2;
+/** A store may return pages without objects, but not for ever. */
+const MAX_EMPTY_PAGES = 1000;
+
+export interface BucketOptions extends Partial<RetryLimits> {
+  /** The bytes that all uploads together keep in memory, beyond 256 KiB each. The default is 128 MiB. */
+  readonly uploadMemory?: number;
+}
+
+export interface ReadOptions {
+  readonly start?: number;
+  /** Exclusive. The default is the object's end, which the store decides: the caller then needs a limit of its own. */
+  readonly end?: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface ListedObject {
+  /** Relative to the prefix. The store chooses it, so it is not safe as a path or for a terminal. */
+  readonly key: string;
+  readonly size: number;
+  /** Milliseconds, by the store's clock. */
+  readonly modified: number;
+}
+
+/** Keys are relative to the URL's prefix. Methods retry, and reject with BucketError or with the reason of their signal. */
+export class BucketClient {
+  /** `s3://BUCKET/PREFIX`, without a final slash. */
+  readonly url: string;
+  readonly #transport: Transport;
+  readonly #budget: PartBudget;
+
+  constructor(settings: BucketSettings, { uploadMemory = 128 * 1024 ** 2, ...limits }: BucketOptions = {}) {
+    this.#transport = new Transport(settings, { ...defaultLimits, ...limits });
+    this.#budget = new PartBudget(uploadMemory);
+    this.url = this.#transport.url;
+  }
+
+  /**
+   * Stores an object of up to 78 GiB, whole or not at all. Resolves with false if `ifAbsent` found another object.
+   * Chunks are not copied, so they MUST NOT change until this settles. An error of `content` is passed on.
+   */
+  put(key: string, content: Uint8Array | Chunks, options: WriteOptions = {}): Promise<boolean> {
+    const chunks = content instanceof Uint8Array ? [content] : content;
+    return new Upload(this.#transport, key, options).run(chunks, this.#budget);
+  }
+
+  /** Yields exactly the bytes of the range, and resumes a body that was cut. Throws `missing` or `damaged`. */
+  async *read(key: string, { start = 0, end, signal }: ReadOptions = {}): AsyncGenerator<Buffer> {
+    const request = { method: 'GET', key, accept: [404, 416], signal } as const;
+    let retry = this.#transport.retrier(request);
+    let [at, progress] = [start, start];
+    let first: ReturnType<typeof rangeOf> | undefined;
+    while (end === undefined || at < end) {
+      let reply: IncomingMessage | undefined;
+      try {
+        const isWhole = at === 0 && end === undefined;
+        const headers = isWhole ? {} : { Range: `bytes=${at}-${end === undefined ? '' : end - 1}` };
+        reply = await this.#transport.send({ ...request, headers });
+        if (reply.statusCode === 404) throw this.#error('missing', key, 'is missing');
+        if (reply.statusCode === 416) throw this.#error('damaged', key, 'is too short');
+        const range = rangeOf(reply);
+        first ??= range;
+        end ??= range.size;
+        if (range.etag !== first.etag || range.size !== first.size)
+          throw this.#error('damaged', key, 'changed while it was read');
+        if (range.size < end) throw this.#error('damaged', key, 'is too short');
+        if (range.start !== at || range.end !== end) throw new Error('the reply has another range');
+        for await (const chunk of this.#transport.chunks(reply)) {
+          at += chunk.length;
+          yield chunk;
+        }
+      } catch (error) {
+        if (at - progress >= 64 * 1024) [retry, progress] = [this.#transport.retrier(request), at];
+        await retry(error);
+      } finally {
+        reply?.destroy();
+      }
+    }
+  }
+
+  /** Returns a whole object, or undefined if it is missing. Rejects with `damaged` if it has more than `maxBytes`. */
+  async get(key: string, maxBytes: number): Promise<Buffer | undefined> {
+    const chunks: Buffer[] = [];
+    let size = 0;
+    try {
+      for await (const chunk of this.read(key)) {
+        size += chunk.length;
+        if (size > maxBytes) throw this.#error('damaged', key, 'is too large');
+        chunks.push(chunk);
+      }
+    } catch (error) {
+      if (error instanceof BucketError && error.code === 'missing') return undefined;
+      throw error;
+    }
+    return Buffer.concat(chunks);
+  }
+
+  /** Returns an object's size in bytes, or undefined if it or the bucket is missing. */
+  size(key: string): Promise<number | undefined> {
+    return this.#transport.call({ method: 'HEAD', key, accept: [404] }, (reply) =>
+      reply.statusCode === 404 ? undefined : parseSize(reply.headers['content-length']),
+    );
+  }
+
+  /** Removes an object, if it exists. */
+  remove(key: string): Promise<void> {
+    return this.#transport.call({ method: 'DELETE', key, accept: [404] }, () => {});
+  }
+
+  /** Yields the objects whose keys begin with `under` and sort after `after`, in the store's order. */
+  async *list(under = '', after?: string): AsyncGenerator<ListedObject> {
+    const { prefix } = this.#transport;
+    let token: string | undefined;
+    let emptyPages = 0;
+    do {
+      const query = {
+        'list-type': '2',
+        prefix: prefix + under,
+        'start-after': after === undefined || token !== undefined ? undefined : prefix + after,
+        'continuation-token': token,
+      };
+      const page = await this.#transport.call({ method: 'GET', query }, async (reply) =>
+        parsePage(
+          await parseLongXml(await this.#transport.buffer(reply, MAX_PAGE_BYTES), 'ListBucketResult'),
+        ),
+      );
+      const objects = page.objects.filter(({ key }) => key.startsWith(prefix + under));
+      emptyPages = objects.length > 0 ? 0 : emptyPages + 1;
+      if (emptyPages > MAX_EMPTY_PAGES || (token !== undefined && page.token === token))
+        throw new BucketError('unavailable', `The listing of ${this.url} does not end.`);
+      for (const object of objects) yield { ...object, key: object.key.slice(prefix.length) };
+      token = page.token;
+    } while (token !== undefined);
+  }
+
+  /**
+   * Checks with an object under `probe/` that the store can write, read, list and delete, and that it honours
+   * conditional writes, which keep two servers apart. Rejects with a BucketError that says what is wrong.
+   */
+  async checkAccess(): Promise<void> {
+    const key = `probe/${randomUUID()}`;
+    const refuse = (problem: string) => new BucketError('refused', `The store of ${this.url} ${problem}.`);
+    const content = Buffer.from(randomUUID());
+    if (!(await this.put(key, content, { ifAbsent: true }))) throw refuse('refuses conditional writes');
+    try {
+      if (await this.put(key, Buffer.from('second'), { ifAbsent: true }))
+        throw refuse(
+          'ignores If-None-Match, so two servers could overwrite each other. Update it, or use another',
+        );
+      if (!(await this.get(key, 1024))?.equals(content)) throw refuse('does not return what was written');
+      if ((await this.list(key).next()).value?.key !== key) throw refuse('does not list what was written');
+    } finally {
+      await this.remove(key);
+    }
+  }
+
+  /** Closes the connections. Calls in progress reject with `unavailable`. */
+  close(): void {
+    this.#transport.close();
+  }
+
+  #error(code: BucketError['code'], key: string, problem: string): BucketError {
+    return new BucketError(code, `${this.#transport.nameOf(key)} ${problem}.`);
+  }
+}
+
+function parseSize(text: string | undefined): number {
+  if (!/^\d{1,15}$/.test(text ?? '')) throw new Error('the reply has no valid size');
+  return Number(text);
+}
+
+/** Returns the part of an object that a reply carries. Node ends the body at Content-Length, and fails it if it is short. */
+function rangeOf({ statusCode, headers }: IncomingMessage) {
+  const length = parseSize(headers['content-length']);
+  if (statusCode === 200) return { start: 0, end: length, size: length, etag: headers.etag };
+  const [, first, size] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers['content-range'] ?? '') ?? [];
+  const start = parseSize(first);
+  return { start, end: start + length, size: parseSize(size), etag: headers.etag };
+}
+
+function parsePage(page: XmlNode): { objects: ListedObject[]; token: string | undefined } {
+  const objects = page.all('Contents').map((entry) => ({
+    key: entry.one('Key')?.text ?? '',
+    size: parseSize(entry.one('Size')?.token),
+    modified: Date.parse(entry.one('LastModified')?.token ?? ''),
+  }));
+  if (page.one('IsTruncated')?.token !== 'true') return { objects, token: undefined };
+  const token = page.one('NextContinuationToken')?.text;
+  if (!token) throw new Error('the listing has no continuation token');
+  return { objects, token };
+}

@@ -1,0 +1,163 @@
+/** Stores for the tests of buckets: SeaweedFS, a second Lockholm, and a search of what they keep. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { randomInt, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3';
+import { type AwsCredentials, credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
+import { BucketClient } from '../../src/platform/bucket/client.ts';
+import { type BucketSettings, parseBucketUrl } from '../../src/platform/bucket/settings.ts';
+import { startServer } from './server.ts';
+
+const BUCKET = 'upstream';
+const REGION = 'us-east-1';
+
+export interface TestStore {
+  readonly endpoint: string;
+  /** The AWS SDK's client, to inspect and damage the bucket. */
+  readonly s3: S3Client;
+  /** Returns the settings of an unused prefix in the store's bucket. */
+  newPrefix(): BucketSettings;
+  stop(): Promise<void>;
+}
+
+/** Creates the bucket in a store that is starting, and waits until it can be written. */
+export async function useStore(
+  endpoint: string,
+  file: string,
+  stop: () => Promise<unknown>,
+): Promise<TestStore> {
+  const credentials = credentialsIn(parseSection(readFileSync(file, 'utf8'), 'default')) as AwsCredentials;
+  const s3 = new S3Client({ endpoint, region: REGION, credentials, forcePathStyle: true });
+  const store: TestStore = {
+    endpoint,
+    s3,
+    newPrefix: () => ({
+      url: `s3://${BUCKET}/${randomUUID()}`,
+      endpoint,
+      region: REGION,
+      ca: null,
+      credentials: file,
+    }),
+    async stop() {
+      s3.destroy();
+      await stop();
+    },
+  };
+  const client = new BucketClient(store.newPrefix());
+  for (const deadline = Date.now() + 120_000; ; await sleep(200)) {
+    try {
+      await s3.send(new CreateBucketCommand({ Bucket: BUCKET })).catch((error) => {
+        if (!error.name.startsWith('BucketAlready')) throw error;
+      });
+      await client.checkAccess();
+      client.close();
+      return store;
+    } catch (error) {
+      if (Date.now() < deadline) continue;
+      await store.stop();
+      throw error;
+    }
+  }
+}
+
+/** Starts a Lockholm as the store. It needs no other program. */
+export async function startLockholmStore(): Promise<TestStore> {
+  const server = await startServer();
+  return useStore(server.endpoint, server.credentialsFile, () => server.stop());
+}
+
+/** Starts SeaweedFS. The file needs `await requirePrograms('weed')`. */
+export async function startSeaweedFs(): Promise<TestStore> {
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-seaweedfs-'));
+  const [id, secret] = ['upstream', randomUUID()];
+  const file = join(folder, 'credentials');
+  writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${secret}\n`, {
+    mode: 0o600,
+  });
+  const port = await findPorts();
+  const ports = ['s3', 'master', 'volume', 'filer'].map((part, i) => `-${part}.port=${port + i}`);
+  const args = [
+    'server',
+    `-dir=${folder}`,
+    '-ip=127.0.0.1',
+    '-ip.bind=127.0.0.1',
+    '-s3',
+    '-s3.port.iceberg=0',
+  ];
+  const sizes = ['-master.volumeSizeLimitMB=1024', '-volume.max=100', '-master.raftHashicorp'];
+  const child = spawn('weed', [...args, ...ports, ...sizes], {
+    cwd: folder,
+    stdio: 'ignore',
+    env: { PATH: process.env.PATH, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret },
+  });
+  const exited = once(child, 'exit');
+  process.once('exit', () => child.kill('SIGKILL'));
+  return useStore(`http://127.0.0.1:${port}`, file, async () => {
+    child.kill('SIGKILL');
+    await exited;
+    rmSync(folder, { recursive: true, force: true });
+  });
+}
+
+/** Returns the first of four free ports. SeaweedFS also uses those 10,000 above. All are below the ephemeral range. */
+async function findPorts(): Promise<number> {
+  const isFree = (port: number) =>
+    new Promise<boolean>((resolve) => {
+      const server = createServer().on('error', () => resolve(false));
+      server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+    });
+  for (;;) {
+    const first = randomInt(12_000, 22_000);
+    const ports = [0, 1, 2, 3].flatMap((i) => [first + i, first + i + 10_000]);
+    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return first;
+  }
+}
+
+/** Returns the flags of `lockholm` for a bucket: `--NAME-endpoint` and so on, without `--NAME` itself. */
+export const bucketFlags = (name: string, { endpoint, region, credentials }: BucketSettings): string[] => [
+  ...[`--${name}-endpoint`, endpoint, `--${name}-region`, region],
+  ...(credentials === null ? [] : [`--${name}-credentials`, credentials]),
+];
+
+/** Returns the forms in which a secret would be recognisable: as it is, in hex, and in base64 at each alignment. */
+function formsOf(secret: Buffer): Buffer[] {
+  const aligned = [0, 1, 2].map((skip) =>
+    secret.subarray(skip, secret.length - ((secret.length - skip) % 3)),
+  );
+  const texts = aligned.flatMap((bytes) => [bytes.toString('base64'), bytes.toString('base64url')]);
+  return [secret, ...[secret.toString('hex'), ...texts].map((text) => Buffer.from(text))];
+}
+
+/**
+ * Searches the keys, metadata and content under a prefix for secrets of at least 8 bytes. Returns a line for each find.
+ * It fails if the prefix is empty.
+ */
+export async function searchBucket(
+  { s3 }: TestStore,
+  { url }: BucketSettings,
+  secrets: readonly (string | Buffer)[],
+): Promise<string[]> {
+  const { bucket: Bucket, prefix: Prefix } = parseBucketUrl(url);
+  const wanted = secrets.map((secret) => ({ secret, forms: formsOf(Buffer.from(secret)) }));
+  const found: string[] = [];
+  let objects = 0;
+  for await (const page of paginateListObjectsV2({ client: s3 }, { Bucket, Prefix })) {
+    for (const { Key } of page.Contents ?? []) {
+      const { Body, Metadata, ContentType } = await s3.send(new GetObjectCommand({ Bucket, Key }));
+      const head = Buffer.from(JSON.stringify([Key, Metadata, ContentType]));
+      const seen = Buffer.concat([head, (await Body?.transformToByteArray()) ?? Buffer.alloc(0)]);
+      objects++;
+      for (const { secret, forms } of wanted)
+        if (forms.some((form) => seen.includes(form)))
+          found.push(`${Key} has ${String(secret).slice(0, 40)}`);
+    }
+  }
+  assert.ok(objects > 0, `${url} is empty`);
+  return found;
+}
