@@ -5,9 +5,11 @@ WORKDIR /build
 COPY . .
 RUN npm ci --ignore-scripts --prefer-offline --no-audit --no-fund \
  && npm run build \
+ && npm run console \
  && npm prune --omit=dev --ignore-scripts --no-audit --no-fund \
  && rm -rf node_modules/node-linux-*/include node_modules/node-linux-*/share node_modules/node-linux-*/lib \
- && mkdir /lockholm \
+ && mkdir -p /lockholm/console \
+ && mv console/dist /lockholm/console/ \
  && mv bin dist node_modules package.json LICENSE /lockholm/
 
 FROM docker.io/library/debian:trixie-slim
@@ -23,6 +25,7 @@ ENV LOCKHOLM_LISTEN=0.0.0.0:4566
 USER lockholm
 VOLUME /data
 EXPOSE 4566
+EXPOSE 4567
 EXPOSE 10809
 HEALTHCHECK --interval=10s --start-period=30s --start-interval=500ms CMD ["lockholm", "wait", "--timeout", "5"]
 ENTRYPOINT ["lockholm"]

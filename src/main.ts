@@ -70,6 +70,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
   ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],
   ['reload', async (program) => (await import('./cli/reload.ts')).registerReload(program)],
+  ['console', async (program) => (await import('./cli/console.ts')).registerConsole(program)],
   ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
   ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
   ['volume', async (program) => (await import('./cli/volume.ts')).registerVolume(program)],

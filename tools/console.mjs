@@ -1,4 +1,5 @@
 /** npm run console: installs the console's dependencies and builds it into console/dist/, unless that is up to date. */
+import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,7 +28,7 @@ const sourceDigest = () =>
     ...filesIn(inRoot('src', 'core')).sort(),
   ]);
 
-export const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());
+const isConsoleBuilt = () => hasStamp(join(consoleFiles, '.sources'), sourceDigest());
 
 export async function ensureConsoleInstalled() {
   const stamp = inConsole('node_modules', '.installed-lock');
@@ -55,6 +56,27 @@ export async function ensureConsoleBuilt() {
   writeFileSync(join(made, '.sources'), digest);
   rmSync(consoleFiles, { recursive: true, force: true });
   renameSync(made, consoleFiles);
+}
+
+/** Builds the console in the background once `program` reports that it serves it. A failure does not affect `program`. */
+export function buildConsoleWhenServed(program) {
+  program.once('message', () => {
+    if (isConsoleBuilt()) return;
+    const build = spawn(pinnedNode, [inRoot('tools', 'console.mjs')], {
+      stdio: ['ignore', 'inherit', 'inherit'],
+      detached: true,
+    });
+    const stop = () => process.kill(-build.pid);
+    process.on('exit', stop);
+    build.on('exit', (code) => {
+      process.off('exit', stop);
+      console.log(
+        code === 0
+          ? 'The console is built.'
+          : 'The API works without the console. To try again: npm run console',
+      );
+    });
+  });
 }
 
 if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {

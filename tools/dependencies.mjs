@@ -1,11 +1,22 @@
-/** Describes the third-party code in a package: the run-time dependencies of the lock file, and this platform's Node. */
+/** Describes the third-party code in a package: the run-time dependencies of the lock files, and this platform's Node. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { inRoot } from './project.mjs';
 
-const shipped = () =>
-  Object.entries(JSON.parse(readFileSync(inRoot('package-lock.json'), 'utf8')).packages)
-    .filter(([path, { dev }]) => path !== '' && !dev && existsSync(inRoot(path)))
-    .map(([path, locked]) => ({ ...locked, path, name: path.split('node_modules/').at(-1) }));
+const lockedIn = (folder) =>
+  Object.entries(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
+    .filter(([path, { dev }]) => path !== '' && !dev && existsSync(inRoot(folder, path)))
+    .map(([path, locked]) => ({
+      ...locked,
+      path: `${folder}/${path}`,
+      name: path.split('node_modules/').at(-1),
+    }));
+
+/** Those of the server and of the console. A package that both use is listed once. */
+const shipped = () => [
+  ...new Map(
+    ['.', 'console'].flatMap(lockedIn).map((each) => [`${each.name}@${each.version}`, each]),
+  ).values(),
+];
 
 /** Returns the licence texts, which must accompany the bundled code. */
 export const licenceNotices = () =>
@@ -13,7 +24,7 @@ export const licenceNotices = () =>
     .flatMap(({ path, name, version, license }) => [
       `===== ${name} ${version} (${license}) =====`,
       ...readdirSync(inRoot(path))
-        .filter((file) => /^(?:licen[cs]e|notice|copy)/i.test(file))
+        .filter((file) => /^(?:licen[cs]e|notice|copy|third-party)/i.test(file))
         .map((file) => readFileSync(inRoot(path, file), 'utf8')),
     ])
     .join('\n\n');

@@ -6,7 +6,7 @@ import { exitCode, pinnedNode, root } from './project.mjs';
 const SAME_SIGNAL_MS = 500;
 const POLL_MS = 500;
 
-/** Runs `args` on the pinned Node and exits with its exit code. `name` appears in the error if it cannot start. */
+/** Starts `args` on the pinned Node, returns its process, and exits with its exit code. `name` appears in the error if it cannot start. */
 export const runInForeground = (name, args) => {
   // A separate process group ensures that terminal signals reach the child only through this process.
   const program = spawn(pinnedNode, args, {
@@ -29,6 +29,7 @@ export const runInForeground = (name, args) => {
     process.exit(1);
   });
   program.on('exit', (code, signal) => process.exit(exitCode(code, signal)));
+  return program;
 };
 
 /** Calls `stop` when the parent process changes. A signal to npm ends npm and its shell without reaching us. */

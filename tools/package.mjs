@@ -21,6 +21,7 @@ import { pipeline } from 'node:stream/promises';
 import { parseArgs } from 'node:util';
 import { createGzip } from 'node:zlib';
 import { build } from './build.mjs';
+import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from './console.mjs';
 import { billOfMaterials, licenceNotices } from './dependencies.mjs';
 import { ensureInstalled } from './install.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
@@ -79,6 +80,8 @@ async function writeRelease(folder, out, level) {
   };
   for (const file of files) cpSync(inRoot(file), join(folder, file), { recursive: true });
   await build(join(folder, 'dist'));
+  await ensureConsoleBuilt();
+  cpSync(consoleFiles, join(folder, 'console', 'dist'), { recursive: true });
   writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices());
   mkdirSync(out, { recursive: true });
   await pack(folder, { engines: { node: '>=26' } }, join(out, names.portable), level);
@@ -107,6 +110,7 @@ await main(async () => {
   const { out = inRoot('release'), compression = '6' } = values;
   if (!/^[0-9]$/.test(compression)) throw new Failure('--compression takes a number from 0 to 9.');
   await ensureInstalled();
+  await ensureConsoleInstalled();
   const work = mkdtempSync(join(tmpdir(), 'lockholm-package-'));
   try {
     await writeRelease(join(work, release), resolve(out), Number(compression));

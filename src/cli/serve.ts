@@ -28,6 +28,7 @@ export interface Stopped {
 export interface ServerSummary {
   readonly version: string;
   readonly endpoint: string;
+  readonly consoleUrl?: string | undefined;
   /** Absolute paths. */
   readonly data: string;
   readonly seal: string;
@@ -59,7 +60,10 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
   }
   command.action(async (_, self: Command) => {
     const served = await start(givenFlags(self));
-    void served.ready.then(showReady);
+    void served.ready.then(async (summary) => {
+      showReady(summary);
+      await showConsole(summary);
+    });
     const { exitCode, refusal } = await served.stopped;
     if (refusal !== undefined) throw new Failure(refusal);
     process.exitCode = exitCode;
@@ -87,6 +91,37 @@ function showReady(served: ServerSummary): void {
     );
   }
   print(lines.join('\n'));
+}
+
+/** `npm run up` starts the server with a channel, on which it waits for the console's address before it builds that. */
+async function showConsole(served: ServerSummary): Promise<void> {
+  const { consoleUrl } = served;
+  if (consoleUrl === undefined) return;
+  process.send?.({ consoleUrl }, undefined, undefined, () => undefined);
+  // The output of a service or a container is a log, even if it is a terminal.
+  const isWatched = process.send !== undefined && process.stdout.isTTY;
+  const link = isWatched ? await signInLink(served).catch(() => undefined) : undefined;
+  print(`\nThe console is at ${consoleUrl}`);
+  print(
+    link
+      ? `This link signs in once, within five minutes:\n  ${link}`
+      : 'For a link that signs you in: lockholm console',
+  );
+}
+
+/** Asks the API, with the access key that the user can read in the data folder. Rejects if that is missing or refused. */
+async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
+  const [{ ApiClient }, { loadProfile }, model] = await Promise.all([
+    import('./api-client.ts'),
+    import('./api-profile.ts'),
+    import('../core/shapes/lockholm.ts'),
+  ]);
+  const files = {
+    AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),
+    AWS_CONFIG_FILE: join(data, 'config'),
+  };
+  const client = new ApiClient(await loadProfile({ data, endpointUrl: endpoint }, files));
+  return (await client.call(model, 'CreateSignInLink', {})).Url;
 }
 
 const howToUseDev = (endpoint: string): readonly string[] => [

@@ -32,6 +32,8 @@ export interface Caller {
   readonly operatorCredential?: string;
   /** Present for temporary credentials. */
   readonly session?: SessionClaims;
+  /** The id of the console's link or session that stands in for the credential (platform/auth/console-sessions.ts). */
+  readonly consoleKey?: string;
   /** The path of a session's role, which the session's ARN omits. The default is `/`. */
   readonly rolePath?: string;
   /** The token of an OpenID Connect provider. Its bearer can only exchange it for a role. */

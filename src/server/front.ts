@@ -86,7 +86,7 @@ async function drain(): Promise<void> {
 
 try {
   front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call }, log);
-  if (front !== undefined) supervisor.ready(front.endpoint);
+  if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);

@@ -60,8 +60,14 @@ export type FromFront =
   | { readonly type: 'reload' }
   | { readonly type: 'seal'; readonly id: number; readonly request: SealRequest }
   | { readonly type: 'pong' }
-  | { readonly type: 'ready'; readonly endpoint: string }
+  | ({ readonly type: 'ready' } & Addresses)
   | { readonly type: 'refused'; readonly message: string };
+
+/** The URLs of the API, and of the console if that is served. */
+export interface Addresses {
+  readonly endpoint: string;
+  readonly consoleUrl?: string | undefined;
+}
 
 export interface FrontChannel {
   /** The socket is paused. */
@@ -101,7 +107,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
     volumeHostWanted: () => send({ type: 'volume-host-wanted' }),
     reload: () => send({ type: 'reload' }),
     seal: (id, request) => send({ type: 'seal', id, request }),
-    ready: (endpoint) => send({ type: 'ready', endpoint }),
+    ready: (addresses) => send({ type: 'ready', ...addresses }),
     refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
   };
 }
@@ -114,7 +120,7 @@ export interface SupervisorChannel {
   /** Requests a reload. Its result is passed to `reloaded`. */
   reload(): void;
   seal(id: number, request: SealRequest): void;
-  ready(endpoint: string): void;
+  ready(addresses: Addresses): void;
   /** Resolves when it is sent. */
   refused(message: string): Promise<void>;
 }

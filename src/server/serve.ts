@@ -14,7 +14,7 @@ import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { withDiskSpace } from '../platform/database/disk-space.ts';
-import type { Reloaded } from './ipc.ts';
+import type { Addresses, Reloaded } from './ipc.ts';
 import { checkFirstStart, requireSealFolder, requireWholeFolder } from './preflight.ts';
 import { firstSeal } from './seal/changes.ts';
 import { ServerSeal } from './seal/server-seal.ts';
@@ -59,7 +59,7 @@ export async function serve(
       stopped: Promise.resolve({ exitCode: 0, refusal: undefined }),
     };
   }
-  const { promise: ready, resolve } = Promise.withResolvers<string>();
+  const { promise: ready, resolve } = Promise.withResolvers<Addresses>();
   let refusal: string | undefined;
   const supervisor = startSupervisor({
     front: { main: FRONT, argv: [], settings: plainData({ ...settings, data }), env: frontEnvironment },
@@ -78,7 +78,8 @@ export async function serve(
   });
   stopWithParent(() => supervisor.stop());
   return {
-    ready: ready.then((endpoint) => ({
+    ready: ready.then(({ endpoint, consoleUrl }) => ({
+      consoleUrl,
       version: lockholmVersion(),
       endpoint,
       data,

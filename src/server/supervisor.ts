@@ -16,7 +16,7 @@ import { Child } from '../platform/processes/child.ts';
 import { killHung, type Liveness, type LivenessTimes } from '../platform/processes/liveness.ts';
 import { VolumeProcess, type VolumeProcessOptions } from '../volume-host/host-process.ts';
 import { Engines } from './engines.ts';
-import { isFromFront, type Reloaded, type ToFront } from './ipc.ts';
+import { type Addresses, isFromFront, type Reloaded, type ToFront } from './ipc.ts';
 import type { ServerSeal } from './seal/server-seal.ts';
 
 export interface SupervisorOptions {
@@ -42,7 +42,7 @@ export interface SupervisorOptions {
   /** Reads the settings again after a SIGHUP or a request of the front. */
   readonly reload?: () => Reloaded;
   /** Called when clients can connect, after each start of the front. */
-  readonly onReady?: (endpoint: string) => void;
+  readonly onReady?: (addresses: Addresses) => void;
   /** Called with advice for the operator if the front cannot start. The server then stops. */
   readonly onRefused?: (message: string) => void;
   /** Called with the cause whenever the server stops because of an error. */
@@ -121,7 +121,7 @@ class Running implements Supervisor {
       message: (message: unknown) => {
         if (!isFromFront(message)) return;
         if (message.type === 'pong') this.#liveness.answered();
-        else if (message.type === 'ready') this.#frontReady(message.endpoint);
+        else if (message.type === 'ready') this.#frontReady(message);
         else if (message.type === 'refused') options.onRefused?.(message.message);
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
@@ -224,9 +224,9 @@ class Running implements Supervisor {
     this.#front.send(message, socket);
   }
 
-  #frontReady(endpoint: string): void {
+  #frontReady(addresses: Addresses): void {
     this.#wasReady = true;
-    this.#options.onReady?.(endpoint);
+    this.#options.onReady?.(addresses);
   }
 
   #frontEnded(code: number | null): boolean {

@@ -4,7 +4,7 @@ import { checkPage, goTo, startConsole } from '../support/console.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
-const { open, query, createUser } = await startConsole();
+const { url, open, query, createUser } = await startConsole();
 const MARKUP = '<img src=x onerror=alert(1)><b>bold</b>';
 
 test('a user leads to its group, the group to its policy, and the policy to its document', async (t) => {
@@ -46,4 +46,33 @@ test('a restricted user sees what is empty, and what is denied', async (t) => {
   await goTo(page, '/access/users');
   await page.getByRole('alert').getByText('is not authorized to perform: iam:ListUsers').waitFor();
   await checkPage(page, 'denied');
+});
+
+test('a list of 10,000 items can be searched and sorted, and recovers from an error', async (t) => {
+  const page = await open(t, '/access/groups');
+  let isDown = true;
+  await page.route(`${url}/`, (route) => {
+    const form = new URLSearchParams(route.request().postData() ?? '');
+    if (form.get('Action') !== 'ListUsers') return route.fallback();
+    if (isDown) return route.abort();
+    const start = Number(form.get('Marker'));
+    const users = Array.from(
+      { length: 1000 },
+      (_, i) => `<member><UserName>u${start + i}</UserName></member>`,
+    );
+    const marker = start < 9000 ? `<Marker>${start + 1000}</Marker>` : '';
+    return route.fulfill({
+      body: `<R><ListUsersResult><Users>${users.join('')}</Users>${marker}</ListUsersResult></R>`,
+    });
+  });
+  await goTo(page, '/access/users');
+  await page.getByText('The server did not answer.').waitFor();
+  isDown = false;
+  await page.getByRole('button', { name: 'Try again' }).click();
+  await page.getByText('(10,000)').waitFor();
+  assert.equal(await page.getByRole('rowheader').count(), 25);
+  await page.getByRole('button', { name: 'Name', exact: true }).dblclick();
+  await page.getByRole('link', { name: 'u9999' }).waitFor();
+  await page.getByRole('searchbox', { name: 'Find users' }).fill('u4321');
+  await page.getByRole('link', { name: 'u4321' }).waitFor();
 });

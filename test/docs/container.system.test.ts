@@ -48,7 +48,7 @@ async function serves(env: Readonly<Record<string, string>>, user?: string): Pro
 }
 
 test('the image is built from its Containerfile, and serves from its volume', { skip }, async () => {
-  assert.deepEqual([image.volumes, image.ports], [['/data'], ['4566', '10809']]);
+  assert.deepEqual([image.volumes, image.ports], [['/data'], ['4566', '4567', '10809']]);
   await serves({});
 });
 

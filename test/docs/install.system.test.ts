@@ -87,10 +87,12 @@ test('the checksums match, and the bill of materials has every dependency and No
   );
   // A package can be there in several versions.
   const listed = components.map(({ name, version }) => `${name}@${version}`);
-  const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-  for (const dependency of Object.entries(dependencies).map((entry) => entry.join('@')))
-    assert.ok(listed.includes(dependency), dependency);
-  assert.ok(!components.some(({ name }) => name === 'typescript'));
+  for (const folder of [root, join(root, 'console')]) {
+    const { dependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+    for (const dependency of Object.entries(dependencies).map((entry) => entry.join('@')))
+      assert.ok(listed.includes(dependency), dependency);
+  }
+  assert.ok(!components.some(({ name }) => name === 'typescript' || name === 'vite'));
   assert.deepEqual(
     components.filter(({ cpe }) => cpe).map(({ version }) => version),
     [process.versions.node],

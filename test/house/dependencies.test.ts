@@ -10,8 +10,13 @@ interface Locked {
 }
 
 const manifest: Record<string, unknown> = JSON.parse(read('package.json'));
-const lock: { packages: Record<string, Locked> } = JSON.parse(read('package-lock.json'));
-const installed = Object.entries(lock.packages).filter(([path]) => path !== '');
+const folders = ['', 'console/'];
+const installed = folders.flatMap((folder) => {
+  const lock: { packages: Record<string, Locked> } = JSON.parse(read(`${folder}package-lock.json`));
+  return Object.entries(lock.packages).flatMap(([path, locked]) =>
+    path === '' ? [] : [[folder + path, locked] as const],
+  );
+});
 
 /** Licences that Apache-2.0 code may ship beside. */
 const accepted = [
@@ -35,7 +40,10 @@ test('shipped dependencies have permitted licences', () => {
 
 test('dependencies are pinned to exact versions, and locked with integrity', () => {
   const groups = ['dependencies', 'devDependencies', 'optionalDependencies'] as const;
-  for (const [name, version] of groups.flatMap((group) => Object.entries(manifest[group] ?? {}))) {
+  const manifests = folders.map((folder) => JSON.parse(read(`${folder}package.json`)));
+  for (const [name, version] of manifests.flatMap((each) =>
+    groups.flatMap((group) => Object.entries(each[group] ?? {})),
+  )) {
     assert.match(String(version), /^[0-9]+\.[0-9]+\.[0-9]+(?:-[0-9A-Za-z.-]+)?$/, name);
   }
   assert.deepEqual(

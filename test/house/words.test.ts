@@ -53,7 +53,7 @@ function findBanned(paths: readonly string[], textsOf: (path: string) => readonl
 
 test('comments and documents have none of the words that the glossary bans', () => {
   const paths = projectFiles().filter(
-    (path) => /\.(ts|mjs|md)$/.test(path) && path !== 'docs/reference/glossary.md',
+    (path) => /\.(tsx?|mjs|md)$/.test(path) && path !== 'docs/reference/glossary.md',
   );
   assert.deepEqual(findBanned(paths, textLines), []);
 });

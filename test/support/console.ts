@@ -32,8 +32,8 @@ export async function startConsole(options: ServerOptions = {}) {
   const url = await consoleUrlOf(server);
   const root = rootCredentials(server);
 
-  /** Opens an empty tab in a new profile. The test fails if it breaks the policy, throws, or leaves `origins`. */
-  async function newPage(t: TestContext, origins: readonly string[] = []): Promise<Page> {
+  /** Opens an empty tab in a new profile. The test fails if it breaks the policy, throws, or leaves `origins`, unless that is `expected`. */
+  async function newPage(t: TestContext, origins: readonly string[] = [], expected?: RegExp): Promise<Page> {
     const context = await browser.newContext({
       viewport: { width: WIDTHS.desktop, height: 900 },
       reducedMotion: 'reduce',
@@ -51,7 +51,10 @@ export async function startConsole(options: ServerOptions = {}) {
     });
     t.after(async () => {
       await context.close();
-      assert.deepEqual(problems, []);
+      assert.deepEqual(
+        problems.filter((problem) => !expected?.test(problem)),
+        [],
+      );
     });
     return context.newPage();
   }

@@ -28,6 +28,9 @@ export interface ServerOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+/** Servers that run side by side would compete for the console's default port. */
+const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
+
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
   const remove = () => {
@@ -38,7 +41,7 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   const child = spawn(
     process.execPath,
     [lockholmMain, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
-    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...options.env } },
+    { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...WITHOUT_CONSOLE, ...options.env } },
   );
   const exited = once(child, 'exit');
   let log = '';

@@ -1,52 +1,151 @@
+import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
+import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import FormField from '@cloudscape-design/components/form-field';
 import Header from '@cloudscape-design/components/header';
 import Input from '@cloudscape-design/components/input';
 import Modal from '@cloudscape-design/components/modal';
 import SpaceBetween from '@cloudscape-design/components/space-between';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
+import type { OidcConfig } from '../../../src/server/console/config.ts';
+import { server } from '../api/server.ts';
+import { useIdentity } from '../api/session.ts';
+import { useStore } from '../api/store.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
-import { signIn } from './sign-in.ts';
+import { signInByOidc } from './oidc.ts';
+import { signIn, signOut } from './sign-in.ts';
+import { attempt, signInError } from './start.ts';
 
 export const SignInPage = () => (
   <main className="sign-in">
+    <title>Sign in | Lockholm</title>
     <Container header={<Header variant="h1">Sign in to Lockholm</Header>}>
-      <AccessKeyForm />
+      {isSecureContext ? (
+        <SignInMethods />
+      ) : (
+        <Alert type="error" header="The console needs HTTPS">
+          This page was not served over TLS, so others could read or change it. Ask the operator for its HTTPS
+          address.
+        </Alert>
+      )}
     </Container>
   </main>
 );
 
-/** Covers the page, which keeps its state. */
+/** Covers the page, which keeps its state. It cannot be dismissed, because calls are waiting for it. */
 export const SignInDialog = () => (
-  <Modal visible header="Your sign-in has expired">
-    <Box variant="p">Sign in again to continue. Nothing that you have entered is lost.</Box>
-    <AccessKeyForm />
+  <Modal
+    visible
+    className="sign-in-dialog"
+    header="Your sign-in has expired"
+    footer={
+      <Button variant="link" onClick={signOut}>
+        Sign out and discard my input
+      </Button>
+    }
+  >
+    <SpaceBetween size="m">
+      <Box>Sign in again as {useIdentity().arn}. The page keeps what you have entered, and continues.</Box>
+      <SignInMethods />
+    </SpaceBetween>
   </Modal>
 );
 
-function AccessKeyForm() {
-  const [accessKeyId, setAccessKeyId] = useState('');
-  const [secret, setSecret] = useState('');
-  const [error, setError] = useState<Error>();
+function SignInMethods() {
+  const error = useStore(signInError);
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        signIn({ accessKeyId: accessKeyId.trim(), secretAccessKey: secret.trim() }).catch(setError);
-      }}
-    >
-      <SpaceBetween size="m">
-        <FormField label="Access key ID">
-          <Input value={accessKeyId} onChange={({ detail }) => setAccessKeyId(detail.value)} />
+    <SpaceBetween size="l">
+      {error && <ErrorAlert error={error} />}
+      {server.oidc && <OidcForm config={server.oidc} />}
+      <section>
+        <Box variant="h2" fontSize="heading-m">
+          With a link
+        </Box>
+        <Box variant="p">
+          Run <Box variant="code">lockholm console</Box> and open its link in a new tab. Your secret key stays
+          out of the browser.
+        </Box>
+      </section>
+      <AccessKeyForm />
+    </SpaceBetween>
+  );
+}
+
+interface MethodProps {
+  readonly title: string;
+  readonly submit: () => Promise<void>;
+  readonly children: ReactNode;
+}
+
+const Method = ({ title, submit, children }: MethodProps) => (
+  <form
+    onSubmit={(event) => {
+      event.preventDefault();
+      void attempt(submit());
+    }}
+  >
+    <SpaceBetween size="s">
+      <Box variant="h2" fontSize="heading-m">
+        {title}
+      </Box>
+      {children}
+    </SpaceBetween>
+  </form>
+);
+
+/** Returns the properties of an input. Spell checkers may send text to another site. */
+function useField(initial = '') {
+  const [value, setValue] = useState(initial);
+  const onChange = ({ detail }: { detail: { value: string } }) => setValue(detail.value.trim());
+  return { value, onChange, spellcheck: false };
+}
+
+const LAST_ROLE = 'lockholm.role';
+
+function OidcForm({ config }: { readonly config: OidcConfig }) {
+  const role = useField(localStorage.getItem(LAST_ROLE) ?? config.role);
+  const submit = async (): Promise<void> => {
+    await signInByOidc(config, role.value);
+    localStorage.setItem(LAST_ROLE, role.value);
+  };
+  return (
+    <Method title="With single sign-on" submit={submit}>
+      <FormField label="Role ARN" stretch>
+        <Input {...role} placeholder="arn:aws:iam::000000000000:role/NAME" />
+      </FormField>
+      <Button variant="primary" disabled={role.value === ''}>
+        Continue with {new URL(config.issuer).host}
+      </Button>
+    </Method>
+  );
+}
+
+function AccessKeyForm() {
+  const [id, secret, token] = [useField(), useField(), useField()];
+  const submit = () =>
+    signIn({ accessKeyId: id.value, secretAccessKey: secret.value, sessionToken: token.value });
+  return (
+    <Method title="With an access key" submit={submit}>
+      <FormField label="Access key ID" stretch>
+        <Input {...id} autoComplete="username" />
+      </FormField>
+      <FormField
+        label="Secret access key"
+        constraintText="It signs requests in this browser, and is never sent."
+        stretch
+      >
+        <Input {...secret} type="password" autoComplete="current-password" />
+      </FormField>
+      <ExpandableSection headerText="Temporary credentials">
+        <FormField label="Session token" stretch>
+          <Input {...token} autoComplete={false} />
         </FormField>
-        <FormField label="Secret access key">
-          <Input type="password" value={secret} onChange={({ detail }) => setSecret(detail.value)} />
-        </FormField>
-        {error && <ErrorAlert error={error} />}
-        <Button variant="primary">Sign in</Button>
-      </SpaceBetween>
-    </form>
+      </ExpandableSection>
+      <Button variant={server.oidc ? 'normal' : 'primary'} disabled={id.value === '' || secret.value === ''}>
+        Sign in
+      </Button>
+    </Method>
   );
 }

@@ -1,10 +1,83 @@
-import { type Credentials, session } from '../api/session.ts';
+/** Starts and ends sessions. The tabs of one browser share them. */
+import { hasCode } from '../api/error.ts';
+import { lockholm } from '../api/lockholm.ts';
+import { type Credentials, type Session, session } from '../api/session.ts';
 import { sts } from '../api/sts.ts';
+
+/** The session token of a sign-in link and of its session. */
+const CONSOLE_TOKEN = 'console';
+const STORED = 'lockholm.session';
+
+type Message =
+  | { readonly type: 'wanted' }
+  | { readonly type: 'signed-in'; readonly session: Session }
+  | { readonly type: 'signed-out'; readonly accessKeyId: string };
+
+const channel = new BroadcastChannel('session');
+const post = (message: Message): void => channel.postMessage(message);
 
 /** Checks the credentials with the server, and starts a session. Rejects with ApiError. */
 export async function signIn(credentials: Credentials): Promise<void> {
   const { Account = '', Arn = '' } = await sts.call('GetCallerIdentity', {}, { credentials });
-  session.set({ credentials, account: Account, arn: Arn });
+  const started = { credentials, account: Account, arn: Arn };
+  session.set(started);
+  post({ type: 'signed-in', session: started });
 }
 
-export const signOut = (): void => session.set(undefined);
+export const isSignInLink = (text: string): boolean => text.includes('#sign-in=');
+
+/** Exchanges a link of `lockholm console` for a session. */
+export async function signInByLink(link: string): Promise<void> {
+  const [, accessKeyId = '', secretAccessKey = ''] = /#sign-in=(\w+)\.([\w-]+)/.exec(link) ?? [];
+  if (accessKeyId === '') throw new Error('The sign-in link is incomplete. Copy all of it.');
+  const credentials = { accessKeyId, secretAccessKey, sessionToken: CONSOLE_TOKEN };
+  const made = await lockholm.call('RedeemSignInLink', {}, { credentials }).catch((error: unknown) => {
+    if (!hasCode(error, 'UnrecognizedClientException')) throw error;
+    throw new Error('This link was used already, or has expired. For a new one, run: lockholm console');
+  });
+  await signIn(credentialsOf(made));
+}
+
+export const credentialsOf = (
+  made: Record<'AccessKeyId' | 'SecretAccessKey' | 'SessionToken', string>,
+): Credentials => ({
+  accessKeyId: made.AccessKeyId,
+  secretAccessKey: made.SecretAccessKey,
+  sessionToken: made.SessionToken,
+});
+
+export function signOut(): void {
+  const credentials = session.get()?.credentials;
+  if (credentials === undefined) return;
+  session.set(undefined);
+  post({ type: 'signed-out', accessKeyId: credentials.accessKeyId });
+  // This fails if the session has ended already.
+  if (credentials.sessionToken === CONSOLE_TOKEN)
+    lockholm.call('EndConsoleSession', {}, { credentials }).catch(() => undefined);
+}
+
+/** Resumes the session that this tab had before a reload, or else that of another tab. */
+export function resumeSession(): void {
+  const stored = sessionStorage.getItem(STORED);
+  if (stored === null) post({ type: 'wanted' });
+  else session.set(JSON.parse(stored));
+}
+
+channel.onmessage = ({ data }: MessageEvent<Message>) => {
+  const current = session.get();
+  if (data.type === 'wanted') {
+    if (current !== undefined && !current.isExpired) post({ type: 'signed-in', session: current });
+  } else if (data.type === 'signed-out') {
+    if (current?.credentials.accessKeyId === data.accessKeyId) session.set(undefined);
+  } else if (current === undefined || (current.isExpired && current.arn === data.session.arn)) {
+    session.set(data.session);
+  }
+};
+
+// Browsers may write this storage to disk, so it never holds a long-term access key.
+session.subscribe(() => {
+  const current = session.get();
+  if (current?.credentials.sessionToken && !current.isExpired)
+    sessionStorage.setItem(STORED, JSON.stringify(current));
+  else sessionStorage.removeItem(STORED);
+});

@@ -147,6 +147,13 @@ export interface CountEventsResponse {
   readonly NextToken?: string | undefined;
 }
 
+export type GetCustodianRulesRequest = Readonly<Record<string, never>>;
+
+export interface CreateSignInLinkResponse {
+  readonly Url: string;
+  readonly Expiration: number;
+}
+
 export interface DescribeCustodyRequest {
   readonly Subject: string;
   readonly WhatIf?: readonly WhatIf[] | undefined;
@@ -199,8 +206,6 @@ export interface ExplainCustodyResponse {
   readonly Paths: readonly Path[];
   readonly FromNextStart?: readonly Path[] | undefined;
 }
-
-export type GetCustodianRulesRequest = Readonly<Record<string, never>>;
 
 export interface GetCustodianRulesResponse {
   readonly Rules?: string | undefined;
@@ -374,6 +379,13 @@ export interface ListOrdersResponse {
 
 export interface PutRootRecipientRequest {
   readonly Recipient?: string | undefined;
+}
+
+export interface RedeemSignInLinkResponse {
+  readonly AccessKeyId: string;
+  readonly SecretAccessKey: string;
+  readonly SessionToken: string;
+  readonly Expiration: number;
 }
 
 export interface ReportCustodyRequest {
@@ -596,6 +608,14 @@ const countEventsResponse: StructureShape = {
   required: ['Counts'],
 };
 
+const signInSecret: Shape = { type: 'string', sensitive: true };
+
+const createSignInLinkResponse: StructureShape = {
+  type: 'structure',
+  members: { Url: signInSecret, Expiration: time },
+  required: ['Url', 'Expiration'],
+};
+
 const describeCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, WhatIf: whatIfs, Stopped: flag },
@@ -687,8 +707,6 @@ const getVolumeConnectionRequest: StructureShape = {
   required: ['VolumeId'],
 };
 
-const preSharedKey: Shape = { type: 'string', sensitive: true };
-
 const getVolumeConnectionResponse: StructureShape = {
   type: 'structure',
   members: {
@@ -696,7 +714,7 @@ const getVolumeConnectionResponse: StructureShape = {
     Port: count,
     ExportName: connectionName,
     Identity: connectionName,
-    PreSharedKey: preSharedKey,
+    PreSharedKey: signInSecret,
   },
   required: ['Port', 'ExportName', 'Identity', 'PreSharedKey'],
 };
@@ -937,6 +955,12 @@ const putRootRecipientRequest: StructureShape = {
   required: [],
 };
 
+const redeemSignInLinkResponse: StructureShape = {
+  type: 'structure',
+  members: { AccessKeyId: text, SecretAccessKey: signInSecret, SessionToken: text, Expiration: time },
+  required: ['AccessKeyId', 'SecretAccessKey', 'SessionToken', 'Expiration'],
+};
+
 const reportCustodyRequest: StructureShape = {
   type: 'structure',
   members: { Subject: name, After: name, Stopped: flag },
@@ -961,11 +985,17 @@ export const operations = {
     countEventsRequest,
     countEventsResponse,
   ),
+  CreateSignInLink: op<GetCustodianRulesRequest, CreateSignInLinkResponse>(
+    'CreateSignInLink',
+    compareEncryptionRequest,
+    createSignInLinkResponse,
+  ),
   DescribeCustody: op<DescribeCustodyRequest, DescribeCustodyResponse>(
     'DescribeCustody',
     describeCustodyRequest,
     describeCustodyResponse,
   ),
+  EndConsoleSession: op<GetCustodianRulesRequest, void>('EndConsoleSession', compareEncryptionRequest, null),
   ExplainCustody: op<ExplainCustodyRequest, ExplainCustodyResponse>(
     'ExplainCustody',
     explainCustodyRequest,
@@ -1008,6 +1038,11 @@ export const operations = {
     listOrdersResponse,
   ),
   PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),
+  RedeemSignInLink: op<GetCustodianRulesRequest, RedeemSignInLinkResponse>(
+    'RedeemSignInLink',
+    compareEncryptionRequest,
+    redeemSignInLinkResponse,
+  ),
   ReportCustody: op<ReportCustodyRequest, ReportCustodyResponse>(
     'ReportCustody',
     reportCustodyRequest,

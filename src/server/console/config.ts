@@ -2,4 +2,13 @@
 export interface ConsoleConfig {
   /** Empty if every Region is served. */
   readonly regions: readonly string[];
+  /** Present if users can sign in by OpenID Connect. */
+  readonly oidc?: OidcConfig;
+}
+
+export interface OidcConfig {
+  readonly issuer: string;
+  readonly clientId: string;
+  /** The ARN of the role to suggest, or an empty string. */
+  readonly role: string;
 }

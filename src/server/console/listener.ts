@@ -1,46 +1,50 @@
 /** The console's listener. It is an origin of its own, so that pages stored in buckets cannot reach into the console. */
 import type { HttpHead } from '../../core/http-head.ts';
+import { isLoopback } from '../../core/loopback.ts';
 import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
 import type { Reply } from '../../platform/api/protocol.ts';
+import type { Authenticator } from '../../platform/auth/authenticator.ts';
 import { services } from '../../services/index.ts';
 import { explainListenError, ListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import type { ListenAddress, Settings } from '../settings/settings.ts';
+import type { ConsoleConfig } from './config.ts';
 import { consoleProtocols } from './protocols.ts';
-import { ConsoleSite, SECURITY_HEADERS } from './site.ts';
+import { ConsoleSite, securityHeaders } from './site.ts';
 
 const DEFAULT_ADDRESS: ListenAddress = { host: '127.0.0.1', port: 4567 };
 
 export interface RunningConsole {
+  /** Where browsers reach it. */
   readonly url: string;
   readonly listener: HttpListener;
-  /** Sends a browser from the API's root to the console. Returns undefined for any other request. */
-  redirect(head: HttpHead): Promise<Reply> | undefined;
 }
 
 /**
- * Starts the console with the options of the API's listener. Resolves with undefined if it is off, or if its default
- * address is taken. Rejects with ListenError if a chosen address cannot be used.
+ * Starts the console with the options of the API's listener. `sessions` authenticates sign-in links and their sessions.
+ * Resolves with undefined if the console is off, or if its default address is taken. Rejects with ListenError if a
+ * chosen address cannot be used.
  */
 export async function startConsole(
-  settings: Settings,
+  live: { readonly current: Settings },
   api: ListenerOptions,
+  sessions: Authenticator,
 ): Promise<RunningConsole | undefined> {
-  const { consoleListen, listen, regions } = settings;
+  const { consoleListen, consoleUrl, listen } = live.current;
   // A server on any free port shares its machine with others, so it takes no fixed port unasked.
   if (consoleListen === 'off' || (consoleListen === null && listen.port === 0)) return undefined;
   const address = consoleListen ?? DEFAULT_ADDRESS;
-  const site = new ConsoleSite(() => ({ regions }));
+  const config = () => configOf(live.current);
+  const site = new ConsoleSite(config);
   const listener = new HttpListener({
     ...api,
-    protocols: consoleProtocols(api.protocols, services),
-    headers: () => SECURITY_HEADERS,
+    protocols: consoleProtocols(api.protocols, services, sessions),
+    headers: () => securityHeaders(config()),
     page: (head) => site.answer(head),
   });
   try {
     const listening = listenOn(address, (where) => listener.listen({ ...where }));
     const port = await explainListenError(address, listening, '--console-listen');
-    const url = localEndpoint(address.host, port, api.tls === undefined ? 'http' : 'https');
-    return { listener, url, redirect: (head) => redirect(head, url, settings.s3Domain) };
+    return { listener, url: consoleUrl ?? localEndpoint(address.host, port, api.tls ? 'https' : 'http') };
   } catch (error) {
     if (consoleListen !== null || !(error instanceof ListenError)) throw error;
     api.log.warn('the console is not served', { reason: error.message });
@@ -48,10 +52,26 @@ export async function startConsole(
   }
 }
 
-function redirect(head: HttpHead, url: string, s3Domain: string | null): Promise<Reply> | undefined {
-  const host = URL.parse(`http://${head.get('host')}`)?.hostname ?? '';
-  const isBucket = s3Domain !== null && host.endsWith(`.${s3Domain}`);
-  if (head.path !== '/' || head.query !== '' || isBucket || !head.get('accept')?.includes('text/html'))
-    return undefined;
-  return Promise.resolve({ status: 302, headers: ['Location', `${url}/`], body: '' });
+/** The issuer is offered only while its tokens are accepted, which may wait for the custodians' approval. */
+function configOf(settings: Settings): ConsoleConfig {
+  const { regions, consoleOidcIssuer: issuer, consoleOidcClient: clientId, consoleOidcRole: role } = settings;
+  const isOffered = issuer !== null && clientId !== null && settings.webIdentityIssuers.includes(issuer);
+  return { regions, ...(isOffered && { oidc: { issuer, clientId, role: role ?? '' } }) };
+}
+
+const hostOf = (url: string): string => URL.parse(url)?.hostname.replace(/^\[|\]$/g, '') ?? '';
+
+/** Sends a browser from the API's root to the console at `url`. Returns undefined for any other request. */
+export function pointToConsole(
+  head: HttpHead,
+  url: string,
+  s3Domain: string | null,
+): Promise<Reply> | undefined {
+  if (head.path !== '/' || head.query !== '' || !head.get('accept')?.includes('text/html')) return undefined;
+  const host = hostOf(`http://${head.get('host')}`);
+  if (s3Domain !== null && host.endsWith(`.${s3Domain}`)) return undefined;
+  if (isLoopback(host) || !isLoopback(hostOf(url)))
+    return Promise.resolve({ status: 302, headers: ['Location', `${url}/`], body: '' });
+  const body = `This is Lockholm's API. Its console is at ${url}, on the server's own machine.\n`;
+  return Promise.resolve({ status: 200, contentType: 'text/plain; charset=utf-8', body });
 }

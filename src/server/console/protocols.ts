@@ -3,11 +3,13 @@ import { accessDenied, ServiceError } from '../../core/errors.ts';
 import type { HttpHead } from '../../core/http-head.ts';
 import type { Protocol, Route } from '../../platform/api/protocol.ts';
 import type { BoundOperation } from '../../platform/api/services.ts';
+import type { Authenticator } from '../../platform/auth/authenticator.ts';
+import { CONSOLE_TOKEN } from '../../platform/auth/sigv4/console-keys.ts';
 import { isPresigned } from '../../platform/auth/sigv4/presigned.ts';
 import type { ServiceDefinition } from '../../platform/service/definition.ts';
 
 /** A browser never sends this header when it follows a link, submits a form or loads a frame. */
-export const isSignedInHeader = (head: HttpHead): boolean =>
+const isSignedInHeader = (head: HttpHead): boolean =>
   head.get('authorization')?.startsWith('AWS4-HMAC-SHA256 ') === true && !isPresigned(head);
 
 const notServed = (what: string): ServiceError =>
@@ -17,6 +19,7 @@ const notServed = (what: string): ServiceError =>
 export function consoleProtocols(
   protocols: readonly Protocol[],
   services: readonly ServiceDefinition[],
+  sessions: Authenticator,
 ): readonly Protocol[] {
   const declared = new Map(services.map(({ name, inConsole }) => [name, inConsole]));
   const isDeclared = ({ service, operation }: BoundOperation): boolean => {
@@ -26,12 +29,17 @@ export function consoleProtocols(
   const check = <R extends Route>(route: R | ServiceError, head: HttpHead): R | ServiceError => {
     if (route instanceof ServiceError) return route;
     if (route.streamed || !isDeclared(route.bound)) return notServed(route.bound.operation.name);
-    // An operation that is authenticated by its input has its own authenticator, and is posted to the root.
-    const isSignIn = route.authenticator !== undefined && head.method === 'POST' && head.isForRoot;
+    const isSignIn = route.bound.operation.name === 'AssumeRoleWithWebIdentity' && head.method === 'POST';
     return isSignedInHeader(head) || isSignIn ? route : notServed('presigned or unsigned requests');
   };
   return protocols.map((protocol) => ({
-    authenticator: protocol.authenticator,
+    authenticator: {
+      authenticate: (head, ...rest) =>
+        (head.get('x-amz-security-token') === CONSOLE_TOKEN ? sessions : protocol.authenticator).authenticate(
+          head,
+          ...rest,
+        ),
+    },
     errorReply: (error) => protocol.errorReply(error),
     route(head) {
       const route = protocol.route(head);

@@ -18,6 +18,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
+/** `connect-src` is last, so that a source can be appended. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -32,14 +33,15 @@ const POLICY = [
   "connect-src 'self'",
 ].join('; ');
 
-/** The headers of every response of the console's listener. */
-export const SECURITY_HEADERS = Object.entries({
-  'Content-Security-Policy': POLICY,
-  'Cross-Origin-Opener-Policy': 'same-origin',
-  'Cross-Origin-Resource-Policy': 'same-origin',
-  'Referrer-Policy': 'no-referrer',
-  'X-Content-Type-Options': 'nosniff',
-});
+/** Returns the headers of every response of the console's listener. The page may call no other site than the issuer. */
+export const securityHeaders = ({ oidc }: ConsoleConfig) =>
+  Object.entries({
+    'Content-Security-Policy': oidc === undefined ? POLICY : `${POLICY} ${new URL(oidc.issuer).origin}`,
+    'Cross-Origin-Opener-Policy': 'same-origin',
+    'Cross-Origin-Resource-Policy': 'same-origin',
+    'Referrer-Policy': 'no-referrer',
+    'X-Content-Type-Options': 'nosniff',
+  });
 
 interface BuiltFile {
   readonly plain: Buffer;
@@ -62,14 +64,12 @@ const notBuilt = text(
 
 export class ConsoleSite {
   readonly #config: () => ConsoleConfig;
-  readonly #folder: string;
   #files = new Map<string, BuiltFile>();
   /** When the index was written. In a clone, a new build can appear at any time. */
   #builtAt: number | undefined;
 
-  constructor(config: () => ConsoleConfig, folder = BUILT) {
+  constructor(config: () => ConsoleConfig) {
     this.#config = config;
-    this.#folder = folder;
   }
 
   /** Answers a GET or HEAD. The page does its own routing, so every path that is not an asset gets the index. */
@@ -98,11 +98,11 @@ export class ConsoleSite {
   }
 
   #reload(): void {
-    const read = (path: string) => [path, { plain: readFileSync(join(this.#folder, path)) }] as const;
+    const read = (path: string) => [path, { plain: readFileSync(join(BUILT, path)) }] as const;
     try {
-      const { mtimeMs } = statSync(join(this.#folder, INDEX));
+      const { mtimeMs } = statSync(join(BUILT, INDEX));
       if (mtimeMs === this.#builtAt) return;
-      const assets = readdirSync(join(this.#folder, 'assets')).map((name) => `/assets/${name}`);
+      const assets = readdirSync(join(BUILT, 'assets')).map((name) => `/assets/${name}`);
       this.#files = new Map([INDEX, ...assets].map(read));
       this.#builtAt = mtimeMs;
     } catch (error) {

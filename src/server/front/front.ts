@@ -6,6 +6,7 @@ import type { HostClient } from '../../hsm-host/client.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
+import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';
@@ -24,12 +25,16 @@ export interface Siblings {
 
 /** A running front. It owns every resource that `start` opened, until `stop` closes them. */
 export class Front {
-  readonly endpoint: string;
+  readonly addresses: Addresses;
   readonly #listeners: readonly HttpListener[];
   readonly #closing: AsyncDisposableStack;
 
-  private constructor(endpoint: string, listeners: readonly HttpListener[], closing: AsyncDisposableStack) {
-    this.endpoint = endpoint;
+  private constructor(
+    addresses: Addresses,
+    listeners: readonly HttpListener[],
+    closing: AsyncDisposableStack,
+  ) {
+    this.addresses = addresses;
     this.#listeners = listeners;
     this.#closing = closing;
   }
@@ -66,8 +71,8 @@ export class Front {
     // The values that custodians approved are known only now.
     opening.settings = live.current;
     const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost);
-    const { endpoint, listeners } = await startListening(opening, storage, unsealed, services);
-    return new Front(endpoint, listeners, closing.move());
+    const { addresses, listeners } = await startListening(opening, storage, unsealed, services);
+    return new Front(addresses, listeners, closing.move());
   }
 
   /** Answers pending requests for at most `graceMs`, then closes everything. */

@@ -30,7 +30,8 @@ import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { hsmStatus } from '../../services/cloudhsm/index.ts';
-import { type RunningConsole, startConsole } from '../console/listener.ts';
+import { lockholmService } from '../../services/lockholm/index.ts';
+import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import { ensureAccount } from '../ensure-account.ts';
 import { prepareClients } from '../first-account.ts';
@@ -151,7 +152,7 @@ export async function startListening(
   const api = new HttpListener({
     ...network,
     protocols: [...protocols, ...(dev || [])],
-    page: (head) => webConsole?.redirect(head),
+    page: (head) => webConsole && pointToConsole(head, webConsole.url, settings.s3Domain),
   });
   const local = new HttpListener({
     ...common,
@@ -172,7 +173,10 @@ export async function startListening(
     listenOn(listen, (where) => api.listen({ ...where })),
   );
   endpoint = localEndpoint(listen.host, used, tls === undefined ? 'http' : 'https');
-  webConsole = await startConsole(settings, network);
+  const { consoleSessions } = await host.use(lockholmService);
+  const links = new SigV4Verifier({ rows, engine, clock, sessionKeys, ...served, consoleSessions }, policies);
+  webConsole = await startConsole(live, network, links);
+  consoleSessions.url = webConsole?.url;
   const remote = webConsole === undefined ? [api] : [api, webConsole.listener];
   if (tls !== undefined)
     closing.defer(
@@ -183,7 +187,7 @@ export async function startListening(
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
   await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });
   isStarting = false;
-  return { endpoint, consoleUrl: webConsole?.url, listeners: [...remote, local] };
+  return { addresses: { endpoint, consoleUrl: webConsole?.url }, listeners: [...remote, local] };
 }
 
 /** Returns the URL of `--admin-listen`, if that is set. Only then is the metrics library loaded. */

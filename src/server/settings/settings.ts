@@ -8,7 +8,7 @@
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
-import { consoleRows } from './console.ts';
+import { consoleProblems, consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
 import {
   devices,
@@ -353,14 +353,18 @@ export function loadSettings(sources: SettingSources): Settings {
   const s3Domain = values.s3Domain ?? (dev ? 'localhost' : null);
   const settings = { ...values, dev, s3Domain } as unknown as Settings;
   refuseOpenDev(settings);
+  problems.push(...consoleProblems(settings));
+  if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }
 
 /** Restricts `--dev` to loopback unless `--dev-open` is set, because any client can read and destroy the data. */
-function refuseOpenDev({ dev, devOpen, listen }: Settings): void {
-  if (!dev || devOpen || isLoopback(listen.host)) return;
+function refuseOpenDev({ dev, devOpen, listen, consoleListen }: Settings): void {
+  const addresses = consoleListen === null || consoleListen === 'off' ? [listen] : [listen, consoleListen];
+  const open = addresses.find(({ host }) => !isLoopback(host));
+  if (!dev || devOpen || open === undefined) return;
   throw new SettingsError([
-    `dev: with --dev everybody who can connect is the administrator, and other machines may reach ${listen.host}: ` +
+    `dev: with --dev everybody who can connect is the administrator, and other machines may reach ${open.host}: ` +
       'listen on 127.0.0.1, or allow it with --dev-open, as for a container',
   ]);
 }

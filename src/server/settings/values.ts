@@ -11,6 +11,11 @@ export interface Settings extends ServiceSettings {
   readonly adminListen: ListenAddress | null;
   /** Null: the default address, if it is free. */
   readonly consoleListen: ListenAddress | 'off' | null;
+  /** An origin. Null: that of `consoleListen`. */
+  readonly consoleUrl: string | null;
+  readonly consoleOidcIssuer: string | null;
+  readonly consoleOidcClient: string | null;
+  readonly consoleOidcRole: string | null;
   /** Null: derived from `listen`. */
   readonly volumeListen: ListenAddress | null;
   /** Like `dev`, but also allows listening on addresses that other machines can reach. */

@@ -31,7 +31,7 @@ export const iamService = defineService({
   resources: [],
   operations,
   effects,
-  inConsole: 'all',
+  inConsole: operations.filter(({ readOnly }) => readOnly).map(({ name }) => name),
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),

@@ -3,6 +3,7 @@
 import { ServiceError } from '../../core/errors.ts';
 import * as model from '../../core/shapes/lockholm.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
+import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
@@ -13,6 +14,7 @@ import { operation } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
 import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
+import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
 
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 
@@ -33,7 +35,8 @@ export const lockholmService = defineService({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,
-  start: async ({ rows, use }: Platform) => ({
+  start: async ({ rows, use, clock, sessionKeys, live }: Platform) => ({
+    consoleSessions: new ConsoleSessions({ rows, clock, sessionKeys, isDev: live.current.dev }),
     rows,
     questions: new Questions(),
     ec2: await use(ec2Service),
@@ -61,6 +64,9 @@ export const lockholmService = defineService({
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
     question('ListCustodyFindings', ['After']),
     question('ListKeyDependents', ['KeyArn']),
+    createSignInLink,
+    redeemSignInLink,
+    endConsoleSession,
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
   ],
@@ -75,6 +81,10 @@ export const lockholmService = defineService({
     ListOrders: 'none',
     // The operation is authorised as ec2:AttachVolume, so this action gives nothing.
     GetVolumeConnection: 'none',
+    // The link's session is the caller's own credential in another form: it has the same rights, and ends with it.
+    CreateSignInLink: 'none',
+    RedeemSignInLink: 'none',
+    EndConsoleSession: 'none',
     AskCustody: 'none',
     CompareEncryption: 'none',
     DescribeCustody: 'none',
@@ -83,7 +93,10 @@ export const lockholmService = defineService({
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
-  inConsole: 'all',
+  // A session must not prolong itself by a new link, and a volume's connection gives its content.
+  inConsole: Object.keys(model.operations).filter(
+    (name) => !['CreateSignInLink', 'GetVolumeConnection'].includes(name),
+  ),
   content: 'none',
   init: 'none',
   jobs: () => ({}),

@@ -1,4 +1,5 @@
 import type * as model from '../../core/shapes/lockholm.ts';
+import type { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import type { LogSearch } from '../cloudtrail/index.ts';
@@ -8,6 +9,7 @@ import type { Questions } from './questions.ts';
 interface Parts {
   readonly rows: Rows;
   readonly questions: Questions;
+  readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;
   readonly search: LogSearch;
 }

@@ -31,7 +31,8 @@ export const stsService = defineService({
   resources: [],
   operations: Object.values(operations).map(recordingSessions),
   effects,
-  inConsole: 'all',
+  // A console session must not obtain credentials that outlive it.
+  inConsole: ['AssumeRoleWithWebIdentity', 'GetCallerIdentity'],
   content: 'none',
   init: 'none',
   jobs: () => ({}),

@@ -19,6 +19,7 @@ import type {
   SignedForm,
   SignedV2,
 } from '../authenticator.ts';
+import type { ConsoleSessions } from '../console-sessions.ts';
 import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
 import {
   expired,
@@ -40,6 +41,7 @@ import {
 } from './authorization.ts';
 import { type Collapsed, canonicalRequest, type PathStyle, stringToSign } from './canonical.ts';
 import { SIGNED_CHUNKS } from './chunk-signatures.ts';
+import { consoleSigningKey } from './console-keys.ts';
 import { isPresigned, parsePresigned } from './presigned.ts';
 import { EMPTY_HEAD, parseSignedForm } from './signed-form.ts';
 import { type SigningKey, SigningKeys } from './signing-keys.ts';
@@ -55,6 +57,8 @@ export interface SigV4Parts {
   readonly regions?: ReadonlySet<string>;
   /** The accepted host names, without port. If absent, any name is accepted. */
   readonly hosts?: ReadonlySet<string>;
+  /** If present, a request with a session token must be signed with one of these, not with a session of STS. */
+  readonly consoleSessions?: ConsoleSessions;
 }
 
 /** The signing rules of a service. Without `presigned`, signatures in the query are refused. */
@@ -187,6 +191,13 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     now: number,
   ): Promise<Authenticated> {
     const { credential } = signed.terms;
+    const { consoleSessions } = this.#parts;
+    if (consoleSessions !== undefined)
+      return verifySignature(
+        signed,
+        await consoleSigningKey(consoleSessions, credential, signed.head),
+        region,
+      );
     const cached = this.#keys.cachedSession(credential, token);
     const claims = cached?.caller.session ?? decodeSession(token);
     if (claims === undefined) throw new MalformedSessionToken();

@@ -1,0 +1,107 @@
+/**
+ * OpenID Connect's authorization code flow with PKCE (RFC 7636), as a public client. It runs in a second window, so that
+ * the page keeps its state. The server verifies the ID token when it is exchanged for a role.
+ */
+import type { OidcConfig } from '../../../src/server/console/config.ts';
+import { fromBase64, toBase64 } from '../api/codecs.ts';
+import { sts } from '../api/sts.ts';
+import { credentialsOf, signIn } from './sign-in.ts';
+
+export const CALLBACK_PATH = '/sign-in/callback';
+const redirect_uri = location.origin + CALLBACK_PATH;
+const channel = new BroadcastChannel('oidc');
+
+const base64url = (bytes: Uint8Array): string =>
+  toBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+const randomText = (): string => base64url(crypto.getRandomValues(new Uint8Array(32)));
+
+/** Passes the issuer's answer from the second window to the one that asked. */
+export function finishCallback(): void {
+  channel.postMessage(location.search);
+  history.replaceState(null, '', CALLBACK_PATH);
+  document.body.textContent = 'You can close this window.';
+  window.close();
+}
+
+/** MUST be called while a click is handled, or the browser blocks the window. It stays pending if that is closed. */
+export async function signInByOidc(config: OidcConfig, RoleArn: string): Promise<void> {
+  const popup = window.open('', '_blank', 'popup,width=520,height=680');
+  if (popup === null) throw new Error('The browser blocked the sign-in window. Allow pop-ups for this page.');
+  const { token, claims } = await requestIdToken(config, popup).catch((error: unknown) => {
+    popup.close();
+    throw error;
+  });
+  // The log shows this name. It is the same at each sign-in, so that a renewed session is the same principal.
+  const name = String(claims.email ?? claims.preferred_username ?? claims.sub);
+  const RoleSessionName = name
+    .replace(/[^\w+=,.@-]/g, '-')
+    .padEnd(2, '-')
+    .slice(0, 64);
+  const { Credentials } = await sts.call(
+    'AssumeRoleWithWebIdentity',
+    { RoleArn, RoleSessionName, WebIdentityToken: token },
+    { credentials: 'none' },
+  );
+  if (Credentials !== undefined) await signIn(credentialsOf(Credentials));
+}
+
+async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup: Window) {
+  const provider = await fetchJson(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
+  if (provider.issuer !== issuer) throw new Error(`The provider does not call itself ${issuer}.`);
+  const [state, nonce, code_verifier] = [randomText(), randomText(), randomText()];
+  const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(code_verifier));
+  const challenge = { code_challenge: base64url(new Uint8Array(digest)), code_challenge_method: 'S256' };
+  const request = {
+    response_type: 'code',
+    scope: 'openid email profile',
+    client_id,
+    redirect_uri,
+    state,
+    nonce,
+  };
+  const url = new URL(String(provider.authorization_endpoint));
+  if (!['https:', 'http:'].includes(url.protocol))
+    throw new Error('The provider has no web page to sign in on.');
+  for (const [name, value] of Object.entries({ ...request, ...challenge })) url.searchParams.set(name, value);
+  popup.location.replace(url);
+
+  const answer = await answerTo(state);
+  const code = answer.get('code');
+  if (code === null)
+    throw new Error(`The provider refused: ${answer.get('error_description') ?? answer.get('error')}`);
+  const body = new URLSearchParams({
+    grant_type: 'authorization_code',
+    code,
+    client_id,
+    redirect_uri,
+    code_verifier,
+  });
+  const token = String((await fetchJson(String(provider.token_endpoint), { method: 'POST', body })).id_token);
+  const claims = claimsOf(token);
+  if (claims.nonce !== nonce) throw new Error('The provider returned the token of another sign-in.');
+  return { token, claims };
+}
+
+const answerTo = (state: string): Promise<URLSearchParams> =>
+  new Promise((resolve) => {
+    channel.onmessage = ({ data }: MessageEvent<string>) => {
+      const answer = new URLSearchParams(data);
+      if (answer.get('state') === state) resolve(answer);
+    };
+  });
+
+function claimsOf(token: string): Readonly<Record<string, unknown>> {
+  const [, payload] = token.split('.');
+  if (payload === undefined) throw new Error('The provider returned no ID token.');
+  return JSON.parse(new TextDecoder().decode(fromBase64(payload.replaceAll('-', '+').replaceAll('_', '/'))));
+}
+
+async function fetchJson(url: string, init?: RequestInit): Promise<Readonly<Record<string, unknown>>> {
+  const response = await fetch(url, init).catch((cause: unknown) => {
+    const advice = `It must be on the issuer's host, and allow requests from ${location.origin}.`;
+    throw new Error(`${url} could not be reached. ${advice}`, { cause });
+  });
+  if (!response.ok)
+    throw new Error(`${url} answered ${response.status}: ${(await response.text()).slice(0, 200)}`);
+  return response.json();
+}

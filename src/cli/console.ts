@@ -1,0 +1,30 @@
+import { spawn } from 'node:child_process';
+import type { Command } from 'commander';
+import * as model from '../core/shapes/lockholm.ts';
+import { ApiClient } from './api-client.ts';
+import { print, printJson, printNotice } from './output.ts';
+import { addTaskOptions, type TaskOptions } from './task.ts';
+
+export function registerConsole(program: Command): void {
+  const command = program
+    .command('console')
+    .description('print a link that signs you in to the web console, once, within five minutes')
+    .option('--open', 'also open it in the browser; other users of this machine can see it until it is used');
+  addTaskOptions(command).action(async (options: TaskOptions & { readonly open?: boolean }) => {
+    const link = await (await ApiClient.open(options)).call(model, 'CreateSignInLink', {});
+    if (options.open) openBrowser(link.Url);
+    if (options.json) return printJson({ ...link, Expiration: new Date(link.Expiration).toISOString() });
+    printNotice('This link signs in with your rights. It works once, within five minutes:');
+    print(link.Url);
+  });
+}
+
+/** The address comes from the server, and the opener would run a handler for any other scheme. */
+function openBrowser(url: string): void {
+  const failed = (): void => printNotice('No browser could be started.');
+  if (!/^https?:\/\//.test(url)) failed();
+  else
+    spawn(process.platform === 'darwin' ? 'open' : 'xdg-open', [url], { stdio: 'ignore', detached: true })
+      .on('error', failed)
+      .unref();
+}

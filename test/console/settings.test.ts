@@ -1,0 +1,45 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HttpHead } from '../../src/core/http-head.ts';
+import { pointToConsole } from '../../src/server/console/listener.ts';
+import { loadSettings } from '../../src/server/settings/settings.ts';
+
+const load = (flags: Record<string, string>) => () => loadSettings({ flags, env: {}, cwd: '/' });
+const consoleListen = '0.0.0.0:4567';
+
+test('beyond loopback the console needs TLS, its own or that of a proxy', () => {
+  assert.throws(load({ consoleListen }), /beyond loopback the console needs TLS/);
+  assert.throws(load({ consoleListen, consoleUrl: 'http://console.example.com' }), /is not allowed/);
+  assert.throws(load({ consoleListen, consoleUrl: 'https://example.com/console' }), /without a path/);
+  assert.throws(load({ consoleListen, tls: 'auto', dev: 'on' }), /other machines may reach 0\.0\.0\.0/);
+  load({ consoleListen, tls: 'auto' })();
+  assert.equal(
+    load({ consoleListen, consoleUrl: 'https://example.com/' })().consoleUrl,
+    'https://example.com',
+  );
+  assert.equal(load({ consoleListen: 'off' })().consoleListen, 'off');
+});
+
+test("the console's issuer needs a client id, and must be an accepted issuer", () => {
+  const consoleOidcIssuer = 'https://id.example.com';
+  assert.throws(load({ consoleOidcIssuer, webIdentityIssuers: consoleOidcIssuer }), /must be set together/);
+  assert.throws(load({ consoleOidcIssuer, consoleOidcClient: 'console' }), /must also be listed/);
+});
+
+test("a browser at the API's root is pointed to the console, and no other client is", async () => {
+  const at = (host: string, target = '/', accept = 'text/html') =>
+    pointToConsole(
+      new HttpHead('GET', target, ['Host', host, 'Accept', accept], ''),
+      'http://127.0.0.1:4567',
+      's3.test',
+    );
+  assert.deepEqual((await at('localhost:4566'))?.headers, ['Location', 'http://127.0.0.1:4567/']);
+  assert.match(String((await at('kms.example.com'))?.body), /on the server's own machine/);
+  for (const other of [
+    at('bucket.s3.test'),
+    at('localhost', '/?Action=x'),
+    at('localhost', '/b'),
+    at('localhost', '/', '*/*'),
+  ])
+    assert.equal(other, undefined);
+});

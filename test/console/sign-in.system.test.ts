@@ -1,0 +1,118 @@
+/** The ways to sign in, and what the console's origin keeps from other pages. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { AwsClient } from 'aws4fetch';
+import type { Page } from 'playwright-core';
+import { lockholm } from '../support/command-line.ts';
+import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
+import { shellBlocks } from '../support/documents.ts';
+import { startOidcIssuer } from '../support/oidc-issuer.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('chromium');
+const provider = await startOidcIssuer();
+after(provider.stop);
+const issuer = `${provider.url}/honest`;
+const role = 'arn:aws:iam::000000000000:role/viewer';
+const { server, url, root, newPage, open, query, request } = await startConsole({
+  args: [
+    ...['--web-identity-issuers', issuer, '--console-oidc-issuer', issuer],
+    ...['--console-oidc-client', 'console', '--console-oidc-role', role],
+  ],
+});
+
+const signedInAs = (page: Page, name: string) =>
+  page.getByRole('button', { name: `${name} @ 000000000000` }).first();
+const stored = (page: Page) =>
+  page.evaluate<string>('JSON.stringify([sessionStorage, localStorage, document.cookie])');
+
+async function createLink(): Promise<string> {
+  const [command = ''] = shellBlocks('docs/use/console.md');
+  const { stdout, stderr } = await lockholm([...command.trim().split(' ').slice(1), '--data', server.data]);
+  assert.ok(stdout.startsWith(url), stderr);
+  return stdout.trim();
+}
+
+test('a link signs in once, and its session lasts through a reload until sign-out', async (t) => {
+  const [link, page] = await Promise.all([createLink(), newPage(t)]);
+  const sizes: Promise<number>[] = [];
+  page.on('requestfinished', (sent) =>
+    sizes.push(sent.sizes().then(({ responseBodySize }) => responseBodySize)),
+  );
+  await page.goto(link);
+  await page.getByRole('heading', { level: 1 }).waitFor();
+  await page.waitForLoadState('networkidle');
+  const firstLoad = (await Promise.all(sizes)).reduce((sum, size) => sum + size);
+  t.diagnostic(`first load: ${firstLoad} bytes`);
+  assert.ok(firstLoad > 100_000 && firstLoad < 1_000_000, `the first load has ${firstLoad} bytes`);
+  assert.doesNotMatch(page.url(), /sign-in/);
+  await page.reload();
+  await signedInAs(page, 'root').click();
+  await page.getByRole('menuitem', { name: 'Sign out' }).click();
+  await page.getByRole('heading', { name: 'Sign in to Lockholm' }).waitFor();
+  assert.doesNotMatch(await stored(page), /ASIA/);
+  await page.goto(link);
+  await page.getByText('This link was used already').waitFor();
+  await checkPage(page, 'sign-in');
+});
+
+test('OpenID Connect signs in to a role', async (t) => {
+  const name = issuer.replace('http://', '');
+  await query('iam', 'CreateOpenIDConnectProvider', { Url: issuer, 'ClientIDList.member.1': 'console' });
+  const Principal = { Federated: `arn:aws:iam::000000000000:oidc-provider/${name}` };
+  const Condition = { StringEquals: { [`${name}:sub`]: 'job:main' } };
+  const Statement = [{ Effect: 'Allow', Principal, Action: 'sts:AssumeRoleWithWebIdentity', Condition }];
+  const AssumeRolePolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
+  await query('iam', 'CreateRole', { RoleName: 'viewer', AssumeRolePolicyDocument });
+
+  const page = await newPage(t, [provider.url]);
+  await page.goto(`${url}/access/roles`);
+  const button = page.getByRole('button', { name: 'Continue with' });
+  provider.signInClaims = { nonce: 'of another sign-in' };
+  await button.click();
+  await page.getByText('the token of another sign-in').waitFor();
+  provider.signInClaims = { email: 'ann@example.com' };
+  await button.click();
+  await page
+    .getByText('assumed-role/viewer/ann@example.com is not authorized to perform: iam:ListRoles')
+    .waitFor();
+  assert.equal(page.url(), `${url}/${REGION}/access/roles`);
+});
+
+test('an HTML object in a bucket can neither frame nor read the console', async (t) => {
+  const body = `<iframe src="${url}/"></iframe><button onclick="window.opened = open('${url}/')">Open</button>`;
+  await request('s3', '/hostile', { method: 'PUT' });
+  await request('s3', '/hostile/page', { method: 'PUT', headers: { 'content-type': 'text/html' }, body });
+  const client = new AwsClient({ ...root, service: 's3', region: REGION });
+  const presigned = await client.sign(`${server.endpoint}/hostile/page`, { aws: { signQuery: true } });
+
+  const page = await newPage(t, [server.endpoint], /frame-ancestors/);
+  await page.goto(await createLink());
+  await signedInAs(page, 'root').waitFor();
+  const hostile = await page.context().newPage();
+  const refused = hostile.waitForEvent('console', (message) => message.text().includes('frame-ancestors'));
+  await hostile.goto(presigned.url);
+  await refused;
+  const opened = page.context().waitForEvent('page');
+  await hostile.getByRole('button').click();
+  await signedInAs(await opened, 'root').waitFor();
+  assert.equal(await hostile.evaluate('opened.closed'), true, 'the opener has lost its handle');
+  assert.doesNotMatch(await stored(hostile), /ASIA/);
+  await assert.rejects(hostile.evaluate(`fetch('${url}/console.json')`), /Failed to fetch/);
+});
+
+test('an access key is not stored, and a Region has its own addresses', async (t) => {
+  const page = await open(t, '/access/users/someone');
+  assert.ok(!(await stored(page)).includes(root.secretAccessKey));
+  await page
+    .getByRole('button', { name: `Region: ${REGION}` })
+    .first()
+    .click();
+  await page.getByRole('menuitem', { name: 'eu-west-1' }).click();
+  await page.getByText('This account has no users.').waitFor();
+  assert.equal(page.url(), `${url}/eu-west-1/access/users`);
+  await page.goBack();
+  await page.getByText('NoSuchEntity').first().waitFor();
+  await goTo(page, '/nothing');
+  await page.getByRole('heading', { name: 'Page not found' }).waitFor();
+});
