@@ -76,6 +76,11 @@ test('defaults need no file', () => {
     hsmNetwork: '127.96',
     hsmPort: 2223,
     adminListen: null,
+    consoleListen: null,
+    consoleUrl: null,
+    consoleOidcIssuer: null,
+    consoleOidcClient: null,
+    consoleOidcRole: null,
     volumeListen: null,
     hsmHost: null,
     hsmHostKey: join(folder, 'data', 'hsm-host-key'),
@@ -135,6 +140,11 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     hsmNetwork: ['127.1.0.0/16', '127.2.0.0/16', '127.3.0.0/16'],
     hsmPort: ['1', '2', '3'],
     adminListen: ['h:1', 'h:2', 'h:3'],
+    consoleListen: ['localhost:1', 'off', 'localhost:3'],
+    consoleUrl: ['https://a.test', 'https://b.test', 'https://c.test'],
+    consoleOidcIssuer: ['https://a.test', 'https://b.test', 'https://c.test'],
+    consoleOidcClient: ['a', 'b', 'c'],
+    consoleOidcRole: ['a', 'b', 'c'],
     volumeListen: ['h:1', 'h:2', 'h:3'],
     hsmHost: ['h:1', 'h:2', 'h:3'],
     devices: [devicesFile('a'), devicesFile('b'), devicesFile('c')],
@@ -145,8 +155,14 @@ test('a flag overrides a variable, which overrides the file, for every setting',
       '',
     ],
   };
-  // These two are valid only together.
-  const partners: Readonly<Record<string, string>> = { tlsCert: 'tlsKey', tlsKey: 'tlsCert' };
+  // These are valid only together with others.
+  const webIdentityIssuers = 'https://a.test,https://b.test,https://c.test';
+  const partners: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+    tlsCert: { tlsKey: '/partner' },
+    tlsKey: { tlsCert: '/partner' },
+    consoleOidcIssuer: { consoleOidcClient: 'a', webIdentityIssuers },
+    consoleOidcClient: { consoleOidcIssuer: 'https://a.test', webIdentityIssuers },
+  };
   const withTwoValues = [
     'tls',
     's3CustomerKeys',
@@ -158,8 +174,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
   ];
   for (const { name, key, env, takes } of settingRows.filter((row) => !withTwoValues.includes(row.name))) {
     const [inFile, inVariable, inFlag] = values[name] ?? assert.fail(`${name} is not tested`);
-    const partner = partners[name] === undefined ? {} : { [partners[name]]: '/partner' };
-    const config = { config: file(`${key}: ${inFile}\n`), ...partner };
+    const config = { config: file(`${key}: ${inFile}\n`), ...partners[name] };
     const parsed = (run: () => Settings) => JSON.stringify(run()[name]);
     const seen = [
       parsed(() => load()),

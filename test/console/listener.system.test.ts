@@ -109,7 +109,9 @@ test('objects are listed but never read or written, and presigned or anonymous r
   form.set('key', 'posted');
   form.set('file', new Blob(['x']));
   for (const response of [
-    await fetch(`${url}/site/page`, { headers: { authorization: '' } }),
+    await fetch(`${url}/site/page`, {
+      headers: { authorization: '', 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' },
+    }),
     await fetch(`${url}/site?tagging`, { method: 'DELETE' }),
     await fetch(`${url}/site`, { method: 'POST', body: form }),
     await presign('/site?tagging', 'DELETE'),
@@ -182,7 +184,7 @@ test('a session obtains no other credential, and ends at sign-out or revocation'
   await json('lockholm', 'Lockholm.EndConsoleSession');
   await assert.rejects(whoAmI(session), UNKNOWN);
   await whoAmI(other);
-  assert.equal((await lockholm(['domain', 'revoke-sessions', '--data', server.data])).code, 0);
+  assert.equal((await lockholm(['domain', 'revoke-sessions', '--yes', '--data', server.data])).code, 0);
   await assert.rejects(whoAmI(other), UNKNOWN);
 });
 

@@ -58,7 +58,10 @@ test('a link signs in once, and its session lasts through a reload until sign-ou
 
 test('OpenID Connect signs in to a role', async (t) => {
   const name = issuer.replace('http://', '');
-  await query('iam', 'CreateOpenIDConnectProvider', { Url: issuer, 'ClientIDList.member.1': 'console' });
+  await query('iam', 'CreateOpenIDConnectProvider', {
+    Url: `https://${name}`,
+    'ClientIDList.member.1': 'console',
+  });
   const Principal = { Federated: `arn:aws:iam::000000000000:oidc-provider/${name}` };
   const Condition = { StringEquals: { [`${name}:sub`]: 'job:main' } };
   const Statement = [{ Effect: 'Allow', Principal, Action: 'sts:AssumeRoleWithWebIdentity', Condition }];
@@ -80,7 +83,7 @@ test('OpenID Connect signs in to a role', async (t) => {
 });
 
 test('an HTML object in a bucket can neither frame nor read the console', async (t) => {
-  const body = `<iframe src="${url}/"></iframe><button onclick="window.opened = open('${url}/')">Open</button>`;
+  const body = `<iframe src="${url}/"></iframe><button onclick="window.opened = window.open('${url}/')">Open</button>`;
   await request('s3', '/hostile', { method: 'PUT' });
   await request('s3', '/hostile/page', { method: 'PUT', headers: { 'content-type': 'text/html' }, body });
   const client = new AwsClient({ ...root, service: 's3', region: REGION });

@@ -49,7 +49,9 @@ let user: S3Options;
 before(async () => {
   const hypervisor = startHypervisor(Date.now() - 60_000);
   await writeFile(join(folder, 'roots.pem'), hypervisor.root);
-  server = await startServer({ args: ['--dev', `--attestation-roots=${join(folder, 'roots.pem')}`] });
+  server = await startServer({
+    args: ['--dev', '--console-listen=127.0.0.1:0', `--attestation-roots=${join(folder, 'roots.pem')}`],
+  });
   call = anyCaller(server);
   for (const service of services)
     samples.set(service.name, await samplesFor(service, { call, server, hypervisor }));
