@@ -48,7 +48,7 @@ test('uploads older than the configured age are removed with their part files', 
     startUploadExpiry({
       isSuspended: () => false,
       rows,
-      files,
+      content: { release: () => ({}), remove: (names) => files.remove(names) },
       reclaimer,
       clock,
       days,

@@ -18,7 +18,7 @@ test('bodies written concurrently by threads are intact and have correct digests
         const [key, binding, path] = [ObjectKey.generate(), bindingOf(), folder.path(`${index}`)];
         const plaintext = pattern(1_500_000 + index);
         const stream = startStream(key);
-        const writer = threads.create({ path, ownFile: true, ...stream, md5: true, checksums: ['sha256'] });
+        const writer = threads.create({ ownFile: true, ...stream, md5: true, checksums: ['sha256'] }, path);
         const size = piece === 1 ? 1000 : plaintext.length;
         for (let at = 0; at < size; at += piece)
           await writer.write(plaintext.subarray(at, Math.min(at + piece, size)));
@@ -39,13 +39,15 @@ test('a body that cannot be written fails with the system error, without affecti
   await using folder = await temporaryFolder();
   const threads = new BodyThreads();
   const start = (path: string) =>
-    threads.create({
+    threads.create(
+      {
+        ownFile: true,
+        ...startStream(ObjectKey.generate()),
+        md5: false,
+        checksums: [],
+      },
       path,
-      ownFile: true,
-      ...startStream(ObjectKey.generate()),
-      md5: false,
-      checksums: [],
-    });
+    );
   try {
     const failing = start(folder.path('no-folder/body'));
     await assert.rejects(
@@ -67,8 +69,8 @@ test('a body that cannot be written fails with the system error, without affecti
 test('a body is refused if its thread exits', async () => {
   await using folder = await temporaryFolder();
   const threads = new BodyThreads();
-  const options = { path: folder.path('body'), ownFile: true, md5: false, checksums: [] };
-  const writer = threads.create({ ...options, ...startStream(ObjectKey.generate()) });
+  const options = { ownFile: true, md5: false, checksums: [] };
+  const writer = threads.create({ ...options, ...startStream(ObjectKey.generate()) }, folder.path('body'));
   await writer.write(Buffer.alloc(300_000));
   await threads.close();
   await assert.rejects(async () => writer.digests(), /ended/);

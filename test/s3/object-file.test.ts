@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { copyFile, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
+import { inFile } from '../../src/services/s3/content/file-bytes.ts';
 import {
   CHUNK_SIZE,
   chunkOffset,
@@ -128,7 +129,7 @@ test('readers that reuse buffers do not mix up data, even if some are abandoned'
     for (let round = 0; round < 10; round++) {
       const { path, plaintext, key } = random.pick(objects);
       const { length: size } = plaintext;
-      const opened = await ObjectReader.open({ path, binding: bindingOf(), size }, key);
+      const opened = await ObjectReader.open({ stored: inFile(path), binding: bindingOf(), size }, key);
       const range = { start: 0, end: size };
       const whole = opened.bytes(range);
       let at = 0;
@@ -149,7 +150,7 @@ test('a file truncated during a read does not appear complete', async () => {
   for (const chunks of [32, 16]) {
     const path = folder.path(`object-${chunks}`);
     const key = await write(path, pattern(LARGE));
-    const reader = await ObjectReader.open({ path, binding: bindingOf(), size: LARGE }, key);
+    const reader = await ObjectReader.open({ stored: inFile(path), binding: bindingOf(), size: LARGE }, key);
     await truncate(path, chunkOffset(chunks));
     let given = 0;
     const all = async () => {

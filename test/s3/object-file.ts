@@ -1,8 +1,10 @@
 /** Object files in a temporary folder. */
+
 import { hash } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { FileSink, inFile, inPack } from '../../src/services/s3/content/file-bytes.ts';
 import type { ObjectBinding } from '../../src/services/s3/envelope/binding.ts';
 import type { Range } from '../../src/services/s3/envelope/content.ts';
 import type { Manifest } from '../../src/services/s3/envelope/manifest.ts';
@@ -36,7 +38,7 @@ export async function temporaryFolder() {
 /** `finish` takes the manifest as it is. */
 export function openWriter(path: string, binding: ObjectBinding, key: ObjectKey) {
   const stream = startStream(key);
-  const file = new SealedFile({ path, ownFile: false, ...stream });
+  const file = new SealedFile({ ownFile: false, ...stream }, new FileSink(path));
   return {
     write: (piece: Buffer) => file.write(piece),
     finish: (manifest: Manifest) => file.finish(endStream(key, binding, stream, manifest)),
@@ -71,7 +73,8 @@ export async function read(
   size: number,
   { binding = bindingOf(), range = { start: 0, end: size }, place }: HowToRead = {},
 ): Promise<Buffer> {
-  const reader = await ObjectReader.open({ path, binding, size, place }, key);
+  const stored = place ? inPack(path, place, Buffer.from(binding.generation).toString('hex')) : inFile(path);
+  const reader = await ObjectReader.open({ stored, binding, size }, key);
   const whole = reader.bytes(range);
   if (whole !== undefined) return Buffer.concat(whole);
   const pieces: Buffer[] = [];

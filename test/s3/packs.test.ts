@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, rmdir, stat, truncate, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import { readSmallFile } from '../../src/services/s3/content/file-bytes.ts';
 import { ObjectFiles } from '../../src/services/s3/content/files.ts';
 import { type Packed, Packs } from '../../src/services/s3/content/packs.ts';
-import { readSmallFile } from '../../src/services/s3/envelope/small-file.ts';
 import { StorageReclaimer } from '../../src/services/s3/model/storage/storage-reclaimer.ts';
 import { temporaryFolder } from './object-file.ts';
 

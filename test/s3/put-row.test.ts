@@ -27,7 +27,7 @@ test('space written for small objects while the engine was unavailable is reclai
   } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
   const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
   const limits = new StorageLimits(rows as unknown as Rows);
-  const s3 = { limits, packs, reclaimer, rows, keys } as unknown as S3;
+  const s3 = { limits, content: { packs }, reclaimer, rows, keys } as unknown as S3;
   const call = { account: 'own', commit: () => assert.fail('it has no key') } as unknown as S3Call;
   const put = async (): Promise<string> => {
     const packed = packs.add(randomBytes(MIB));

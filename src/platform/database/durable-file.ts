@@ -44,7 +44,7 @@ export const syncsOnWrite = process.platform === 'linux' ? constants.O_DSYNC : 0
 /**
  * Writes all bytes, or rejects. On an almost full disk, a single write stores only a part of them and reports no error.
  */
-export async function writeWhole(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
+export async function writeWhole(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
   for (let at = 0; at < bytes.length; ) {
     const { bytesWritten } = await file.write(bytes, at, bytes.length - at, position + at);
     if (bytesWritten === 0) throw new Error('nothing was written');

@@ -11,6 +11,7 @@ import type { Platform } from '../../platform/service/platform.ts';
 import { BodyThreads } from './content/body-threads.ts';
 import { DiskReserve } from './content/disk-reserve.ts';
 import { ObjectFiles } from './content/files.ts';
+import { folderStore } from './content/folder-store.ts';
 import { Packs } from './content/packs.ts';
 import { AlteredObject } from './envelope/object-errors.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
@@ -47,6 +48,8 @@ export async function startS3(platform: Platform) {
   const { mayRemove, isSuspended } = platform.backup;
   const files = closing.adopt(await ObjectFiles.open(folder, unremoved, mayRemove), (open) => open.close());
   const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
+  const threads = closing.adopt(new BodyThreads(), (open) => open.close());
+  const store = folderStore(files, packs, threads);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
     new StorageReclaimer({ rows, files, packs, mayRemove, failed: unreclaimed }),
@@ -79,7 +82,7 @@ export async function startS3(platform: Platform) {
     ]) {
       if (bucket === undefined) continue;
       try {
-        const { parts } = await readPartList(bucket, content.key, content, { files, packs, keys });
+        const { parts } = await readPartList(bucket, content.key, content, { content: store, keys });
         return parts.map(({ generation }) => generation);
       } catch (error) {
         if (!(error instanceof AlteredObject)) throw error;
@@ -106,7 +109,7 @@ export async function startS3(platform: Platform) {
   const isTimeKnown = async (now: number) => (await guard.check(now)) === undefined;
   const stopWatching = startUploadExpiry({
     rows,
-    files,
+    content: store,
     reclaimer,
     clock,
     get days() {
@@ -138,10 +141,8 @@ export async function startS3(platform: Platform) {
       toArns: (policy) => toPrincipalArns(directory, policy),
     },
     keys,
-    files,
-    packs,
+    content: store,
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
-    bodyThreads: closing.adopt(new BodyThreads(), (threads) => threads.close()),
     reclaimer,
     limits: new StorageLimits(rows),
     disk: new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall)),

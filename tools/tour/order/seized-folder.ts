@@ -2,6 +2,7 @@
  * Reads a copy of the data folder using only the formats in docs/formats/, without a server or a password. It can
  * decrypt only what the seal in the folder protects.
  */
+
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -27,6 +28,7 @@ import {
   type KeyStoreRecord,
 } from '../../../src/services/kms/key-store.ts';
 import { type MaterialRow, materialRowId } from '../../../src/services/kms/materials.ts';
+import { inFile, inPack } from '../../../src/services/s3/content/file-bytes.ts';
 import { ObjectKey } from '../../../src/services/s3/envelope/object-key.ts';
 import { ObjectReader } from '../../../src/services/s3/envelope/reader.ts';
 import { type S3Root, s3RootBinding } from '../../../src/services/s3/envelope/s3-root.ts';
@@ -184,7 +186,8 @@ export class SeizedFolder {
     if (key === undefined) throw new Error(`the key of ${object} does not open under that data key`);
     const file = place === undefined ? [generation.slice(0, 2), generation] : ['packs', place.pack];
     const path = join(objectsPath(this.path), ...file);
-    const reader = await ObjectReader.open({ path, binding, size, place }, key);
+    const stored = place === undefined ? inFile(path) : inPack(path, place, generation);
+    const reader = await ObjectReader.open({ stored, binding, size }, key);
     const range = { start: 0, end: size };
     const bytes = reader.bytes(range);
     if (bytes !== undefined) return Buffer.concat(bytes);

@@ -5,18 +5,31 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';
-import type { BodyWriter, BodyWriterOptions } from './body-writer.ts';
+import { release } from '../envelope/release.ts';
+import type { Sink } from '../envelope/sealed-bytes.ts';
+import { type BodyWriter, type BodyWriterOptions, createBodyWriter } from './body-writer.ts';
 import type { BodyDigests } from './digests.ts';
+import { FileSink } from './file-bytes.ts';
 
 /** A body reaches its thread through a ring of slots in shared memory. */
 const SLOTS = 4;
 const SLOT_SIZE = 256 * 1024;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
+/** Bodies of at least this many bytes are written on a worker thread. */
+const LARGE = 2 ** 20;
+
+/** The path of a new file, which the thread writes itself, or a sink on the calling thread. */
+export type Destination = string | Sink;
 
 /** The requests for the body `id`, in the order in which they are sent. `write` refers to a range of `memory`. */
 export type BodyRequest = { readonly id: number } & (
-  | { readonly do: 'create'; readonly options: BodyWriterOptions; readonly memory: SharedArrayBuffer }
+  | {
+      readonly do: 'create';
+      readonly options: BodyWriterOptions;
+      readonly path: string | undefined;
+      readonly memory: SharedArrayBuffer;
+    }
   | { readonly do: 'write'; readonly start: number; readonly size: number }
   | { readonly do: 'digests' }
   | { readonly do: 'finish'; readonly sealedManifest: Uint8Array }
@@ -27,6 +40,8 @@ export type BodyRequest = { readonly id: number } & (
 export interface BodyReply {
   readonly id: number;
   readonly digests?: BodyDigests;
+  /** The next bytes for the sink of a body without a path. */
+  readonly sealed?: ArrayBuffer[];
   readonly failure?: BodyFailure;
 }
 
@@ -41,15 +56,21 @@ export class BodyThreads {
   readonly #threads: BodyThread[] = [];
   readonly #max = Math.min(availableParallelism(), THREADS_MAX);
 
+  /** Returns a writer for a body of about `length` bytes. A small body stays on the calling thread. */
+  writerFor(length: number, options: BodyWriterOptions, to: Destination): BodyWriter {
+    if (length >= LARGE) return this.create(options, to);
+    return createBodyWriter(options, typeof to === 'string' ? new FileSink(to) : to);
+  }
+
   /** Returns a writer on the least busy thread. Starts another thread if all are busy and the limit allows it. */
-  create(options: BodyWriterOptions): BodyWriter {
+  create(options: BodyWriterOptions, to: Destination): BodyWriter {
     this.#threads.splice(0, Infinity, ...this.#threads.filter((thread) => !thread.ended));
     let thread = this.#threads.toSorted((a, b) => a.bodies - b.bodies)[0];
     if (thread === undefined || (thread.bodies > 0 && this.#threads.length < this.#max)) {
       thread = new BodyThread();
       this.#threads.push(thread);
     }
-    return new ThreadBodyWriter(thread, options);
+    return new ThreadBodyWriter(thread, options, to);
   }
 
   async close(): Promise<void> {
@@ -100,8 +121,8 @@ class BodyThread {
   }
 
   release(id: number, memory: SharedArrayBuffer): void {
-    this.#waiting.delete(id);
-    this.#memories.push(memory);
+    // A body may be aborted after it has finished, and its memory MUST NOT enter the pool twice.
+    if (this.#waiting.delete(id)) this.#memories.push(memory);
   }
 
   async close(): Promise<void> {
@@ -129,16 +150,20 @@ class ThreadBodyWriter implements BodyWriter {
   readonly #bytes: Uint8Array;
   /** For each slot, the reply after which it can be reused. */
   readonly #slots: Promise<unknown>[] = Array.from({ length: SLOTS }, () => Promise.resolve());
+  readonly #sink: Sink | undefined;
+  /** Settles when the sink has taken the bytes of all requests so far. */
+  #relayed: Promise<void> = Promise.resolve();
   #slot = 0;
   #size = 0;
 
-  constructor(thread: BodyThread, options: BodyWriterOptions) {
+  constructor(thread: BodyThread, options: BodyWriterOptions, to: Destination) {
     const { id, memory } = thread.open();
     this.#thread = thread;
     this.#id = id;
     this.#memory = memory;
     this.#bytes = new Uint8Array(memory);
-    this.#send({ do: 'create', options, memory, id });
+    this.#sink = typeof to === 'string' ? undefined : to;
+    this.#send({ do: 'create', options, path: typeof to === 'string' ? to : undefined, memory, id });
     // The thread has a copy of the key.
     options.streamKey.fill(0);
   }
@@ -157,7 +182,8 @@ class ThreadBodyWriter implements BodyWriter {
   }
 
   async finish(sealedManifest: Uint8Array): Promise<undefined> {
-    await this.#thread.call({ do: 'finish', sealedManifest, id: this.#id });
+    await this.#send({ do: 'finish', sealedManifest, id: this.#id });
+    await this.#sink?.finish();
     this.#thread.release(this.#id, this.#memory);
   }
 
@@ -166,6 +192,8 @@ class ThreadBodyWriter implements BodyWriter {
       await this.#thread.call({ do: 'abort', id: this.#id });
     } finally {
       this.#thread.release(this.#id, this.#memory);
+      await this.#relayed.catch(() => undefined);
+      await this.#sink?.abort();
     }
   }
 
@@ -203,6 +231,16 @@ class ThreadBodyWriter implements BodyWriter {
   #send(request: BodyRequest): Promise<unknown> {
     const reply = this.#thread.call(request);
     reply.catch(() => undefined);
-    return reply;
+    const sink = this.#sink;
+    if (sink === undefined) return reply;
+    this.#relayed = this.#relayed.then(async () => {
+      for (const memory of (await reply).sealed ?? []) {
+        const bytes = Buffer.from(memory);
+        await sink.write(bytes);
+        release(bytes);
+      }
+    });
+    this.#relayed.catch(() => undefined);
+    return this.#relayed;
   }
 }

@@ -1,12 +1,16 @@
 /** The thread that writes bodies for `BodyThreads`. */
 import { parentPort } from 'node:worker_threads';
 import { assertDefined } from '../../../core/ids.ts';
+import type { Sink } from '../envelope/sealed-bytes.ts';
 import type { BodyReply, BodyRequest } from './body-threads.ts';
 import { type BodyWriter, createBodyWriter } from './body-writer.ts';
+import { FileSink } from './file-bytes.ts';
 
 interface Body {
   readonly memory: Buffer;
   readonly writer: BodyWriter;
+  /** For a body without a path, the sealed bytes that go into the next reply. */
+  readonly sealed: ArrayBuffer[];
   /** Rejects after a failure, so that every later request but `abort` fails too. */
   last: Promise<unknown>;
 }
@@ -17,7 +21,7 @@ const bodies = new Map<number, Body>();
 port.on('message', (request: BodyRequest) => {
   const { id } = request;
   perform(request).then(
-    (values) => port.postMessage({ id, ...values } satisfies BodyReply),
+    (values) => port.postMessage({ id, ...values } satisfies BodyReply, values.sealed ?? []),
     ({ message, code }: NodeJS.ErrnoException) =>
       port.postMessage({ id, failure: { message, code } } satisfies BodyReply),
   );
@@ -25,10 +29,14 @@ port.on('message', (request: BodyRequest) => {
 
 async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'id'>> {
   if (request.do === 'create') {
-    const writer = createBodyWriter(request.options);
-    bodies.set(request.id, { memory: Buffer.from(request.memory), writer, last: Promise.resolve() });
+    const sealed: ArrayBuffer[] = [];
+    const sink = request.path === undefined ? collectInto(sealed) : new FileSink(request.path);
+    const writer = createBodyWriter(request.options, sink);
+    bodies.set(request.id, { memory: Buffer.from(request.memory), writer, sealed, last: Promise.resolve() });
     return {};
   }
+  // The sink on the other thread can fail after this thread has finished the body.
+  if (request.do === 'abort' && !bodies.has(request.id)) return {};
   const body = assertDefined(bodies.get(request.id), 'body');
   if (request.do === 'abort') return abort(request.id, body);
   const step = body.last.then(() => performNext(request, body));
@@ -40,17 +48,17 @@ async function performNext(
   request: Exclude<BodyRequest, { do: 'create' | 'abort' }>,
   body: Body,
 ): Promise<Omit<BodyReply, 'id'>> {
-  const { writer } = body;
+  const { writer, sealed } = body;
   switch (request.do) {
     case 'write':
       await writer.write(body.memory.subarray(request.start, request.start + request.size));
-      return {};
+      return { sealed: sealed.splice(0) };
     case 'digests':
       return { digests: await writer.digests() };
     case 'finish':
       await writer.finish(request.sealedManifest);
       bodies.delete(request.id);
-      return {};
+      return { sealed: sealed.splice(0) };
   }
 }
 
@@ -60,3 +68,9 @@ async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply
   await writer.abort();
   return {};
 }
+
+const collectInto = (sealed: ArrayBuffer[]): Sink => ({
+  write: async (bytes) => void sealed.push(new Uint8Array(bytes).buffer),
+  finish: async () => undefined,
+  abort: async () => undefined,
+});

@@ -1,4 +1,5 @@
 /** Writes the body of an object to its file, encrypted, and computes the digests of the plaintext on the way. */
+import type { Sink } from '../envelope/sealed-bytes.ts';
 import { SealedFile, type SealedFileOptions } from '../envelope/sealed-file.ts';
 import { type BodyDigests, createBodyDigester, type WantedDigests } from './digests.ts';
 
@@ -17,9 +18,9 @@ export interface BodyWriter {
 }
 
 /** Creates a writer that hashes and encrypts on the current thread. */
-export function createBodyWriter({ md5, checksums, ...options }: BodyWriterOptions): BodyWriter {
+export function createBodyWriter({ md5, checksums, ...options }: BodyWriterOptions, sink: Sink): BodyWriter {
   const digester = createBodyDigester({ md5, checksums });
-  const file = new SealedFile(options);
+  const file = new SealedFile(options, sink);
   return {
     write(piece) {
       digester.update(piece);

@@ -2,7 +2,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 
 import { dirname, join } from 'node:path';
 import { syncFolder, writeWhole } from '../../../platform/database/durable-file.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
-import { READ_ONLY } from '../envelope/small-file.ts';
+import { READ_ONLY } from './file-bytes.ts';
 import { PackWriter } from './pack-writer.ts';
 
 export const PACK_BYTES = 32 * 1024 * 1024;

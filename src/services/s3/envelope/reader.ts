@@ -2,7 +2,6 @@
  * Reads an object file. The manifest is verified first, which binds the file to the name and generation in the index.
  */
 import { timingSafeEqual } from 'node:crypto';
-import { type FileHandle, open as openFile } from 'node:fs/promises';
 import type { ObjectBinding } from './binding.ts';
 import type { Content, Range } from './content.ts';
 import { open } from './gcm.ts';
@@ -19,27 +18,20 @@ import {
   SEALED_CHUNK_SIZE,
 } from './layout.ts';
 import { type Manifest, parseManifest } from './manifest.ts';
-import { altered, missing } from './object-errors.ts';
+import { altered } from './object-errors.ts';
 import type { ObjectKey } from './object-key.ts';
-import type { PackLocation } from './pack-location.ts';
 import { batchSize, returnBuffer, takeBuffer } from './read-buffers.ts';
-import { READ_ONLY, readSmallFile, SMALL_FILE } from './small-file.ts';
+import type { SealedBytes, Source } from './sealed-bytes.ts';
 import { innerSize, parseEnd } from './two-layers.ts';
 
+/** The limit for `SealedBytes.readSmall`, in bytes. Every object of one chunk is below it. */
+const SMALL_FILE = 128 * 1024;
+
 export interface ObjectToRead {
-  readonly path: string;
+  readonly stored: SealedBytes;
   readonly binding: ObjectBinding;
   /** The plaintext size in bytes, according to the index. */
   readonly size: number;
-  /** Set if `path` is a pack. */
-  readonly place?: PackLocation | undefined;
-}
-
-/** A source of sealed bytes: a file, or the outer layer of a two-layer object. */
-interface Source {
-  /** Fills the buffer and returns the filled part, which is shorter if the source ends first. */
-  fill(buffer: Buffer, position: number): Promise<Buffer>;
-  close(): Promise<void>;
 }
 
 /** Decrypts one sealed object. No byte of a chunk is returned before its tag is verified. */
@@ -98,22 +90,13 @@ export class ObjectReader implements Content {
   }
 
   static async #openFile(object: ObjectToRead, key: ObjectKey): Promise<ObjectReader> {
-    const { path, place } = object;
+    const { stored } = object;
     const contents = manifestOffset(object.size);
-    if (place !== undefined) {
-      const whole = readSmallFile(path, place.at, place.size);
-      // Zeros are a hole: compaction freed this location, but an older index still refers to it.
-      if (whole.every((byte) => byte === 0)) throw missing(object.binding.generation);
-      return ObjectReader.#fromBuffer(object, key, whole);
-    }
     if (contents + MANIFEST_MAX < SMALL_FILE)
-      return ObjectReader.#fromBuffer(object, key, readSmallFile(path, 0, contents + MANIFEST_MAX + 1));
-    const handle = await openFile(path, READ_ONLY);
-    const file = sourceOf(handle);
+      return ObjectReader.#fromBuffer(object, key, await stored.readSmall(contents + MANIFEST_MAX + 1));
+    const file = await stored.open();
     let kept = false;
     try {
-      if (!(await handle.stat()).isFile())
-        throw altered(object.binding.generation, 'it is not a regular file');
       const batch = batchSize();
       // A file of one batch is read at once, so that a whole range is verified before any of it is returned.
       if (contents <= chunkOffset(batch)) {
@@ -174,6 +157,7 @@ export class ObjectReader implements Content {
         if (sealed.length < length) throw altered(this.#object.binding.generation, 'it ends too early');
         return sealed;
       };
+      file.willReadTo?.(Math.min(chunkOffset(last + 1), manifestOffset(this.#object.size)));
       next = readBatch(first);
       for (let from = first; from <= last; from += batch) {
         const sealed = await next;
@@ -260,16 +244,3 @@ const chunksOf = (start: number, end: number): [number, number] => [
 
 const readAt = (source: Source, position: number, length: number): Promise<Buffer> =>
   source.fill(Buffer.allocUnsafe(length), position);
-
-const sourceOf = (file: FileHandle): Source => ({
-  close: () => file.close(),
-  async fill(buffer, position) {
-    let size = 0;
-    while (size < buffer.length) {
-      const { bytesRead } = await file.read(buffer, size, buffer.length - size, position + size);
-      if (bytesRead === 0) break;
-      size += bytesRead;
-    }
-    return buffer.subarray(0, size);
-  },
-});

@@ -7,10 +7,8 @@ import type { Region } from '../../../core/ids.ts';
 import type { LruCache } from '../../../core/lru-cache.ts';
 import type { Authorizer } from '../../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
-import type { BodyThreads } from '../content/body-threads.ts';
 import type { DiskReserve } from '../content/disk-reserve.ts';
-import type { ObjectFiles } from '../content/files.ts';
-import type { Packs } from '../content/packs.ts';
+import type { ContentStore } from '../content/store.ts';
 import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
 import type { CustomerKeys } from './customer-key.ts';
@@ -35,18 +33,15 @@ export interface S3 {
     toArns(policy: string): Promise<string>;
   };
   readonly keys: ObjectKeys;
-  /** Files of objects that are too large for a pack. */
-  readonly files: ObjectFiles;
-  readonly packs: Packs;
+  readonly content: ContentStore;
   /** Recently read part lists, by bucket, key and generation. */
   readonly partLists: LruCache<PartList>;
-  readonly bodyThreads: BodyThreads;
   readonly reclaimer: StorageReclaimer;
   readonly limits: StorageLimits;
   /** Present in the copy that one call receives. */
   readonly objectReads?: ObjectReads;
   readonly clock: Pick<Clock, 'now'>;
-  readonly disk: DiskReserve;
+  readonly disk: Pick<DiskReserve, 'problem' | 'reserve'>;
   /**
    * Returns the time against which retentions are checked, in milliseconds since the epoch. While the clock may be
    * wrong, this is the last trusted time (platform/database/clock-guard.ts).

@@ -1,6 +1,5 @@
 /** Looks up stored objects, and opens their heads, keys and content. */
 
-import { existsSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { assertDefined } from '../../../core/ids.ts';
 import { StoreError } from '../../../platform/database/contract.ts';
@@ -170,13 +169,13 @@ export async function openObject(
   range?: Range,
 ): Promise<Content> {
   const { row } = described;
-  const { generation, size, place, parts } = row.value;
+  const { generation, size, parts } = row.value;
   const objectKey = await openObjectKey(bucket, key, described, call, s3);
   if (parts !== undefined) return openParts(bucket, key, described, objectKey, s3, range);
   try {
-    const path = place === undefined ? s3.files.path(generation) : s3.packs.path(place);
+    const stored = s3.content.locate(row.value);
     const binding = bindingOf(bucket.id, key, generation);
-    return await ObjectReader.open({ path, binding, size, place }, objectKey);
+    return await ObjectReader.open({ stored, binding, size }, objectKey);
   } finally {
     objectKey.erase();
   }
@@ -202,10 +201,10 @@ async function openParts(
     const { parts, sums } = await partListOf(bucket, key, described.row, s3);
     for (const [index, { part }] of partsWithin(parts, range ?? { start: 0, end: size }).entries()) {
       if (index % PARTS_AT_ONCE === PARTS_AT_ONCE - 1) await turn();
-      if (!existsSync(s3.files.path(part.generation))) throw missing(Buffer.from(generation, 'hex'));
+      if (s3.content.isMissing(part.generation)) throw missing(Buffer.from(generation, 'hex'));
     }
     const fileOf = (part: ListedPart) => ({
-      path: s3.files.path(part.generation),
+      stored: s3.content.locate(part),
       binding: bindingOf(bucket.id, key, part.generation),
       size: part.size,
     });
@@ -239,14 +238,14 @@ export async function readPartList(
   bucket: StoredBucket,
   key: string,
   { value: { generation, place, parts } }: Pick<StoredObject, 'value'>,
-  { files, packs, keys }: Pick<S3, 'files' | 'packs' | 'keys'>,
+  { content, keys }: Pick<S3, 'content' | 'keys'>,
 ): Promise<PartList> {
   const binding = bindingOf(bucket.id, key, generation);
   const listKey = (await bucketKeyOf(bucket, { keys })).partsKey(binding);
   try {
     const size = assertDefined(parts, 'parts').list;
-    const path = place === undefined ? files.path(generation) : packs.path(place);
-    const reader = await ObjectReader.open({ path, binding, size, place }, listKey);
+    const stored = content.locate({ generation, place });
+    const reader = await ObjectReader.open({ stored, binding, size }, listKey);
     const all = { start: 0, end: size };
     const bytes = reader.bytes(all) ?? (await Array.fromAsync(reader.read(all))).flat();
     return parsePartList(Buffer.concat(bytes), binding);

@@ -110,7 +110,7 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
       call,
       s3,
     );
-    s3.reclaimer.runInBackground(() => dropParts(upload.id, s3, joined.kept));
+    s3.reclaimer.runInBackground(() => dropParts(upload.id, s3));
     return await answer(input, target, head, row, s3, checksum);
   } finally {
     objectKey.erase();

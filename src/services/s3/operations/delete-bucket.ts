@@ -13,7 +13,7 @@ export const deleteBucket = operation('DeleteBucket', {
   on: 'bucket',
   readOnly: false,
   decode: () => null,
-  async run(_, { name, bucket: found }, call, { rows, keys, files, reclaimer }) {
+  async run(_, { name, bucket: found }, call, { rows, keys, content, reclaimer }) {
     const bucket = assertDefined(found, 'bucket');
     const prefix = `${name}/`;
     for (const table of contentTables) {
@@ -34,7 +34,7 @@ export const deleteBucket = operation('DeleteBucket', {
     void reclaimer.retainBucket(bucket, deletion).then(() => keys.release(bucket.value.key));
     await deletion;
     reclaimer.runInBackground(async () => {
-      for (const { id } of uploads) await dropParts(id, { rows, files });
+      for (const { id } of uploads) await dropParts(id, { rows, content });
     });
     return { status: 204 };
   },

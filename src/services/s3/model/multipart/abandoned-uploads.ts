@@ -10,9 +10,9 @@ import { scanAll } from '../../../../platform/database/scan-all.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
 import { getBucket, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { dropParts, type StoredUpload, uploadTable } from './uploads.ts';
+import { type DropParts, dropParts, type StoredUpload, uploadTable } from './uploads.ts';
 
-export interface AbandonedParts extends Pick<S3, 'rows' | 'files' | 'reclaimer'> {
+export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
   readonly clock: Clock;
   readonly isSuspended: BackupView['isSuspended'];
   /** The age at which uploads are removed; 0 keeps them. It is read again for each run. */

@@ -1,7 +1,6 @@
 /** Checks the parts that a client lists against the uploaded parts, and writes the part list. */
 
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
@@ -50,10 +49,8 @@ export interface Joined {
   readonly etag: string;
   readonly checksum: Checksum | undefined;
   readonly upload: StoredUpload;
-  /** The part rows. They MUST be unchanged at the commit, because replacing a part removes its old file. */
+  /** The part rows. The commit MUST delete them, which fails if a part was replaced and its old file removed. */
   readonly unchanged: readonly StoredPart[];
-  /** The names of the part files that now belong to the object. */
-  readonly kept: ReadonlySet<string>;
 }
 
 interface FoundPart extends ListedPart {
@@ -96,7 +93,7 @@ export async function joinParts(
   const checksum = kind && checksumOf(found, kind);
   checkWhole(asked, upload.value.checksum, checksum);
 
-  const generation = s3.files.newName();
+  const generation = s3.content.newName();
   const binding = bindingOf(bucket.id, key, generation);
   const parts = found.map(({ generation: name, number, size: bytes }) => ({
     generation: name,
@@ -123,7 +120,6 @@ export async function joinParts(
       checksum,
       upload,
       unchanged: found.map(({ row }) => row),
-      kept: new Set(parts.map((part) => part.generation)),
     };
   } finally {
     listKey.erase();
@@ -154,7 +150,7 @@ async function findParts(
   objectKey: ObjectKey,
   bucket: StoredBucket,
   key: string,
-  { rows, files }: S3,
+  { rows, content }: S3,
 ): Promise<readonly FoundPart[]> {
   const stored = new Map<number, StoredPart>();
   for await (const part of scanAll(rows, partTable, `${upload.id}/`)) stored.set(numberOf(part), part);
@@ -163,7 +159,7 @@ async function findParts(
     if (index % PARTS_AT_ONCE === PARTS_AT_ONCE - 1) await turn();
     const part = stored.get(number);
     // After a restore there may be rows of parts whose files were not put back.
-    if (part === undefined || !existsSync(files.path(part.value.generation))) {
+    if (part === undefined || content.isMissing(part.value.generation)) {
       await checkUnchanged(upload, number, part, rows);
       throw invalidPart(number, etag);
     }

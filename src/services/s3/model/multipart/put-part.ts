@@ -42,7 +42,7 @@ export async function putPart(
   const { wrap, checksum: asked } = upload.value;
   using reservation = await reserveSpace(assertDefined(bucket, 'bucket'), payload.length, s3);
   const hasMd5Etag = wrap.by === 's3-root';
-  const generation = s3.files.newName();
+  const generation = s3.content.newName();
   const binding = bindingOf(name, key, generation);
   const kept = keptAlgorithm(upload);
   const digests = digestsFor(checks, hasMd5Etag, kept);
@@ -67,7 +67,7 @@ export async function putPart(
     await replacePart(value, upload, number, { name, key }, call, s3);
   } catch (error) {
     // After any other error the commit may have succeeded, so the file is left to the sweep at the next start.
-    if (error instanceof RestXmlError || isConflict(error)) s3.files.remove([generation]);
+    if (error instanceof RestXmlError || isConflict(error)) s3.content.remove([generation]);
     throw error;
   }
   return withChecksum(asked?.algorithm ?? checks.checksum?.algorithm);
@@ -86,9 +86,13 @@ async function replacePart(
   const old = await retryConflicts(async () => {
     const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
     const stored = await s3.rows.get(partTable, id);
-    await call.commit(joinChanges(uploadTable.expect(open), partTable.upsert(id, stored, value)));
+    const content = joinChanges(
+      await s3.content.adopt(value.generation),
+      s3.content.release(stored ? [stored.value.generation] : []),
+    );
+    await call.commit(joinChanges(uploadTable.expect(open), partTable.upsert(id, stored, value), content));
     return stored;
   });
   s3.limits.changed(target.name, value.size - (old?.value.size ?? 0));
-  if (old !== undefined) s3.files.remove([old.value.generation]);
+  if (old !== undefined) s3.content.remove([old.value.generation]);
 }

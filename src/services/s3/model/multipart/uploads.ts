@@ -5,7 +5,7 @@ import { retryConflicts } from '../../../../platform/database/conflict.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
 import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
-import type { ObjectFiles } from '../../content/files.ts';
+import type { ContentStore } from '../../content/store.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
@@ -209,24 +209,20 @@ const PAGE = 500;
 
 export interface DropParts {
   readonly rows: Rows;
-  readonly files: Pick<ObjectFiles, 'remove'>;
+  readonly content: Pick<ContentStore, 'release' | 'remove'>;
   readonly limits?: StorageLimits;
 }
 
-/** Deletes the part rows of a completed or aborted upload, and their files except those in `kept`. */
-export async function dropParts(
-  upload: string,
-  { rows, files, limits }: DropParts,
-  kept: ReadonlySet<string> = new Set(),
-): Promise<void> {
+/** Deletes the parts that remain of a completed or aborted upload. Completion has deleted the rows of those it used. */
+export async function dropParts(upload: string, { rows, content, limits }: DropParts): Promise<void> {
   const dropPage = async (): Promise<number> => {
     const page = await rows.scan(partTable, `${upload}/`, { limit: PAGE });
     if (page.length === 0) return 0;
-    const gone = page.map(({ value }) => value).filter(({ generation }) => !kept.has(generation));
+    const gone = page.map(({ value }) => value.generation);
     // The rows go first, so that no backup names a removed file.
-    await rows.commit(joinChanges(page.map(partTable.delete)));
-    files.remove(gone.map(({ generation }) => generation));
-    const bytes = gone.reduce((sum, { size }) => sum + size, 0);
+    await rows.commit(joinChanges(page.map(partTable.delete), content.release(gone)));
+    content.remove(gone);
+    const bytes = page.reduce((sum, { value }) => sum + value.size, 0);
     limits?.changed(upload.slice(0, upload.indexOf('/')), -bytes);
     return page.length;
   };

@@ -1,12 +1,10 @@
 /** Verifies the content of an object as far as possible without KMS or a customer-provided key. */
-import { open } from 'node:fs/promises';
 import type { Call } from '../../../../core/call.ts';
 import type { Content } from '../../envelope/content.ts';
 import { HEADER_SIZE, manifestOffset, parseHeader } from '../../envelope/layout.ts';
-import { altered, missing } from '../../envelope/object-errors.ts';
+import { altered } from '../../envelope/object-errors.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { ObjectReader, type ObjectToRead } from '../../envelope/reader.ts';
-import { READ_ONLY } from '../../envelope/small-file.ts';
 import { innerSize } from '../../envelope/two-layers.ts';
 import { bucketArn, CONTEXT_KEY } from '../names.ts';
 import { bindingOf, type StoredBucket, type StoredObject } from '../rows.ts';
@@ -58,14 +56,12 @@ async function filesOf(
   row: StoredObject,
   s3: S3,
 ): Promise<readonly ObjectToRead[]> {
-  const { generation, size, place, parts } = row.value;
-  if (parts === undefined) {
-    const path = place === undefined ? s3.files.path(generation) : s3.packs.path(place);
-    return [{ path, binding: bindingOf(bucket.id, key, generation), size, place }];
-  }
+  const { generation, size, parts } = row.value;
+  if (parts === undefined)
+    return [{ stored: s3.content.locate(row.value), binding: bindingOf(bucket.id, key, generation), size }];
   const list = await readPartList(bucket, key, row, s3);
   return list.parts.map((part) => ({
-    path: s3.files.path(part.generation),
+    stored: s3.content.locate(part),
     binding: bindingOf(bucket.id, key, part.generation),
     size: part.size,
   }));
@@ -87,12 +83,14 @@ async function readOuter(file: ObjectToRead, key: ObjectKey, progress: Progress)
   await progress(file.size);
 }
 
-async function checkForm({ path, binding, size, place }: ObjectToRead): Promise<void> {
-  await using file = await open(path, READ_ONLY);
-  const start = Buffer.alloc(HEADER_SIZE);
-  await file.read(start, 0, HEADER_SIZE, place?.at ?? 0);
-  if (place !== undefined && start.every((byte) => byte === 0)) throw missing(binding.generation);
-  if (parseHeader(start) === undefined) throw altered(binding.generation, 'it has no valid object header');
-  const length = place?.size ?? (await file.stat()).size;
-  if (length <= manifestOffset(size)) throw altered(binding.generation, 'it ends too early');
+async function checkForm({ stored, binding, size }: ObjectToRead): Promise<void> {
+  const source = await stored.open();
+  try {
+    const start = await source.fill(Buffer.alloc(HEADER_SIZE), 0);
+    if (parseHeader(start) === undefined) throw altered(binding.generation, 'it has no valid object header');
+    const end = await source.fill(Buffer.alloc(1), manifestOffset(size));
+    if (end.length === 0) throw altered(binding.generation, 'it ends too early');
+  } finally {
+    await source.close();
+  }
 }

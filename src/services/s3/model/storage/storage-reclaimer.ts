@@ -2,8 +2,8 @@
 
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
-import type { ObjectFiles } from '../../content/files.ts';
 import { PACK_BYTES, type Packs } from '../../content/packs.ts';
+import type { ContentStore } from '../../content/store.ts';
 import type { PackLocation } from '../../envelope/pack-location.ts';
 import type { ObjectRow, StoredBucket } from '../rows.ts';
 import { ContentRows } from './content-rows.ts';
@@ -23,8 +23,8 @@ export interface Contents extends Pick<ObjectRow, 'generation' | 'place'> {
 
 export interface StorageReclaimerParts {
   readonly rows: Rows;
-  readonly files: ObjectFiles;
-  readonly packs: Packs;
+  readonly files: Pick<ContentStore, 'remove' | 'finishRemovals'>;
+  readonly packs: Packs | undefined;
   readonly mayRemove?: BackupView['mayRemove'];
   /** Is called when compaction or other background work fails. */
   readonly failed: (error: unknown) => void;
@@ -140,7 +140,7 @@ export class StorageReclaimer {
     const { packs } = this.#parts;
     await this.#work;
     if (this.#hasOpenGarbage) {
-      this.#hasOpenGarbage = !packs.closeOpenPack();
+      this.#hasOpenGarbage = packs?.closeOpenPack() === false;
       this.#garbage ||= 1;
     }
     this.compactPacks();
@@ -170,6 +170,7 @@ export class StorageReclaimer {
   async #compactPacks(): Promise<void> {
     const { packs } = this.#parts;
     this.#garbage = 0;
+    if (packs === undefined) return;
     const closed = await packs.closed();
     const failures: unknown[] = [];
     let threshold = 0;

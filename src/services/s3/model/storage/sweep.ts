@@ -25,6 +25,9 @@ export interface SweepResult {
   readonly missing: readonly string[];
 }
 
+/** Earlier releases deleted the rows of used parts only after completion, so a remaining row may name content in use. */
+export const KEEP_CONTENT = { release: () => ({}), remove: () => undefined };
+
 /** Returns the part files of a multipart object. Rejects if its part list cannot be read. */
 export type PartFilesOf = (content: NamedContent) => Promise<readonly string[]>;
 
@@ -72,7 +75,7 @@ export async function sweep(
   }
   const left = unlisted ? [] : [...found.files];
   files.remove(left);
-  for (const upload of finished) await dropParts(upload, { rows, files: { remove: () => undefined } });
+  for (const upload of finished) await dropParts(upload, { rows, content: KEEP_CONTENT });
   return { removed: left.length, gone: Math.max(0, gone), missing: [...missing] };
 }
 

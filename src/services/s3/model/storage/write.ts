@@ -2,7 +2,6 @@
 import { assertDefined } from '../../../../core/ids.ts';
 import { incompleteBody } from '../../../../platform/api/rest-xml/error.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
-import { type BodyWriter, createBodyWriter } from '../../content/body-writer.ts';
 import {
   type Algorithm,
   type BodyDigests,
@@ -11,6 +10,7 @@ import {
 } from '../../content/digests.ts';
 import type { Reservation } from '../../content/disk-reserve.ts';
 import type { Packed } from '../../content/packs.ts';
+import type { ContentWriter } from '../../content/store.ts';
 import type { ObjectBinding } from '../../envelope/binding.ts';
 import type { Checksum, Manifest } from '../../envelope/manifest.ts';
 import { ObjectKey } from '../../envelope/object-key.ts';
@@ -77,7 +77,7 @@ export async function writeObject(
 ): Promise<WrittenContent> {
   using reserved = new DisposableStack();
   const reservation = reserved.use(await reserveSpace(bucket, payload.length, s3));
-  const generation = s3.files.newName();
+  const generation = s3.content.newName();
   const { objectKey, wrap } = createObjectKey(how, key, generation, bucket, call, s3);
   try {
     // A large body is read only after the key is wrapped, so that a refused upload costs little.
@@ -176,14 +176,11 @@ export interface BodyToSeal {
   readonly reservation?: Reservation;
 }
 
-/** Bodies of at least this many bytes are written on a worker thread. */
-const LARGE = 2 ** 20;
-
 /** Writes a body under an object key. If that fails, nothing is left of it. */
 export async function writeSealed(
   body: BodyToSeal,
   objectKey: ObjectKey,
-  s3: Pick<S3, 'files' | 'packs' | 'bodyThreads'>,
+  s3: Pick<S3, 'content'>,
 ): Promise<SealedContent> {
   const { outer } = objectKey;
   if (outer === undefined) return writeLayer(body, objectKey, s3);
@@ -240,19 +237,17 @@ function sealedBody(
 async function writeLayer(
   { payload, checks, digests, generation, binding, reservation, ownFile = false }: BodyToSeal,
   objectKey: ObjectKey,
-  { files, packs, bodyThreads }: Pick<S3, 'files' | 'packs' | 'bodyThreads'>,
+  { content }: Pick<S3, 'content'>,
 ): Promise<SealedContent> {
   const stream = startStream(objectKey);
-  const options = { path: files.path(generation), ownFile, ...stream, ...digests };
-  const writer = payload.length < LARGE ? createBodyWriter(options) : bodyThreads.create(options);
+  const writer = content.createWriter(generation, payload.length, { ownFile, ...stream, ...digests });
   try {
     const size = await writePayload(payload, writer, reservation);
     const computed = await writer.digests();
     checkDigests(computed, checks, payload.trailers);
     const described = describe(size, computed);
-    const small = await writer.finish(endStream(objectKey, binding, stream, described.manifest));
-    if (small === undefined) await files.sync(generation);
-    return { generation, ...described, packed: small && packs.add(small) };
+    const packed = await writer.finish(endStream(objectKey, binding, stream, described.manifest));
+    return { generation, ...described, packed };
   } catch (error) {
     await writer.abort();
     throw isConnectionReset(error) ? incompleteBody() : error;
@@ -260,7 +255,11 @@ async function writeLayer(
 }
 
 /** Writes the payload and returns its size. Pieces can be released because the payload keeps no reference to them. */
-async function writePayload(payload: Body, writer: BodyWriter, reservation?: Reservation): Promise<number> {
+async function writePayload(
+  payload: Body,
+  writer: ContentWriter,
+  reservation?: Reservation,
+): Promise<number> {
   let size = 0;
   for await (const piece of payload) {
     size += piece.length;

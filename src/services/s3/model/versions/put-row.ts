@@ -74,13 +74,13 @@ export async function putRow(
     throw error;
   } finally {
     written.reserved?.[Symbol.dispose]();
-    if (written.packed !== undefined) s3.packs.settle(written.packed.place);
+    if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
   }
 }
 
 /** Frees content that no row refers to. */
-function discard({ generation, packed }: WrittenContent, { files, reclaimer }: S3): void {
-  if (packed === undefined) files.remove([generation]);
+function discard({ generation, packed }: WrittenContent, { content, reclaimer }: S3): void {
+  if (packed === undefined) content.remove([generation]);
   else reclaimer.addGarbage(packed.place.size);
 }
 
@@ -101,7 +101,7 @@ async function replaceRow(
   const wrap = await written.wrap;
   const lock = newLock(bucket.value.lock, asked, call.time);
   const uploadRemoval = multipart
-    ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.expect))
+    ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.delete))
     : {};
   const versions = await VersionChange.begin(bucket, key, s3.rows);
   await checkConditions(conditions, bucket, key, versions.current, s3);
@@ -148,13 +148,10 @@ async function replaceRow(
       versionId: versionIdOf(value),
       objectLock: lockFacts(lock),
     };
-  await commitVersions(
-    [versions],
-    { ...uploadRemoval, ...(packed && { after: packed.durable }) },
-    bucket,
-    call,
-    s3,
-  );
+  const more = packed
+    ? { ...uploadRemoval, after: packed.durable }
+    : joinChanges(uploadRemoval, await s3.content.adopt(generation));
+  await commitVersions([versions], more, bucket, call, s3);
   // The parts of a multipart object were counted when they were uploaded.
   if (multipart === undefined) s3.limits.changed(name, value.size);
   return value;

@@ -226,15 +226,16 @@ export async function commitVersions(
   call: Pick<S3Call, 'commit'>,
   s3: S3,
 ): Promise<void> {
-  const all = joinChanges(
-    bucketTable.expect(bucket),
-    changes.map(({ change }) => change),
-    more,
-  );
   for (const each of changes) await each.checkLocks(s3);
   const gone = changes.flatMap((each) => each.gone);
   // Read the part lists while their rows still exist.
   const contents = await Promise.all(gone.map(({ key, value }) => contentsOf(bucket, key, { value }, s3)));
+  const all = joinChanges(
+    bucketTable.expect(bucket),
+    changes.map(({ change }) => change),
+    more,
+    s3.content.release(contents.flatMap(({ generation, partFiles = [] }) => [generation, ...partFiles])),
+  );
   s3.reclaimer.content.recordMoves(changes.flatMap(({ moved }) => moved));
   await call.commit({ ...all, ...(more.after && { after: more.after }) });
   s3.limits.changed(bucket.id, -gone.reduce((sum, { value }) => sum + value.size, 0));

@@ -1,0 +1,32 @@
+import { existsSync } from 'node:fs';
+import type { BodyThreads } from './body-threads.ts';
+import { inFile, inPack } from './file-bytes.ts';
+import type { ObjectFiles } from './files.ts';
+import type { Packs } from './packs.ts';
+import type { ContentStore } from './store.ts';
+
+/** Keeps content in the data folder. It needs no rows, because each start sweeps the files that have no object. */
+export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThreads): ContentStore => ({
+  packs,
+  newName: () => files.newName(),
+  createWriter(generation, length, options) {
+    const writer = threads.writerFor(length, options, files.path(generation));
+    return {
+      write: (piece) => writer.write(piece),
+      digests: () => writer.digests(),
+      abort: () => writer.abort(),
+      async finish(sealedManifest) {
+        const small = await writer.finish(sealedManifest);
+        if (small === undefined) await files.sync(generation);
+        return small && packs.add(small);
+      },
+    };
+  },
+  locate: ({ generation, place }) =>
+    place === undefined ? inFile(files.path(generation)) : inPack(packs.path(place), place, generation),
+  isMissing: (generation) => !existsSync(files.path(generation)),
+  adopt: () => ({}),
+  release: () => ({}),
+  remove: (generations) => files.remove(generations),
+  finishRemovals: () => files.finishRemovals(),
+});

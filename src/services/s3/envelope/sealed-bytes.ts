@@ -1,0 +1,28 @@
+/** How the envelope reads and writes sealed bytes, wherever they are stored. */
+
+/** A stored sealed object. Both methods fail with ENOENT or MissingObject if it does not exist. */
+export interface SealedBytes {
+  /** Returns the first bytes, up to `maxBytes`. A file is read synchronously, so the number MUST be small. */
+  readSmall(maxBytes: number): Buffer | Promise<Buffer>;
+  /** The caller MUST close the source. */
+  open(): Promise<Source>;
+}
+
+/** An opened sealed object, or the outer layer of a two-layer object. */
+export interface Source {
+  /** Fills the buffer and returns the filled part, which is shorter if the source ends first. */
+  fill(buffer: Buffer, position: number): Promise<Buffer>;
+  /** Announces that the next calls of `fill` read in sequence up to the offset `end`. */
+  willReadTo?(end: number): void;
+  close(): Promise<void>;
+}
+
+/** Receives the bytes of a sealed object in order. Each call MUST have settled before the next. */
+export interface Sink {
+  /** The caller may reuse the bytes once this has settled. */
+  write(bytes: Uint8Array): Promise<void>;
+  /** Resolves when the bytes are durable. */
+  finish(): Promise<void>;
+  /** Discards what was written. */
+  abort(): Promise<void>;
+}
