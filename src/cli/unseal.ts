@@ -1,6 +1,9 @@
 import type { Command } from 'commander';
 import { decryptWithIdentities } from '../core/age.ts';
+import { NOT_A_SHARE, SHARE_LINE } from '../core/share-line.ts';
+import { findUntrustedPart } from '../core/trusted-path.ts';
 import { type SealState, waitingFor } from '../operator/seal/state.ts';
+import { findOperatorSocket } from '../operator/socket.ts';
 import { readText } from './custodians/files.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { callOperator } from './operator-client.ts';
@@ -20,10 +23,13 @@ export function registerUnseal(program: Command): void {
     );
   addServerOptions(command).action(async ({ data, json, identity }: SealOptions & { identity?: string }) => {
     const before = await describeSeal(data);
+    await requireTrustedSocket(data);
     let state = before;
     for (const Share of identity === undefined
       ? [await readShare()]
       : await decryptShares(identity, before)) {
+      // The server chooses what the key decrypts, and the key may open other secrets too.
+      if (!SHARE_LINE.test(Share.trim())) throw new Failure(NOT_A_SHARE);
       state = await callOperator<SealState>(data, 'Unseal', { Share });
       if (before.Sealed && !state.Sealed) break;
     }
@@ -31,6 +37,20 @@ export function registerUnseal(program: Command): void {
     else if (state.Sealed) print(`The share is right. ${waitingFor(state)}`);
     else print(before.Sealed ? 'The seal is open, and the server is starting.' : proofText(state));
   });
+}
+
+/**
+ * Staff can read the encrypted shares, and could collect the decrypted ones with a socket of their own. The server's
+ * socket admits only its own user and root, and the staff's socket belongs to root, so no other owner is needed.
+ */
+async function requireTrustedSocket(data: string): Promise<void> {
+  const socket = await findOperatorSocket(data);
+  const part = socket === undefined ? data : findUntrustedPart(socket);
+  if (part === undefined) return;
+  throw new Failure(
+    `No share was sent, because another user can change ${part}, and so could collect it. ` +
+      "Use the staff's socket, or run this command as the server's user.",
+  );
 }
 
 function readShare(): Promise<string> {

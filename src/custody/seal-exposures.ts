@@ -6,5 +6,7 @@ export const exposedAfterRotation: readonly (readonly [what: string, remedy: str
   ['passwords of key stores', 'disconnect, then connect'],
   ['unattended HSM clusters', 'lockholm rekey to a new cluster'],
   ['data keys of volumes', 'copy the files to a new volume and KMS key'],
+  ['connections to volumes', 'detach, then attach'],
+  ['data keys of unfinished multipart uploads', 'abort them'],
   ['the authority of --tls auto', 'remove the folder tls, restart'],
 ];

@@ -1,5 +1,4 @@
 /** The images that NBD clients may open, with their keys. They are in memory only. */
-import { timingSafeEqual } from 'node:crypto';
 import { VolumeError } from './errors.ts';
 import type { VolumeRequest } from './messages.ts';
 import { cipherOf, type SectorCipher } from './store/cipher.ts';
@@ -54,8 +53,8 @@ export class Attachments {
         connections: new Set(),
       });
       unlessKept.move();
-    } else if (found.id !== id || found.psk.length !== psk.length || !timingSafeEqual(found.psk, psk))
-      throw new VolumeError('exists', 'the attachment exists with another image or key');
+    } else if (found.id === id && found.psk.length === psk.length) found.psk.set(psk);
+    else throw new VolumeError('exists', 'the attachment exists with another image or size of key');
   }
 
   detach(attachment: string): void {

@@ -90,7 +90,8 @@ export const toVolumeHost = {
 
   /**
    * Exports a writable image over NBD under its id, to clients with the TLS identity `attachment` and the pre-shared
-   * key `psk` (32 to 64 bytes). Returns the listener's address. A restart of the host ends all attachments.
+   * key `psk` (32 to 64 bytes). Returns the listener's address. A repetition replaces `psk` for new connections. A
+   * restart of the host ends all attachments.
    */
   attach: define(15, struct({ id, attachment: id, key, psk: bytes }), struct({ host: text, port: u32 })),
   /** Closes the connections and drops the keys. A delayed `attach` of this attachment then fails with `state`. */

@@ -152,6 +152,14 @@ test('a program that exits with 77 is tried once', async () => {
   assert.equal(readFileSync(join(data, 'tries'), 'utf8'), '\n');
 });
 
+test('changes of the seal do not retry a refused credential either', async () => {
+  await add({ Kind: 'command' });
+  sealCommand = `echo >> ${data}/tries; exit 77`;
+  for (const attempt of [rotate, () => remove('file'), () => add({ Kind: 'command' })])
+    await assert.rejects(attempt(), /exited with 77/);
+  assert.equal(readFileSync(join(data, 'tries'), 'utf8'), '\n');
+});
+
 test('rotations keep the host secrets of existing HSM families only', async () => {
   const secrets = () =>
     ['old', 'later', 'new'].map((family) => hostSecretOf(seal.keys(), family).toString('hex'));
@@ -168,6 +176,21 @@ test('a seal that was replaced under the running server is not changed', async (
   rmSync(path);
   createSealFile(path);
   await assert.rejects(rotate(), /replaced after the start/);
+});
+
+test('a rotation does not overwrite the earlier seal of other data', async () => {
+  await rotate();
+  const earlier = readFileSync(`${path}.generation-1`);
+  rmSync(path);
+  createSealFile(path);
+  seal = load();
+  await assert.rejects(change({ change: 'rotate' }), /generation-1 has another root key/);
+  assert.deepEqual(readFileSync(`${path}.generation-1`), earlier);
+
+  // A crash may leave a copy of this seal there.
+  writeFileSync(`${path}.generation-1`, readFileSync(path));
+  await add({ Kind: 'command' });
+  await rotate();
 });
 
 test('the custody report goes by the weakest slot, also a removed or retired one', async () => {

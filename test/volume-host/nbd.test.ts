@@ -131,7 +131,9 @@ for (const message of ['detach', 'remove'] as const)
     using open = await NbdClient.open(volume);
     using negotiating = await NbdClient.secure(volume);
     await client.call('attach', request);
-    await assert.rejects(client.call('attach', { ...request, psk: other.psk }), { code: 'exists' });
+    await assert.rejects(client.call('attach', { ...request, id: other.id, key: other.key }), {
+      code: 'exists',
+    });
     await open.read(0, 1);
     await client.call(message, request);
     await assert.rejects(open.read(0, 1), /closed/);

@@ -25,7 +25,8 @@ export function registerRotate(seal: Command): void {
       if (await writeRequest(data, 'RotateSeal', {}, options)) return;
       if (!yes)
         throw new Failure(
-          'The server serves no requests while it rotates, all STS sessions end, and your copy of the seal must be replaced.\n' +
+          'The server serves no requests while it rotates, all STS sessions and import tokens end, and unencrypted volumes get\n' +
+            'new connection keys. Your copy of the seal must be replaced.\n' +
             'To confirm: lockholm seal rotate --yes',
           EXIT_USAGE,
         );

@@ -116,6 +116,9 @@ export function closeSeal(header: SealHeader, { root, former, hostSecrets }: Sea
   };
 }
 
+export const hasRootKey = (seal: SealDocument, root: KeyObject): boolean =>
+  unwrap(root, contentLabel, seal, headerData(seal))?.fill(0) !== undefined;
+
 /** Returns `wrong-key` if the key is not the slot's, and `altered` if the seal was edited. */
 export function openSlot(
   seal: SealDocument,

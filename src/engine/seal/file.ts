@@ -33,8 +33,8 @@ import { encodeSeal, parseSeal, ROOT_KEY_SIZE } from './format.ts';
 
 /**
  * `exists`: it would be overwritten. `missing`, `torn`, `format`: no usable seal. `permissions`: other users can read,
- * write or replace it. `unavailable`: a system call or a slot's program failed. `denied`: that program's credential was
- * refused. `refused`: a share, a key or a change is wrong. Messages say what to do next.
+ * write or replace it. `unavailable`: a system call or a slot's program failed. `refused`: a share, a key or a
+ * change is wrong. Messages say what to do next.
  */
 export type SealErrorCode =
   | 'exists'
@@ -43,7 +43,6 @@ export type SealErrorCode =
   | 'format'
   | 'permissions'
   | 'unavailable'
-  | 'denied'
   | 'refused';
 
 /** The seal cannot be created or used. The message is written for the operator. */

@@ -2,11 +2,11 @@
 import { hash, type KeyObject, randomFillSync } from 'node:crypto';
 import { encryptToRecipient } from '../../core/age.ts';
 import { assertDefined } from '../../core/ids.ts';
+import { NOT_A_SHARE, SHARE_LINE } from '../../core/share-line.ts';
 import { type Custodian, newSalt, type QuorumSlot, type Slot, wrapRoot } from './document.ts';
 import { SealError } from './file.ts';
 
 const library = () => import('shamir-secret-sharing');
-const SHARE_LINE = /^lockholm-share-v1 (quorum-[0-9]{1,9}) ([a-z0-9._@-]{1,64}) (\S{1,100})$/;
 
 export async function newQuorumSlot(
   { id, threshold, isProved }: Pick<QuorumSlot, 'id' | 'threshold' | 'isProved'>,
@@ -52,8 +52,7 @@ export class ShareCollector {
   /** Checks and keeps a decrypted share, and returns its slot. Throws SealError, which names a wrong share. */
   add(line: string, slots: readonly Slot[]): QuorumSlot {
     const [, id, name, encoded = ''] = SHARE_LINE.exec(line.trim()) ?? [];
-    if (name === undefined)
-      throw new SealError('refused', 'This is not a decrypted share, which begins with lockholm-share-v1.');
+    if (name === undefined) throw new SealError('refused', NOT_A_SHARE);
     const share = Uint8Array.from(Buffer.from(encoded, 'base64'));
     const sha256 = hash('sha256', share);
     const slot = slots.find((each) => each.id === id);

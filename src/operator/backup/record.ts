@@ -30,6 +30,8 @@ export interface BackupRecord {
   readonly days?: number;
   readonly firstPoint?: number;
   readonly onDataDisk?: boolean;
+  /** The repository has had a point of this generation of the seal. It is absent before the first rotation. */
+  readonly seal?: number;
   readonly deleted?: Deletion;
   readonly failure?: string;
   /** What a complete lone snapshot lacks. */

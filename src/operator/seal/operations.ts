@@ -10,6 +10,7 @@ import {
   operatorOperation,
 } from '../../platform/service/operator/operation.ts';
 import { flag, structure } from '../../platform/service/operator/shapes.ts';
+import { RESTORE_ROW, restoreTable } from '../backup/restore/suspension.ts';
 import { hsmFamilies } from './rotation.ts';
 import {
   type CallSeal,
@@ -30,10 +31,12 @@ const MAX_SLOTS = 8;
 
 export function sealOperations({ seal, rows }: SealParts): readonly OperatorOperation[] {
   const changes = new TaskQueue();
-  const describe = async (change: SealChange): Promise<Description> => ({
-    effects: await effectsOf(change, await seal({ call: 'describe' })),
-    accounts: 'all',
-  });
+  const describe = async (change: SealChange): Promise<Description> => {
+    // A drill may share its seal with the real server, and may have older rules.
+    if ((await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no')
+      throw validationError('A restored copy does not change its seal. Run lockholm promote first.');
+    return { effects: await effectsOf(change, await seal({ call: 'describe' })), accounts: 'all' };
+  };
   /** The change is journalled, and its approval is spent, before the seal is written. */
   const run = (change: SealChange, call: OperatorCall): Promise<SealState> =>
     changes.run(async () => {
@@ -100,7 +103,8 @@ async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): P
   if (asked.change === 'rotate')
     return [
       `Replace the root key of generation ${Generation} of the seal, and the domain, row and session keys.`,
-      'Serve no requests until that is complete, and end all STS sessions.',
+      'Serve no requests until that is complete, and end all STS sessions and import tokens.',
+      'Replace the connection keys of unencrypted volumes.',
     ];
   if (asked.change === 'remove') {
     const slot = Slots.find(({ Id }) => Id === asked.id);

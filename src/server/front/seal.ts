@@ -1,7 +1,9 @@
 /** The front's calls to the supervisor about the seal, and the start that rotates it. */
 import { ServiceError } from '../../core/errors.ts';
+import { assertDefined } from '../../core/ids.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
 import { hsmFamilies, replaceKeys } from '../../operator/seal/rotation.ts';
+import { getRotationRecord, recordRotation } from '../../operator/seal/rotation-record.ts';
 import type { CallSeal, SealRequest, SealState } from '../../operator/seal/state.ts';
 import { encodeServerEvent } from '../../operator/server-event.ts';
 import { openRows } from '../../platform/database/rows.ts';
@@ -50,15 +52,21 @@ export async function rotateSeal(
   { store, audit }: StoreAndJournal,
   { domain, authenticator, restore, declarations }: Unsealed,
 ): Promise<readonly string[]> {
-  if (restore !== undefined)
-    throw new BackupError(
-      'target',
-      `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
-    );
+  const open = () => openRows(domain.guardedStore, authenticator);
+  const { sealGeneration } = domain.inForce;
   log.info('the seal is being rotated', { generation: Generation });
+  if (sealGeneration !== Generation) {
+    if (restore !== undefined)
+      throw new BackupError(
+        'target',
+        `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
+      );
+    const rows = await open();
+    await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
+    await dropStoredAuthority(rows);
+  }
   await declarations.close();
   await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit: () => audit.finish() });
-  const rows = await openRows(domain.guardedStore, authenticator);
-  await dropStoredAuthority(rows);
-  return hsmFamilies(rows);
+  // The seal may be a copy from the middle of a rotation that this data completed long ago.
+  return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { printable } from '../../core/printable.ts';
 import { programFile } from '../../core/program-file.ts';
+import { findUntrustedPart } from '../../core/trusted-path.ts';
 import type { ProgramSlot } from '../../engine/seal/document.ts';
 import { SealError } from '../../engine/seal/file.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -18,6 +19,24 @@ const MAX_KEY_SIZE = 4096;
 export const EXIT_DENIED = 77;
 
 type Input = Pick<ProgramSlot, 'kind' | 'salt' | 'deviceWrapped'>;
+
+/** The error of each setting whose program exited with `EXIT_DENIED`. */
+const denials = new Map<string | null, SealError>();
+
+/**
+ * A program runs as the server's user, before custodians could approve it. So only root and that user may be able to
+ * name one, in the settings file `file`. Returns the settings, or throws SealError.
+ */
+export function requireTrustedPrograms<T extends SealSettings>(settings: T, file: string | undefined): T {
+  if (file === undefined || (settings.sealCommand === null && settings.sealPkcs11 === null)) return settings;
+  const part = findUntrustedPart(file);
+  if (part === undefined) return settings;
+  throw new SealError(
+    'permissions',
+    `seal-command and seal-pkcs11 run code as the server's user, but another user can change ${part}, and so the ` +
+      "settings. Give it to root or the server's user, and run chmod go-w on it.",
+  );
+}
 
 function commandOf(
   { kind, deviceWrapped }: Input,
@@ -41,12 +60,15 @@ function commandOf(
   throw new SealError('unavailable', `the setting seal-${kind} is missing`);
 }
 
-/** Returns the key for a salt. The caller erases it. Rejects with SealError, `denied` if it MUST NOT be retried. */
+/** Returns the key for a salt. The caller erases it. Rejects with SealError. A denied program is not run again. */
 export async function runSlotProgram(
   slot: Input,
   settings: SealSettings,
   signal?: AbortSignal,
 ): Promise<Buffer> {
+  const setting = slot.kind === 'command' ? settings.sealCommand : settings.sealPkcs11;
+  const denial = denials.get(setting);
+  if (denial !== undefined) throw denial;
   const [file, ...args] = commandOf(slot, settings);
   const child = spawn(file, args, {
     env: { ...process.env, SEAL_SALT: slot.salt },
@@ -86,10 +108,10 @@ export async function runSlotProgram(
         ? `exited with ${end}`
         : end;
   const reason = printable(errors.trim().split('\n').at(-1) ?? '');
-  throw new SealError(
-    end === EXIT_DENIED ? 'denied' : 'unavailable',
-    `its program ${what}${reason && `: ${reason}`}`,
-  );
+  const retry = end === EXIT_DENIED ? '; it is not tried again until the server is restarted' : '';
+  const error = new SealError('unavailable', `its program ${what}${reason && `: ${reason}`}${retry}`);
+  if (end === EXIT_DENIED) denials.set(setting, error);
+  throw error;
 }
 
 function killGroup(pid: number | undefined): void {

@@ -3,7 +3,13 @@ import { existsSync, readFileSync } from 'node:fs';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
-import { encodeDocument, type SealDocument, type SealKeys, type Slot } from '../../engine/seal/document.ts';
+import {
+  encodeDocument,
+  hasRootKey,
+  type SealDocument,
+  type SealKeys,
+  type Slot,
+} from '../../engine/seal/document.ts';
 import {
   type LoadedSeal,
   loadSeal,
@@ -26,7 +32,7 @@ export class ServerSeal {
   readonly #settings: () => SealSettings;
   readonly #calls = new TaskQueue();
   readonly #shares = new ShareCollector();
-  readonly #problems = new Map<string, SealError>();
+  readonly #problems = new Map<string, string>();
   #loaded: LoadedSeal;
   /** The keys of a seal without a file slot. With one, they are read from the file whenever they are needed. */
   #held: SealKeys | undefined;
@@ -56,23 +62,19 @@ export class ServerSeal {
     return this.#held ?? openByFile(loadSeal(this.#path).seal);
   }
 
-  /** Tries each slot that has a program, except those whose credential was refused, and records its problem. */
+  /** Tries each slot that has a program, and records its problem. */
   async tryPrograms(signal?: AbortSignal): Promise<void> {
     const { seal } = this.#loaded;
     const wasOpen = this.isOpen;
     for (const slot of seal.slots) {
-      if (slot.kind === 'file' || slot.kind === 'quorum' || this.#problems.get(slot.id)?.code === 'denied')
-        continue;
+      if (slot.kind === 'file' || slot.kind === 'quorum') continue;
       if (this.isOpen !== wasOpen || signal?.aborted) return;
       try {
         this.#opened(await openByProgram(seal, slot, this.#settings(), signal), slot.id);
         this.#problems.delete(slot.id);
       } catch (error) {
         if (signal?.aborted) return;
-        this.#problems.set(
-          slot.id,
-          error instanceof SealError ? error : new SealError('unavailable', messageOf(error)),
-        );
+        this.#problems.set(slot.id, messageOf(error));
       }
     }
   }
@@ -109,9 +111,8 @@ export class ServerSeal {
     if (slot.kind === 'file') return known;
     if (slot.kind !== 'quorum') {
       const problem = this.#problems.get(slot.id);
-      const retry = problem?.code === 'denied' ? '; it is not tried again until the server is restarted' : '';
       const facts = { ...known, OffDisk: slot.isOffDisk, Fixed: slot.isFixed };
-      return { ...facts, ...(problem && { Problem: problem.message + retry }) };
+      return { ...facts, ...(problem !== undefined && { Problem: problem }) };
     }
     const received = this.#shares.received(slot);
     const Custodians = slot.shares.map(({ name: Name, recipient: Recipient, encrypted: Share }) => ({
@@ -155,6 +156,7 @@ export class ServerSeal {
       throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
     this.#requireUnchanged();
     const { seal } = this.#loaded;
+    if (change.change === 'rotate') this.#requireRetirable();
     // A quorum that opened the seal at this start is proved too.
     const slots = seal.slots.map((slot) =>
       slot.kind === 'quorum' && slot.id === this.#openedBy?.Slot ? { ...slot, isProved: true } : slot,
@@ -185,6 +187,16 @@ export class ServerSeal {
     replaceSealFile(this.#path, encodeDocument(seal));
     this.#loaded = loadSeal(this.#path);
     this.#adopt(keys);
+  }
+
+  /** After a rollback, or with new data, the name of the earlier seal may be taken by one that backups still need. */
+  #requireRetirable(): void {
+    const path = retiredPath(this.#path, this.#loaded.seal.generation);
+    if (existsSync(path) && !hasRootKey(loadSeal(path).seal, this.keys().root))
+      throw new SealError(
+        'exists',
+        `${path} has another root key, and would be overwritten. Move it away first.`,
+      );
   }
 
   #requireUnchanged(): void {

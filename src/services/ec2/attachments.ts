@@ -155,7 +155,9 @@ export class Attachments {
     );
     const missing = new Set<string>();
     for await (const { value } of scanAll(rows, volumeTable, '')) {
-      if (value.attachment?.state !== 'attached' || unclaimed.delete(value.attachment.id)) continue;
+      if (value.attachment?.state !== 'attached') continue;
+      // A rotation of the seal changes the pre-shared key of an unencrypted volume, and the host outlasts it.
+      if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
       missing.add(value.id);
       await this.#reattach(value, value.attachment);
     }

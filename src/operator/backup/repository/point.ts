@@ -4,6 +4,7 @@ import type { JournalExtent } from '../../../platform/audit/journal/journal.ts';
 import type { Row } from '../../../platform/database/contract.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import type { ClusterImage, StaleCluster } from '../../../services/cloudhsm/index.ts';
+import type { RotationProofs } from '../../seal/rotation-record.ts';
 
 /** The summary of a point or a snapshot. */
 export interface Point {
@@ -27,6 +28,8 @@ export interface Point {
   readonly position: string;
   /** The generation of the seal that opens it. It is absent before the first rotation. */
   readonly seal?: number;
+  /** Lets a server of an earlier generation, which cannot verify this point, detect that it was replaced. */
+  readonly rotations?: RotationProofs;
   readonly domainKeys: readonly number[];
   readonly journal: Omit<JournalExtent, 'closed'>;
   /** In a snapshot, the paths of the journal's closed segments, which are stored as copies. */

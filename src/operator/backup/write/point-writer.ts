@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../../core/canonical-json.ts';
 import type { Row, StoreCut } from '../../../platform/database/contract.ts';
+import { getRotationRecord, provesRotation } from '../../seal/rotation-record.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import type { RepositoryAccess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
@@ -49,15 +50,21 @@ export interface PointWriterParts {
   readonly lost?: () => void;
 }
 
-/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`. */
+/** Reads a summary and checks its MAC. Rejects with BackupError `damaged`, or `behind` if a later seal wrote it. */
 export async function openAuthentic<Summary>(
   repository: Repository,
   name: string,
-  { authenticator }: BackupSource,
+  { authenticator, domain }: BackupSource,
 ): Promise<Archive<Summary>> {
-  const archive = await openArchive<Summary>(repository, name);
+  const archive = await openArchive<Summary & Pick<Point, 'rotations'>>(repository, name);
   const [isValid] = await authenticator.verify([proofRow(archive)]);
   if (isValid) return archive;
+  if (await provesRotation(archive.summary.rotations, domain.inForce.sealGeneration, authenticator))
+    throw new BackupError(
+      'behind',
+      `${name} was written after a rotation of the seal, by a server that has replaced this one. Restore the ` +
+        'repository into a new folder, with the new seal; to keep this state instead, give it a new repository',
+    );
   throw new BackupError('damaged', `${name} was forged, or written by another server: use a new repository`);
 }
 
@@ -175,6 +182,8 @@ export class PointWriter {
     const { source, repository } = this.#parts;
     const number = (this.head?.summary.number ?? 0) + 1;
     let known = this.#headOfThisSeal()?.clusters ?? [];
+    const record =
+      source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
     for (let cuts = 1; ; cuts++) {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
@@ -197,6 +206,7 @@ export class PointWriter {
           ...instant,
           point: {
             ...this.#describe(instant),
+            ...(record && { rotations: record.proofs }),
             number,
             time,
             domainKeys,

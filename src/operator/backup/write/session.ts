@@ -45,7 +45,24 @@ export async function readHead(repository: Repository, source: BackupSource) {
   const head = await openArchive<Point>(repository, name);
   // The key of its MAC is gone. The next point is a snapshot, which takes only its number and its hash.
   if (isOfEarlierSeal(head.summary, source)) return { id, head };
-  return { id, head: await openAuthentic<Point>(repository, name, source) };
+  return {
+    id,
+    head: await openAuthentic<Point>(repository, name, source).catch(async (error: unknown) => {
+      if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
+        throw new BackupError('behind', `Another server has replaced this one, and has written ${name}`);
+      throw error;
+    }),
+  };
+}
+
+/**
+ * Whether the repository has no point yet from after this server's last rotation. Only then does a point that cannot be
+ * authenticated stop the server, because it may be that of a successor. At other times a forger must not be able to.
+ */
+async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promise<boolean> {
+  const { sealGeneration } = domain.inForce;
+  const record = sealGeneration > 1 ? await getBackup(rows, id) : undefined;
+  return record !== undefined && (record.value.seal ?? 1) < sealGeneration;
 }
 
 /** Whether this server once had the state of the point. */
@@ -76,8 +93,7 @@ export async function openSession(
       'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
     );
   if (head !== undefined && !(await isOwnPast(head, parts))) {
-    // Such a point is not authenticated, so it must not be able to stop the server.
-    if (isOfEarlierSeal(head.summary, source))
+    if (isOfEarlierSeal(head.summary, source) && !(await awaitsNewSeal(id, source)))
       throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
     throw new BackupError(
       'behind',
@@ -90,18 +106,36 @@ export async function openSession(
   const onDataDisk = await repository.isOnDiskOf(source.data);
   let snapshots = await listSnapshots(repository, source);
   let hasLostContent = false;
-  const announce = (point: Point) =>
+  const announce = (point: Point): Promise<void> =>
     updateBackup(source.rows, id, (known) => {
+      const { seal = 1 } = writer.head?.summary ?? {};
       const { deleted: _, ...record } = known ?? { id, created: snapshots[0]?.time ?? point.time };
       return withPoint(
-        { ...record, kind: 'repository', status: 'Complete', path, onDataDisk, days: days() },
+        {
+          ...record,
+          kind: 'repository',
+          status: 'Complete',
+          path,
+          onDataDisk,
+          days: days(),
+          ...(seal > 1 && { seal }),
+        },
         point,
       );
     });
   const lost = (): void => {
     hasLostContent = true;
   };
-  const writer = new PointWriter({ source, repository, id, head, isLone: false, announce, failed, lost });
+  const writer: PointWriter = new PointWriter({
+    source,
+    repository,
+    id,
+    head,
+    isLone: false,
+    announce,
+    failed,
+    lost,
+  });
   writer.resume();
 
   /** The points after a missing one cannot be restored until there is a new snapshot. */
