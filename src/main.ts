@@ -6,6 +6,7 @@ import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/pr
 import type { ServeFlag } from './cli/serve.ts';
 import { findSettingsFile } from './cli/settings-file.ts';
 import { registerVersion } from './cli/version.ts';
+import { findUntrustedPart } from './core/trusted-path.ts';
 import {
   IN_MEMORY,
   loadSettings,
@@ -20,6 +21,19 @@ const { argv, env } = process;
 process.on('SIGUSR1', () => undefined);
 const settingsFor = (flags: Flags): Settings =>
   readSettings({ ...flags, config: findSettingsFile(flags.config) });
+function serverSettingsFor(flags: Flags): Settings {
+  const config = findSettingsFile(flags.config);
+  const settings = readSettings({ ...flags, config });
+  // These programs run before custodians could approve them, so the ownership of the file decides.
+  const namesProgram = settings.sealCommand !== null || settings.sealPkcs11 !== null;
+  const part = namesProgram && config !== undefined ? findUntrustedPart(config) : undefined;
+  if (part === undefined) return settings;
+  throw new Failure(
+    `seal-command and seal-pkcs11 run code as the server's user, but another user can change ${part}, and so the ` +
+      "settings. Give it to root or the server's user, and run chmod go-w on it.",
+    EXIT_USAGE,
+  );
+}
 function readSettings(flags: Flags): Settings {
   try {
     return loadSettings({ flags, env, cwd: process.cwd() });
@@ -40,12 +54,12 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
         flags,
         async start(given) {
           const { serve } = await import('./server/serve.ts');
-          const settings = settingsFor(given);
+          const settings = serverSettingsFor(given);
           const file = () => findSettingsFile(given.config);
-          if (settings.data !== IN_MEMORY) return serve(settings, () => settingsFor(given), file);
+          if (settings.data !== IN_MEMORY) return serve(settings, () => serverSettingsFor(given), file);
           const { inTemporaryFolder } = await import('./server/temporary-folder.ts');
           return inTemporaryFolder((data) => {
-            const read = () => settingsFor({ ...given, data });
+            const read = () => serverSettingsFor({ ...given, data });
             return serve(read(), read, file);
           });
         },

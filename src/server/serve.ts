@@ -17,7 +17,6 @@ import { withDiskSpace } from '../platform/database/disk-space.ts';
 import type { Addresses, Reloaded } from './ipc.ts';
 import { checkFirstStart, requireSealFolder, requireWholeFolder } from './preflight.ts';
 import { firstSeal } from './seal/changes.ts';
-import { requireTrustedPrograms } from './seal/program.ts';
 import { ServerSeal } from './seal/server-seal.ts';
 import { reloadSettings } from './settings/reload.ts';
 import type { Settings } from './settings/settings.ts';
@@ -44,8 +43,6 @@ export async function serve(
   read: () => Settings,
   settingsFile: () => string | undefined,
 ): Promise<RunningServer> {
-  const sealSettings = (): Settings => requireTrustedPrograms(read(), settingsFile());
-  requireTrustedPrograms(settings, settingsFile());
   if (settings.init !== null) await checkInit(settings.init);
   await checkFirstStart(settings);
   if (settings.hsmHost !== null) (await readPresharedKey(settings.hsmHostKey)).fill(0);
@@ -54,7 +51,7 @@ export async function serve(
     () => claimDataFolder(settings),
     (error) => (error instanceof SealError ? dirname(settings.seal) : settings.data),
   );
-  const seal = new ServerSeal(settings.seal, sealSettings);
+  const seal = new ServerSeal(settings.seal, read);
   if (!seal.isOpen && !(await unseal(seal, { ...settings, data }))) {
     unlock();
     return {

@@ -34,7 +34,7 @@ export function sealOperations({ seal, rows }: SealParts): readonly OperatorOper
   const describe = async (change: SealChange): Promise<Description> => {
     // A drill may share its seal with the real server, and may have older rules.
     if ((await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no')
-      throw validationError('A restored copy does not change its seal. Run lockholm promote first.');
+      throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
     return { effects: await effectsOf(change, await seal({ call: 'describe' })), accounts: 'all' };
   };
   /** The change is journalled, and its approval is spent, before the seal is written. */

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { printable } from '../../core/printable.ts';
 import { programFile } from '../../core/program-file.ts';
-import { findUntrustedPart } from '../../core/trusted-path.ts';
 import type { ProgramSlot } from '../../engine/seal/document.ts';
 import { SealError } from '../../engine/seal/file.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -22,21 +21,6 @@ type Input = Pick<ProgramSlot, 'kind' | 'salt' | 'deviceWrapped'>;
 
 /** The error of each setting whose program exited with `EXIT_DENIED`. */
 const denials = new Map<string | null, SealError>();
-
-/**
- * A program runs as the server's user, before custodians could approve it. So only root and that user may be able to
- * name one, in the settings file `file`. Returns the settings, or throws SealError.
- */
-export function requireTrustedPrograms<T extends SealSettings>(settings: T, file: string | undefined): T {
-  if (file === undefined || (settings.sealCommand === null && settings.sealPkcs11 === null)) return settings;
-  const part = findUntrustedPart(file);
-  if (part === undefined) return settings;
-  throw new SealError(
-    'permissions',
-    `seal-command and seal-pkcs11 run code as the server's user, but another user can change ${part}, and so the ` +
-      "settings. Give it to root or the server's user, and run chmod go-w on it.",
-  );
-}
 
 function commandOf(
   { kind, deviceWrapped }: Input,
