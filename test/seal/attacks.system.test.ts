@@ -95,7 +95,7 @@ test('a copy of the seal from the middle of a rotation opens later backups, with
     await site.use(name);
     const state = async () => (await site.operator<Status>('GetStatus')).HsmClusters[0]?.Hsms[0]?.State;
     if (name === 'restored') await site.operator('PromoteServer', { UpToDate: true });
-    await until(async () => ![undefined, 'unknown', 'opening'].includes(await state()));
+    await until(async () => ['active', 'locked'].includes((await state()) ?? ''));
     assert.equal(await state(), 'active');
   };
   await opens('data');
