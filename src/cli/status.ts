@@ -99,9 +99,11 @@ function backupText({ Backup }: Status): readonly string[] {
   ];
 }
 
-function sealText({ Seal, Sealed }: Status): string {
-  const beside = Seal.BesideData ? ', beside the data: anyone with both can read everything' : '';
-  return `${Sealed ? 'SEALED' : 'open'}, a ${Seal.Kind} (${Seal.Path}${beside})`;
+function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
+  const danger = Slots.some(({ Kind }) => Kind === 'file')
+    ? ', beside the data: anyone with both can read everything'
+    : '; an earlier seal with the slot file still opens the data';
+  return `${Sealed ? 'SEALED' : 'open'}, a ${Seal.Kind} (${Seal.Path}${Seal.BesideData ? danger : ''})`;
 }
 
 function domainText({ Domain }: Status): readonly string[] {

@@ -2,7 +2,7 @@
 
 import { readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { isLoopback } from '../core/loopback.ts';
 import { processUser } from '../core/process-user.ts';
 import type { KnownBackup, Machine } from '../custody/collect/sources.ts';
@@ -11,7 +11,7 @@ import { scanAll } from '../platform/database/scan-all.ts';
 import { hsmBackupTable } from '../services/cloudhsm/index.ts';
 import { type BackupRecord, listBackups } from './backup/record.ts';
 import type { ServerFacts } from './parts.ts';
-import { hasKeyInClear, openingSlots, type SealState } from './seal/state.ts';
+import { hasKeyInClear, hasKeyInClearIn, openingSlots, type SealState } from './seal/state.ts';
 
 /** Describes the server's machine, including where the seal and the credentials file are now. */
 export async function machineOf(
@@ -38,21 +38,33 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
   const disks = await Promise.all([path, ...Retired.map(({ Path }) => Path)].map(diskOf));
   const sealDisk = disks.find((disk) => disk !== undefined);
   // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
-  const isOnDataDisk = sealDisk === undefined || sealDisk === (await diskOf(data));
+  const isOnDataDisk = sealDisk === undefined || disks.includes(await diskOf(data));
   const programs = openingSlots(state).filter(({ Kind }) => Kind === 'command' || Kind === 'pkcs11');
   const isInClear = hasKeyInClear(state);
   const needsQuorum = !isInClear && programs.length === 0;
+  const steps = leftoverSteps(state);
   const holders = [...Slots, ...RemovedSlots].filter(({ Kind }) => Kind !== 'file').map(({ Id }) => Id);
   return {
     path,
     isThere: sealDisk !== undefined && !needsQuorum,
-    inDataFolder: isInClear && dirname(path) === data,
+    inDataFolder: hasKeyInClearIn(data, state),
     onDataDisk: isOnDataDisk && (isInClear || programs.some(({ OffDisk }) => !OffDisk)),
+    ...(steps.length > 0 && { leftoverSteps: steps }),
     ...(needsQuorum && { needsQuorum }),
     ...(holders.length > 0 && { heldSlots: [...new Set(holders)] }),
     ...(programs.some(({ OffDisk }) => OffDisk) && { isDeclaredOffDisk: true }),
     ...(Rotated !== undefined && { rotated: Date.parse(Rotated) }),
   };
+}
+
+/** Returns the steps that remove what a copy of the disk opens, if that is none of the present slots. */
+function leftoverSteps(state: SealState): readonly string[] {
+  const isOnDisk = ({ Kind, OffDisk }: { Kind: string; OffDisk: boolean }) => Kind !== 'quorum' && !OffDisk;
+  if (state.Slots.some(isOnDisk) || !openingSlots(state).some(isOnDisk)) return [];
+  return [
+    ...(openingSlots({ ...state, Retired: [] }).some(isOnDisk) ? ['lockholm seal rotate --yes'] : []),
+    'Move the earlier seals, which lockholm seal show lists, off the machine.',
+  ];
 }
 
 /** Returns the device number of a path, or undefined if the path cannot be accessed. */

@@ -15,7 +15,7 @@ import {
   SESSION_KEY,
   unlockName,
 } from '../collect/names.ts';
-import type { Credentials } from '../collect/sources.ts';
+import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, type FactOf, factsOfKind, TENANT } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
@@ -34,6 +34,7 @@ export interface Situation {
   readonly collected: Collected;
   /** The active access keys of the subject's account. */
   readonly credentials: readonly Credentials[];
+  readonly seal: Machine['seal'];
   /** Whether a tenant asks, who cannot work on the server's machine. */
   readonly isForTenant: boolean;
 }
@@ -100,7 +101,8 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  const machine = situation.isForTenant ? onTheMachine.map(leaveToOperator) : onTheMachine;
+  const byOperator = [...onTheMachine, keepSealOffDisk(situation.seal)];
+  const machine = situation.isForTenant ? byOperator.map(leaveToOperator) : byOperator;
   return [
     ...machine.slice(0, 2),
     ...detachVolumes(situation),
@@ -168,12 +170,17 @@ const onTheMachine: readonly Remedy[] = [
     ],
     changeFacts: without(isOpenSeal),
   },
-  {
-    what: 'keep the seal on another disk than the data',
-    steps: ['Move the seal to another disk, and restart the server with --seal and its path.'],
-    changeFacts: sealOnOtherDisk,
-  },
 ];
+
+const keepSealOffDisk = ({ leftoverSteps, rotated }: Machine['seal']): Remedy => ({
+  what: leftoverSteps
+    ? 'leave no earlier seal on the machine'
+    : 'keep the seal on another disk than the data',
+  steps: leftoverSteps ?? [
+    `Move the seal${rotated === undefined ? '' : ' and any earlier ones'} to another disk, and restart the server with --seal and its path.`,
+  ],
+  changeFacts: sealOnOtherDisk,
+});
 
 /** Everyone who can read the old place can read the new one, except a thief of the data's disk. */
 function sealOnOtherDisk(facts: readonly Fact[]): readonly Fact[] {

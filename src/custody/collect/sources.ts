@@ -27,6 +27,8 @@ export interface Machine {
     readonly needsQuorum?: boolean;
     /** The present and former slots that a quorum, a device or another service can open. */
     readonly heldSlots?: readonly string[];
+    /** Set if only removed slots or earlier seals open it from the disk: the steps that end that. */
+    readonly leftoverSteps?: readonly string[];
     readonly isDeclaredOffDisk?: boolean;
     /** When its root key was last replaced, in milliseconds since the epoch. */
     readonly rotated?: number;

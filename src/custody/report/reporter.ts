@@ -283,7 +283,8 @@ export class Reporter {
     const credentials = collector.credentialsOf(found.account);
     const pause = () => this.#parts.admit?.(found, collected) ?? turn();
     const isForTenant = this.#parts.viewer !== undefined;
-    const advice = await advise({ who, found, collected, credentials, isForTenant, collect, pause });
+    const { seal } = collector.machine;
+    const advice = await advise({ who, found, collected, credentials, seal, isForTenant, collect, pause });
     return {
       subject: found.name,
       ...answer,

@@ -1,4 +1,3 @@
-import { dirname } from 'node:path';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
@@ -16,7 +15,7 @@ import {
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
 import { backupStatusShape } from '../backup/status.ts';
 import type { OperatorParts } from '../parts.ts';
-import { hasKeyInClear, sealShape } from '../seal/state.ts';
+import { hasKeyInClearIn, sealShape } from '../seal/state.ts';
 
 export type Status = ValueOf<typeof output>;
 
@@ -127,7 +126,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         Seal: {
           Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '),
           Path: seal.Path,
-          BesideData: dirname(seal.Path) === server.data && hasKeyInClear(seal),
+          BesideData: hasKeyInClearIn(server.data, seal),
         },
         SealState: seal,
         ...state,

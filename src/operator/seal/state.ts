@@ -1,4 +1,5 @@
 /** The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens it. */
+import { dirname } from 'node:path';
 import {
   count,
   flag,
@@ -38,7 +39,7 @@ export const sealShape = structure(
     Rotated: text,
     Slots: listOf(slot),
     RemovedSlots: listOf(formerSlot),
-    /** The seals of earlier generations that are still beside this one. */
+    /** The seals of earlier generations that are still beside this one, or in the data folder. */
     Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
     OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
   },
@@ -88,20 +89,33 @@ export function slotInWords({ Kind, Threshold, Custodians = [] }: NewSlot): stri
     : 'anyone with the device and the PIN of the setting seal-pkcs11';
 }
 
+/** Describes the custodians that a quorum still needs, as in "1 more of ben, cho". */
+export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): string {
+  const missing = Custodians.filter(({ Received }) => !Received).map(({ Name }) => Name);
+  return `${Threshold - (Custodians.length - missing.length)} more of ${missing.join(', ')}`;
+}
+
 /** Says what a sealed server waits for. */
 export function waitingFor({ Slots }: SealState): string {
-  const ways = Slots.map(({ Id, Threshold, Custodians = [], Problem = 'its program has not finished' }) => {
-    if (Threshold === undefined) return `the slot ${Id} (${Problem})`;
-    const missing = Custodians.filter(({ Received }) => !Received).map(({ Name }) => Name);
-    const needed = Threshold - (Custodians.length - missing.length);
-    return `${needed} more of ${missing.join(', ')} to run \`lockholm unseal\``;
-  });
+  const ways = Slots.map((slot) =>
+    slot.Kind === 'quorum'
+      ? `${missingShares(slot)} to run \`lockholm unseal\``
+      : `the slot ${slot.Id} (${slot.Problem ?? 'its program has not finished'})`,
+  );
   return `The server is sealed. It waits for ${ways.join(', or for ')}.`;
 }
 
 /** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
 export const hasKeyInClear = (state: SealState): boolean =>
   openingSlots(state).some(({ Kind }) => Kind === 'file');
+
+/** Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in clear in that folder. */
+export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
+  dirname(state.Path) === folder
+    ? hasKeyInClear(state)
+    : state.Retired.some(
+        ({ Path, Slots }) => dirname(Path) === folder && Slots.some(({ Kind }) => Kind === 'file'),
+      );
 
 /** Returns the slots that open anything here: the current ones, those removed since the rotation, and retired ones. */
 export const openingSlots = ({ Slots, RemovedSlots, Retired, Generation }: SealState) => [

@@ -1,5 +1,6 @@
 /** The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes. */
 import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
@@ -93,6 +94,8 @@ export class ServerSeal {
 
   describe(): SealState {
     const { generation, rotated, slots, removed } = this.#loaded.seal;
+    // If the seal was moved out of the data folder, earlier ones may have stayed there.
+    const places = new Set([join(this.#settings().data, 'seal'), this.#path]);
     return {
       Path: this.#path,
       Sealed: !this.isOpen,
@@ -101,7 +104,9 @@ export class ServerSeal {
       ...(rotated !== undefined && { Rotated: new Date(rotated).toISOString() }),
       Slots: slots.map((slot) => this.#describeSlot(slot)),
       RemovedSlots: removed.map(describeFormer),
-      Retired: Array.from({ length: generation - 1 }, (_, i) => describeRetired(this.#path, i + 1)).flat(),
+      Retired: Array.from({ length: generation - 1 }, (_, i) =>
+        [...places].flatMap((path) => describeRetired(path, i + 1)),
+      ).flat(),
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
     };
   }
