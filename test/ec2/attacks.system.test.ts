@@ -11,6 +11,7 @@ import { listDisks } from '../../src/services/ec2/index.ts';
 import { until } from '../backup/site.ts';
 import { OTHER } from '../ebs/site.ts';
 import { element, policyOf } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import {
@@ -72,6 +73,24 @@ test('another account reaches no volume, and a shared snapshot only with its key
   assert.deepEqual(await uses(), Array(4).fill('InvalidSnapshot.NotFound'));
   await letOtherUseKey('kms:DescribeKey');
   await refused('AttachVolume', attachment(theirs), other);
+});
+
+test('the owner of a snapshot is not listed as an outsider because another account has copied it', async () => {
+  const KeyId = (await site.kms('CreateKey')).KeyMetadata.Arn;
+  const SnapshotId = await site.snapshotOf(await site.newVolume({ Encrypted: true, KmsKeyId: KeyId }));
+  const owner = KeyId.split(':')[4];
+  const Policy = policyOf({
+    Effect: 'Allow',
+    Principal: { AWS: [owner, OTHER] },
+    Action: 'kms:*',
+    Resource: '*',
+  });
+  await site.kms('PutKeyPolicy', { KeyId, Policy });
+  await site.share(SnapshotId);
+  await ec2('CreateVolume', { ...ZONE, SnapshotId }, other);
+  const { stdout } = await lockholm(['custody', 'report', SnapshotId, '--data', site.server().data]);
+  assert.match(stdout, new RegExp(`account ${OTHER} \\(outsider`));
+  assert.doesNotMatch(stdout, new RegExp(`account ${owner} \\(outsider`));
 });
 
 test('a snapshot under aws/ebs cannot be shared, and none can be made public', async () => {

@@ -291,6 +291,20 @@ export class Callers {
       : this.partyOf(origin);
   }
 
+  /** The owner is an outsider for a copy in another account. Returns the doubts about that copy with it as the tenant. */
+  withOwnerAsTenant(question: Question, account: string, doubts: readonly Fact[]): readonly Fact[] {
+    if (!isOwner(question, account) || this.#declaredAs(account).length > 0) return doubts;
+    const { people, accountNames } = this.#parts;
+    const [outsider, tenant] = [
+      this.partyOf(account),
+      people.tenantOf(account, accountNames.get(account) ?? ''),
+    ];
+    return doubts.flatMap((fact): readonly Fact[] => {
+      if (fact.fact === 'party' && fact.party === outsider) return [];
+      return [fact.fact === 'unproven' && fact.party === outsider ? { ...fact, party: tenant } : fact];
+    });
+  }
+
   /** Adds the named caller as a party. In a tenant's report, adds the doubt about what other accounts pass on. */
   questionFacts(question: Question, facts: readonly Fact[]): readonly Fact[] {
     const party = this.askedParty(question);

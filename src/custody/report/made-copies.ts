@@ -141,7 +141,7 @@ async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject)
   if (collected === undefined) return untraced(parts);
   const because = `may have access to a copy: data was copied to ${copy.name}`;
   return [
-    ...readerFacts(copy, collected, because),
+    ...parts.collector.callers.withOwnerAsTenant(found, found.account, readerFacts(copy, collected, because)),
     ...(copy.account === found.account ? [] : parts.collector.callers.doubtFacts(copy.account, because)),
   ];
 }
