@@ -52,7 +52,15 @@ export class TokenSession {
 
   /** Generates and stores an AES-256 key that can only encrypt and decrypt. Throws `key` if it could leave the token. */
   generateKey(label: string): KeyHandle {
-    const uses = { ENCRYPT: true, DECRYPT: true, WRAP: false, UNWRAP: false, DERIVE: false };
+    const uses = {
+      ENCRYPT: true,
+      DECRYPT: true,
+      WRAP: false,
+      UNWRAP: false,
+      DERIVE: false,
+      SIGN: false,
+      VERIFY: false,
+    };
     const protection = { PRIVATE: true, SENSITIVE: true, EXTRACTABLE: false };
     // NSS replaces a key that has the same id.
     const names = { LABEL: Buffer.from(label), ID: this.random(ID_SIZE) };
