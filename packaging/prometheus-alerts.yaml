@@ -230,7 +230,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: An HSM is locked, halted, erased, unreachable or out of disk space.
+          summary: An HSM is locked, halted, erased, unreachable, out of disk space or without its device.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
       - alert: LockholmDiskLow

@@ -1,4 +1,5 @@
 /** Writes new access keys to a credentials file, or shows them once. */
+import { resolve } from 'node:path';
 import { configSection, credentialsSection, s3ControlSection } from '../operator/aws-files.ts';
 import type { AccessKeySecret } from '../operator/operations/access-key-secret.ts';
 import { Failure } from './failure.ts';
@@ -120,7 +121,8 @@ function showProfile(
       ? `Root access key ${key.AccessKeyId} of account ${accountId} is profile ${profile} in ${file}.\n`
       : `The access keys of account ${accountId} are in ${file}.\n${advice(profile)}`;
   print(
-    `${intro}  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(file)} AWS_PROFILE=${profile}\n` +
+    `${intro}Paste both lines. Without the second, clients send their requests to AWS.\n` +
+      `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${profile}\n` +
       `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${region} AWS_DEFAULT_REGION=${region}`,
   );
 }

@@ -1,6 +1,7 @@
 /** Sends the calls of commands to a running server, over the operator's socket in its data folder. */
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
+import { type SealState, waitingFor } from '../operator/seal/state.ts';
 import { findOperatorSocket } from '../operator/socket.ts';
 import { Failure } from './failure.ts';
 import { quoteForShell } from './output.ts';
@@ -38,6 +39,13 @@ export async function askServer<Output>(data: string, operation: string): Promis
     throw error;
   }
 }
+
+/** A sealed server's port is closed. If one runs on `data`, returns a new line with what it waits for. */
+export const sealedHint = (data: string): Promise<string> =>
+  callOperator<SealState>(data, 'DescribeSeal', {}, 2000).then(
+    (state) => (state.Sealed ? `\nIn ${data}: ${waitingFor(state)}` : ''),
+    () => '',
+  );
 
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {

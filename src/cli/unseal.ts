@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { decryptWithIdentities } from '../core/age.ts';
 import { NOT_A_SHARE, SHARE_LINE } from '../core/share-line.ts';
 import { findUntrustedPart } from '../core/trusted-path.ts';
-import { type SealState, waitingFor } from '../operator/seal/state.ts';
+import { missingShares, type SealState, waitingFor } from '../operator/seal/state.ts';
 import { findOperatorSocket } from '../operator/socket.ts';
 import { readText } from './custodians/files.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
@@ -11,6 +11,8 @@ import { print, printJson } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 import { describeSeal, type SealOptions, slotText } from './seal/show.ts';
+
+const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm unseal';
 
 export function registerUnseal(program: Command): void {
   const command = program
@@ -53,16 +55,18 @@ async function requireTrustedSocket(data: string): Promise<void> {
   );
 }
 
-function readShare(): Promise<string> {
-  if (!process.stdin.isTTY) return readText('-');
-  throw new Failure(
-    'Name your key with --identity, or run: lockholm seal share NAME | age --decrypt -i KEY-FILE | lockholm unseal',
-    EXIT_USAGE,
-  );
+async function readShare(): Promise<string> {
+  const share = process.stdin.isTTY ? '' : await readText('-');
+  if (share.trim() !== '' && !share.startsWith('-----BEGIN AGE')) return share;
+  throw new Failure(`Name your key with --identity, or run: ${WITH_AGE}`, EXIT_USAGE);
 }
 
 async function decryptShares(path: string, { Slots }: SealState): Promise<readonly string[]> {
   const identities = await readText(path);
+  if (!/^AGE-SECRET-KEY-/m.test(identities))
+    throw new Failure(
+      `${path} has no unencrypted private key from age-keygen. If it has a passphrase or needs a plugin, run: ${WITH_AGE}`,
+    );
   const all = Slots.flatMap(({ Custodians = [] }) => Custodians);
   const shares = await Promise.all(all.map(({ Share }) => decryptWithIdentities(identities, Share)));
   const own = shares.filter((share) => share !== undefined);
@@ -75,6 +79,7 @@ const proofText = ({ Slots }: SealState): string =>
   [
     'The share is right. The server was open already.',
     ...Slots.filter(({ Kind }) => Kind === 'quorum').map(
-      (slot) => `${slotText(slot)}; ${slot.Proved ? 'proved to open' : 'more shares are needed to prove it'}`,
+      (slot) =>
+        `${slotText(slot)}; ${slot.Proved ? 'proved to open' : `to prove it, it needs ${missingShares(slot)}`}`,
     ),
   ].join('\n');

@@ -184,6 +184,7 @@ test('a socket is replaced only if its process is gone, and errors say what to d
   await attach(id);
   assert.match(await failure('--address', '127.0.0.1:1'), /ECONNREFUSED.*--address/);
   assert.match(await failure('--socket', site.path('credentials')), /exists/);
+  assert.match(await failure('--socket', site.path('absent/disk.sock')), /There is no folder/);
   await using first = await serve(id);
   assert.match(await failure(), /is being served already/);
   first.child.kill('SIGKILL');
@@ -270,11 +271,12 @@ test('a mounted ext4 is clean and complete after kills of the host', {
 
 test('the commands of the guide work, and leave no plaintext in the data folder', async () => {
   const blocks = shellBlocks('docs/use/volumes.md').filter((block) => canMount || !block.includes('mount '));
+  const other = await lockholm(['account', 'create', '--json', '--data', site.server().data]);
   const cwd = site.path('guide');
   mkdirSync(cwd);
   const { code, stdout, stderr } = await runShell([lockholmFunction, ...blocks].join('\n'), {
     cwd,
-    env: { ...env(), LOCKHOLM_DATA: site.server().data },
+    env: { ...env(), LOCKHOLM_DATA: site.server().data, OTHER_ACCOUNT: JSON.parse(other.stdout).AccountId },
   });
   assert.equal(code, 0, stderr);
   assert.match(stdout, /mount -o loop.*Images are identical/s);

@@ -65,13 +65,15 @@ async function startSealed(
   });
   const kms = async (name: string, input = {}) =>
     JSON.parse(succeeded(await anyCaller(server)(`kms:${name}`, input)));
+  const keyId: string = (await kms('CreateKey')).KeyMetadata.KeyId;
   const { CiphertextBlob } = await kms('Encrypt', {
-    KeyId: (await kms('CreateKey')).KeyMetadata.KeyId,
+    KeyId: keyId,
     Plaintext: 'a2VwdA==',
   });
   return {
     folder,
     data,
+    keyId,
     configure,
     operator: (name: string, input = {}) => callOperator(data, name, input),
     async shell(script: string): Promise<string> {
@@ -118,11 +120,30 @@ test('two of three custodians unseal a server, which is alive and not ready unti
     await site.shell(blocks('A quorum', 'sh')),
     /not proved to open.*proved to open.*removed slot file/s,
   );
+  for (const [mistake, advice] of [
+    ['echo "$ANA" > ana.pub; lockholm unseal --identity ana.pub', /no unencrypted private key/],
+    ['lockholm seal share ben | lockholm unseal', /age --decrypt/],
+    ['lockholm seal add quorum "ana=$ANA" "ben=$BEN"', /needs --threshold/],
+  ] as const)
+    assert.match(await site.shell(`${mistake} 2>&1 || true`), advice);
   const old = await shareOf('cho', await sealWhen(data, () => true));
   await site.shell(blocks('Rotate', 'sh'));
   const isOpenOnDisk = async () =>
     /a thief of the disk +yes, has the key/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
+  assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
+  assert.match(
+    await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} || true`),
+    /leave no earlier seal on the machine.*Move the earlier seals/s,
+  );
+  const moved = join(folder, 'moved-seal');
+  const open = async () => {
+    await sealWhen(data, ({ Sealed }) => Sealed);
+    assert.match(await site.shell('lockholm wait --timeout 0.1 2>&1 || true'), /waits for 2 more of ana/);
+    await sendShares(data, 'ana', 'ben');
+  };
+  await site.restart(open, () => cpSync(join(data, 'seal'), moved), '--seal', moved);
+  assert.ok(await isOpenOnDisk(), 'the earlier seal has stayed in the data folder');
   rmSync(join(data, 'seal.generation-1'));
   assert.ok(!(await isOpenOnDisk()));
   const asTenant =
@@ -173,7 +194,10 @@ for (const kind of tokenKinds)
         ),
     );
     await site.shell(blocks('A PKCS#11 device', 'sh'));
-    assert.match(token.tool('--list-objects'), /label: +lockholm-seal.*never extractable/s);
+    assert.match(
+      token.tool('--list-objects'),
+      /label: +lockholm-seal.*Usage: +encrypt, decrypt\n.*never extractable/s,
+    );
     await site.operator('RemoveSealSlot', { Id: 'file' });
     await site.operator('AddSealSlot', twoOfThree);
     await site.operator('RotateSeal');

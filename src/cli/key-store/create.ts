@@ -8,7 +8,7 @@ import { ApiClient } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
-import { PIN_HELP } from '../hsm/device/login.ts';
+import { PIN_HELP, readPin } from '../hsm/device/login.ts';
 import { readAnchor } from '../hsm/selection.ts';
 import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
@@ -74,11 +74,14 @@ async function createStore(
   if (found !== undefined && options.device !== undefined)
     requireDevice(await describeCluster(api, found.CloudHsmClusterId), options.device);
   if (found !== undefined && !existsSync(unfinished)) return found;
+  // A missing PIN is noticed before anything is created.
+  const pin =
+    found === undefined && options.device !== undefined ? await readPin(options.pinFile) : undefined;
   const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name, options.device));
   const asAdmin = adminSessions(api, name, clusterId, options);
   if (found === undefined) {
     await writeState(unfinished, {});
-    await setUpCluster({ api, name, clusterId, options, asAdmin });
+    await setUpCluster({ api, name, clusterId, options, asAdmin }, pin);
     showStep('Creating the key store');
     // Connecting sets the real password. Setting it before KMS accepts the cluster could lock out another store.
     await api.call(kms, 'CreateCustomKeyStore', {

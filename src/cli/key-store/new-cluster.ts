@@ -25,7 +25,7 @@ import {
   updateClusterProfile,
 } from '../hsm/cluster-profile.ts';
 import { withAnyHsm } from '../hsm/connect.ts';
-import { readPin, sendPin } from '../hsm/device/login.ts';
+import { sendPin } from '../hsm/device/login.ts';
 import { credentials, login } from '../hsm/login.ts';
 import { joiningIdentity } from '../hsm/member/approve.ts';
 import { parseAddress, readAnchor } from '../hsm/selection.ts';
@@ -97,18 +97,18 @@ export function requireDevice({ ClusterId, TagList }: cloudhsm.Cluster, wanted: 
   );
 }
 
-export async function setUpCluster(setup: Setup): Promise<void> {
+/** `pin` is for a cluster with a device. */
+export async function setUpCluster(setup: Setup, pin: string | undefined): Promise<void> {
   const { api, clusterId } = setup;
   const cluster = await awaitCluster(api, clusterId, ({ State }) => State !== 'CREATE_IN_PROGRESS');
   if (cluster.State === 'UNINITIALIZED') await initialize(setup, cluster);
   if ((await requireProfile(clusterId)).isActivating) await activate(setup);
-  if (setup.options.device !== undefined) await enterPin(setup);
+  if (pin !== undefined) await enterPin(setup, pin);
   await addSecondHsm(setup);
 }
 
 /** The HSM's answer shows that it has the device, whatever the server says. From then on it makes no key in software. */
-async function enterPin({ api, clusterId, options, asAdmin }: Setup): Promise<void> {
-  const pin = await readPin(options.pinFile);
+async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string): Promise<void> {
   showStep(`Logging in to the device ${options.device}`);
   const device = await asAdmin(({ connection }) => sendPin(connection, pin));
   if (device !== options.device) throw new Failure(`The HSMs of ${clusterId} use another device, ${device}.`);

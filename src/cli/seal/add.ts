@@ -30,6 +30,8 @@ export function registerAdd(seal: Command): void {
       const { data, json, threshold, offDisk } = options;
       if (threshold !== undefined && !/^[0-9]{1,3}$/.test(threshold))
         throw new Failure('--threshold takes a number.', EXIT_USAGE);
+      if (Kind === 'quorum' && threshold === undefined)
+        throw new Failure('A quorum needs --threshold: how many of its custodians open it.', EXIT_USAGE);
       const slot: NewSlot = {
         Kind,
         ...(offDisk && { OffDisk: true }),
@@ -47,7 +49,7 @@ function parseCustodian(argument: string) {
   const [, Name, Recipient] = /^([^=]+)=(age1[a-z0-9]+)$/.exec(argument) ?? [];
   if (Name === undefined || Recipient === undefined)
     throw new Failure(
-      'Give each custodian as NAME=RECIPIENT, with a public key that begins with age1.',
+      'Give each custodian as NAME=RECIPIENT, with a public key that begins with age1, not an SSH key or a file. To print it: age-keygen -y KEY-FILE',
       EXIT_USAGE,
     );
   return { Name, Recipient };

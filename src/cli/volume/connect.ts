@@ -102,6 +102,7 @@ ${log ? `This ends when the volume is detached. Messages go to ${log}` : 'Keep t
 To mount it, as root (run mkfs only on a new volume):
   mkdir ${id}
   nbdfuse ${file} ${quoted} &
+  until [ -e ${file} ]; do sleep 1; done
   mkfs.ext4 ${file}
   mount -o loop ${file} /mnt
 

@@ -1,5 +1,6 @@
 /** The Unix socket of `volume connect`. It serves plaintext without authentication, so only its owner may open it. */
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { lstat, rm } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
@@ -17,6 +18,9 @@ export async function chooseSocketPath(volumeId: string, given: string | undefin
   if (Buffer.byteLength(path) > MAX_PATH_BYTES)
     throw new Failure(`${path} is too long for a socket. Choose another path with --socket.`, EXIT_USAGE);
   if (given === undefined) await createPrivateFolder(dirname(path));
+  // For a missing folder, `listen` would report EACCES.
+  else if (!existsSync(dirname(path)))
+    throw new Failure(`There is no folder ${dirname(path)}. Choose another path with --socket.`);
   return path;
 }
 

@@ -123,6 +123,7 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   [SECRETS_COPY, 'any copy that was made of the HSMs’ secrets'],
   ['hsm-backup:', 'a backup of the HSMs'],
   ['hsm:', 'the files of the HSMs'],
+  ['device:', 'the device, which counts as files under its PIN'],
   ['backup:', 'the backup'],
 ];
 

@@ -187,7 +187,7 @@ export const problemRows = {
   HsmUnavailable: {
     level: 'warning',
     minutes: 10,
-    summary: 'An HSM is locked, halted, erased, unreachable or out of disk space.',
+    summary: 'An HSM is locked, halted, erased, unreachable, out of disk space or without its device.',
     advice:
       'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
   },

@@ -92,8 +92,11 @@ export async function runSlotProgram(
         ? `exited with ${end}`
         : end;
   const reason = printable(errors.trim().split('\n').at(-1) ?? '');
+  // The program of a device is not the operator's, so its own reason is enough.
+  const isExplained = slot.kind === 'pkcs11' && typeof end === 'number' && end !== 0 && reason !== '';
+  const problem = isExplained ? reason : `its program ${what}${reason && `: ${reason}`}`;
   const retry = end === EXIT_DENIED ? '; it is not tried again until the server is restarted' : '';
-  const error = new SealError('unavailable', `its program ${what}${reason && `: ${reason}`}${retry}`);
+  const error = new SealError('unavailable', problem + retry);
   if (end === EXIT_DENIED) denials.set(setting, error);
   throw error;
 }

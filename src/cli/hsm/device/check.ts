@@ -40,7 +40,10 @@ export function registerDeviceCheck(device: Command): void {
     } catch (error) {
       if (!(error instanceof HsmError)) throw error;
       const reason = error.code === 'unavailable' ? 'its module crashed or hangs' : error.message;
-      throw new Failure(`The device ${name} cannot be used: ${reason}.`, undefined, error);
+      const hint = /no token|C_Initialize/.test(reason)
+        ? ` Its module gets only the variables under environment in ${options.devices}, none of this shell's.`
+        : '';
+      throw new Failure(`The device ${name} cannot be used: ${reason}.${hint}`, undefined, error);
     } finally {
       link.close();
     }
