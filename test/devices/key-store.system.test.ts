@@ -79,10 +79,14 @@ test('the check tries a key and leaves none, and names what is wrong', async () 
 
 test('a device of another account, or of none, gets no cluster', async () => {
   for (const name of ['foreign', 'nope'])
-    assert.match(await run(`lockholm key-store create x --device ${name}`, 1), /This account has no device/);
+    assert.match(
+      await run(`lockholm key-store create x --device ${name} --pin-file wrong.txt`, 1),
+      /This account has no device/,
+    );
 });
 
 test('a wrong PIN is tried once, and the store is not finished without its device', async () => {
+  assert.doesNotMatch(await run('lockholm key-store create vault --device safe </dev/null', 2), /Creating/);
   assert.match(
     await run('lockholm key-store create vault --device safe --pin-file wrong.txt', 1),
     /tried once/,
