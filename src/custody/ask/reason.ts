@@ -123,12 +123,11 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   [SECRETS_COPY, 'any copy that was made of the HSMs’ secrets'],
   ['hsm-backup:', 'a backup of the HSMs'],
   ['hsm:', 'the files of the HSMs'],
-  ['device:', 'the device, which counts as files under its PIN'],
   ['backup:', 'the backup'],
 ];
 
 const placeWords = (place: string): string =>
-  places.find(([prefix]) => place.startsWith(prefix))?.[1] ?? place;
+  places.find(([prefix]) => place.startsWith(prefix))?.[1] ?? place.replace(/^device:/, 'the device ');
 
 /** Returns the sentences that replace the usual ones if the actor already has content under a legal order. */
 export function explainByOrder({ world }: Judged, { parties }: Actor) {
