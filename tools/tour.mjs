@@ -1,6 +1,6 @@
 /**
  * npm run tour: installs if needed, then starts a temporary server and shows who could read a file under each way to
- * encrypt it (docs/try/who-can-read-it.md). `-- --keep` keeps the temporary folder.
+ * encrypt it (docs/try/who-can-read-it.md). `-- --keep` leaves the server running, with its console.
  */
 import { runInForeground } from './foreground.mjs';
 import { ensureInstalled } from './install.mjs';

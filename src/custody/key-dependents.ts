@@ -1,5 +1,6 @@
 /** Finds the data that would become unreadable without a KMS key. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { type AccountId, accountInArn, accountRegionPrefix } from '../core/ids.ts';
 import type { KeyDependent, ListKeyDependentsResponse } from '../core/shapes/lockholm.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
@@ -66,7 +67,7 @@ async function* bucketsUnder(
     if (bucket === undefined) continue;
     const { under = [] } = (await contentsOf(rows, Name)) ?? {};
     const Objects = under
-      .filter((each) => each.key?.id === key.id && each.key.region === key.region)
+      .filter((each) => isDeepStrictEqual(each.key, key))
       .reduce((sum, { objects }) => sum + objects, 0);
     const HasUploads = await hasUploads(rows, Name, arn);
     const IsDefault = bucket.value.region === key.region && isDefaultOf(bucket.value, arn, names);

@@ -152,6 +152,27 @@ test('markup in a name is text, the diagram fits a phone, and an unknown name is
     .waitFor();
 });
 
+test('Home stays small with 10,000 keys, whose pages of findings it merges', async (t) => {
+  const page = await open(t, '/access/roles');
+  // Creating so many keys would take minutes, so the listing is replaced.
+  await page.route('**/', (route) => {
+    if (!route.request().headers()['x-amz-target']?.endsWith('ListCustodyFindings')) return route.continue();
+    const first = Number(route.request().postDataJSON().After ?? 0);
+    const names = Array.from({ length: 200 }, (_, i) => `alias/key-${first + i}`);
+    const Subjects = names.map((Name) => ({ Name, Label: Name, Kind: 'key', About: 'key', Ability: 'yes' }));
+    const Findings = [
+      { Rank: 0, Title: 'Public', Text: 'anybody can read', Actor: 'anybody', Subjects: names },
+    ];
+    const Next = first < 9800 ? String(first + 200) : undefined;
+    return route.fulfill({ json: { Subjects, Findings, Omitted: [], Warnings: [], Next } });
+  });
+  await goTo(page, '/');
+  await page.getByText('9,997 more').waitFor();
+  assert.ok((await page.locator('main a').count()) < 50);
+  await page.getByRole('searchbox').fill('key-9999');
+  await page.getByRole('link', { name: 'alias/key-9999' }).waitFor();
+});
+
 test('a restricted user sees what is allowed, and what is denied', async (t) => {
   const page = await open(t, '/', await createUser('reader', ['lockholm:DescribeCustody']));
   await page.getByRole('alert').getByText('lockholm:ListCustodyFindings').waitFor();

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { offerConsole } from './explore.ts';
 import { seconds } from './screen.ts';
 import { lastLines, stopAll } from './server.ts';
 import { tour } from './tour.ts';
@@ -14,6 +15,8 @@ const newFolder = (name: string) => mkdtemp(join(tmpdir(), `lockholm-${name}-`))
 const [folder, pages] = [await newFolder('tour'), await newFolder('custody')];
 
 let ended = false;
+/** The exit code, once the tour is complete. */
+let result: number | undefined;
 /** Stops all processes, removes temporary files and exits. The HTML reports are kept if the tour completed. */
 async function end(code: number, isComplete: boolean): Promise<void> {
   if (ended) return;
@@ -27,20 +30,21 @@ async function end(code: number, isComplete: boolean): Promise<void> {
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect'])
   process.on(signal, () => {
-    if (!ended) console.error('\nInterrupted: stopping what was started.');
-    void end(INTERRUPTED, false);
+    if (!ended && result === undefined) console.error('\nInterrupted: stopping what was started.');
+    void end(result ?? INTERRUPTED, result !== undefined);
   });
 
 try {
-  const problems = await tour({ folder, pages });
+  const { server, problems } = await tour({ folder, pages, hasConsole: keep });
   for (const problem of problems) console.error(`UNEXPECTED: ${problem}`);
   console.log(`\nDone in ${seconds()} s.`);
-  await end(problems.length === 0 ? 0 : 1, true);
+  result = problems.length === 0 ? 0 : 1;
+  await (keep ? offerConsole(server) : end(result, true));
 } catch (error) {
   // A step fails if a stop interrupts it.
   if (!ended)
     console.error(
       `\nThe tour failed: ${(error as Error).stack ?? error}\n\nLast output:\n${lastLines().join('\n')}`,
     );
-  await end(1, false);
+  await end(1, result !== undefined);
 }

@@ -19,6 +19,8 @@ export interface Server {
 
 export interface ServerOptions {
   readonly data: string;
+  /** Whether to serve the console too, on a free port. */
+  readonly hasConsole?: boolean;
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -65,8 +67,18 @@ export async function stopAll(): Promise<void> {
 }
 
 /** Starts a server on a free port and waits until it is healthy. Rejects if it fails to start. */
-export async function serve({ data, env = {} }: ServerOptions): Promise<Server> {
-  const child = start(['serve', '--data', data, '--listen', '127.0.0.1:0'], env);
+export async function serve({ data, hasConsole, env = {} }: ServerOptions): Promise<Server> {
+  const child = start(
+    [
+      'serve',
+      '--data',
+      data,
+      '--listen',
+      '127.0.0.1:0',
+      ...(hasConsole ? ['--console-listen', '127.0.0.1:0'] : []),
+    ],
+    env,
+  );
   try {
     const endpoint = await endpointOf(child);
     await healthy(endpoint, child);

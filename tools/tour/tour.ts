@@ -1,4 +1,4 @@
-/** Runs the whole tour and returns a description of each unexpected result. */
+/** Runs the whole tour and returns its server, with a description of each unexpected result. */
 
 import { join } from 'node:path';
 import type { Report } from '../../src/custody/report/report.ts';
@@ -20,9 +20,10 @@ export interface TourOptions {
   readonly folder: string;
   /** The folder for the HTML reports, which outlive the tour. */
   readonly pages: string;
+  readonly hasConsole: boolean;
 }
 
-export async function tour({ folder, pages }: TourOptions): Promise<readonly string[]> {
+export async function tour({ folder, pages, hasConsole }: TourOptions) {
   title('Who can read it? One file is stored under each way to encrypt.');
   const stage = await Stage.open(folder);
   const { tenant } = stage;
@@ -43,7 +44,7 @@ export async function tour({ folder, pages }: TourOptions): Promise<readonly str
   const after = await stage.order('disconnected', [disconnected]);
 
   title('ACT 4. The HSMs stop, as in a shutdown, and the order is served again.');
-  await stage.restart();
+  await stage.restart(hasConsole);
   step('the server runs again; its HSMs wait for the customer’s unlock code');
   const stopped = await stage.order('stopped', [
     { ...inStore, number: '5s', name: 'the same, HSMs stopped' },
@@ -62,7 +63,8 @@ export async function tour({ folder, pages }: TourOptions): Promise<readonly str
   line('  The report as pages, for a browser:');
   line(`  ${page('connected')}`);
   line(`  ${page('stopped')}`);
-  return [...stage.problems, ...results.flatMap(({ contradictions }) => contradictions)];
+  const problems = [...stage.problems, ...results.flatMap(({ contradictions }) => contradictions)];
+  return { server: stage.server, problems };
 }
 
 const inOrder = (results: readonly Result[]): readonly Result[] =>
@@ -134,10 +136,10 @@ class Stage {
     this.problems.push(...searched.found.map((what) => `in clear in the data folder: ${what}`));
   }
 
-  async restart(): Promise<void> {
+  async restart(hasConsole: boolean): Promise<void> {
     const { data } = this.server;
     await this.server.stop();
-    this.server = await serve({ data });
+    this.server = await serve({ data, hasConsole });
     this.tenant.reconnect(this.server);
     await this.tenant.clusterReaches('HSMs that wait', ({ Hsms = [] }) =>
       Hsms.every(({ StateMessage = '' }) => /lock/i.test(StateMessage)),
