@@ -23,8 +23,18 @@ export function readDevices(path: string): readonly Device[] {
   // Every value is read as a string, so that an account id keeps its leading zeros.
   const all: unknown = parse(readFileSync(path, 'utf8'), { schema: 'failsafe', prettyErrors: false });
   if (!isMap(all)) throw new Error('the file must map the name of each device to its settings');
-  return Object.entries(all).map(([name, settings]) => parseDevice(name, settings));
+  const devices = Object.entries(all).map(([name, settings]) => parseDevice(name, settings));
+  for (const [first, ...others] of Map.groupBy(devices, tokenOf).values()) {
+    // A token has one PIN, which gives access to all of its keys.
+    const other = others.find(({ account }) => account !== first?.account);
+    if (other !== undefined)
+      throw new Error(`the devices ${first?.name} and ${other.name} give one token to two accounts`);
+  }
+  return devices;
 }
+
+const tokenOf = ({ module, token, parameters, environment = {} }: Device): string =>
+  JSON.stringify([module, token, parameters, Object.entries(environment).sort()]);
 
 function parseDevice(name: string, settings: unknown): Device {
   const invalid = (what: string): Error => new Error(`the device ${name} ${what}`);

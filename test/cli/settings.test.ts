@@ -102,6 +102,8 @@ test('the file of devices is read strictly, and an account keeps its zeros', () 
   assert.throws(() => devicesOf(devicesFile('a', ', generates-iv: maybe')), /true or false/);
   assert.throws(() => devicesOf(devicesFile('Upper')), /lower-case/);
   assert.throws(() => devicesOf('missing.yaml'), /ENOENT/);
+  const shared = devicesFile('a', '}\nb: {module: /m.so, token: t, account: 000000000008');
+  assert.throws(() => devicesOf(shared), /a and b give one token to two accounts/);
 });
 
 test('a flag overrides a variable, which overrides the file, for every setting', () => {

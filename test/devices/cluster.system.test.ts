@@ -11,14 +11,14 @@ import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { createToken, tokenPrograms } from '../support/tokens.ts';
-import { entryOf, keysIn } from './fixture.ts';
+import { entryOf, foreignEntry, keysIn } from './fixture.ts';
 
 await requirePrograms('openssl', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));
 const token = createToken('softhsm');
 const devices = join(folder, 'devices.yaml');
-writeFileSync(devices, JSON.stringify({ safe: entryOf(token), foreign: entryOf(token, '111122223333') }));
+writeFileSync(devices, JSON.stringify({ safe: entryOf(token), foreign: foreignEntry(token) }));
 const machine = await startHsmMachine(join(folder, 'hsms'), undefined, ['--devices', devices]);
 const server = await startServer({ args: withHsmsAt(machine) });
 const user = new HsmUser(server);

@@ -9,9 +9,13 @@ import type { TestServer } from '../support/server.ts';
 import { findModule, type TestToken } from '../support/tokens.ts';
 
 /** Returns the entry of a token in the file of devices. */
-export const entryOf = ({ settings }: TestToken, account: string = FIRST_ACCOUNT) => ({
+export const entryOf = ({ settings }: TestToken) => ({ ...settings, account: FIRST_ACCOUNT });
+
+/** A usable device of another account. The variable keeps the server from noticing that the token is shared. */
+export const foreignEntry = ({ settings }: TestToken) => ({
   ...settings,
-  account,
+  environment: { ...settings.environment, TENANT: 'other' },
+  account: '111122223333',
 });
 
 /** Puts OpenSC's logging module in front of a token, to count the PINs that it refuses. */

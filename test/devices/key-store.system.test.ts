@@ -14,14 +14,14 @@ import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { createToken, tokenPrograms } from '../support/tokens.ts';
-import { entryOf, keysIn, shellIn, spyOn } from './fixture.ts';
+import { entryOf, foreignEntry, keysIn, shellIn, spyOn } from './fixture.ts';
 
 await requirePrograms('python-clients', 'bash', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));
 const [soft, nss] = [createToken('softhsm'), createToken('nss')];
 const spy = spyOn(soft);
-const devices = JSON.stringify({ safe: spy.entry, nss: entryOf(nss), foreign: entryOf(nss, '111122223333') });
+const devices = JSON.stringify({ safe: spy.entry, nss: entryOf(nss), foreign: foreignEntry(nss) });
 const files = {
   'devices.yaml': devices,
   'pin.txt': soft.pin,
