@@ -1,6 +1,7 @@
 /** `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy"). */
 import { isDeepStrictEqual } from 'node:util';
 import { type Command, InvalidArgumentError } from 'commander';
+import { administratorActions, userActions } from '../../core/key-roles.ts';
 import * as kms from '../../core/shapes/kms.ts';
 import type { ApiClient } from '../api-client.ts';
 import { showStep } from '../task.ts';
@@ -12,32 +13,8 @@ export interface AccessOptions {
 }
 
 const roles = [
-  {
-    option: 'admin',
-    Sid: 'KeyAdministrators',
-    actions: [
-      'Create*',
-      'Describe*',
-      'Enable*',
-      'List*',
-      'Put*',
-      'Update*',
-      'Revoke*',
-      'Disable*',
-      'Get*',
-      'Delete*',
-      'TagResource',
-      'UntagResource',
-      'ScheduleKeyDeletion',
-      'CancelKeyDeletion',
-      'RotateKeyOnDemand',
-    ],
-  },
-  {
-    option: 'user',
-    Sid: 'KeyUsers',
-    actions: ['Encrypt', 'Decrypt', 'ReEncrypt*', 'GenerateDataKey*', 'DescribeKey'],
-  },
+  { option: 'admin', Sid: 'KeyAdministrators', actions: administratorActions },
+  { option: 'user', Sid: 'KeyUsers', actions: userActions.ENCRYPT_DECRYPT },
 ] as const;
 
 const WHO = 'a user’s name, role/NAME or an ARN; may be repeated';

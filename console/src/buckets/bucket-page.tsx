@@ -1,0 +1,67 @@
+import { useParams } from 'react-router';
+import { awsCommand } from '../api/command.ts';
+import { s3 } from '../api/s3.ts';
+import { CustodyButton } from '../components/custody-link.tsx';
+import { Actions, Details } from '../components/details.tsx';
+import { DeleteButton, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { useDraft } from '../components/fields.tsx';
+import { ActionModal } from '../components/form.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { notify } from '../components/notifications.tsx';
+import { Page } from '../components/page.tsx';
+import { type Encryption, EncryptionFields, EncryptionKey, encryptionCommand, isComplete, putEncryption, useEncryption, usesKms } from './encryption.tsx';
+import { Objects } from './objects.tsx';
+
+const SCOPE = 'It applies to new objects whose upload names no other key. Existing objects keep their keys.';
+
+export function BucketPage() {
+  const { bucket = '' } = useParams();
+  const remove = () => s3({ method: 'DELETE', bucket }).then(() => notify('The bucket was deleted.'));
+  return (
+    <Page
+      title={bucket}
+      parents={[{ text: 'Buckets', path: '/buckets' }]}
+      actions={
+        <Actions>
+          <DeleteButton name={bucket} thenGoTo="/buckets" command={awsCommand('s3api', 'delete-bucket', { bucket })} onSubmit={remove}>
+            Only an empty bucket can be deleted. Any account can then take its name.
+          </DeleteButton>
+          <CustodyButton subject={`s3://${bucket}`} />
+        </Actions>
+      }
+    >
+      <Loaded query={useEncryption(bucket)}>
+        {(encryption) => (
+          <Details
+            title="Default encryption"
+            description={SCOPE}
+            actions={<DialogButton text="Edit encryption">{(onClose) => <EditEncryption bucket={bucket} stored={encryption} onClose={onClose} />}</DialogButton>}
+            items={{
+              Key: <EncryptionKey of={encryption} />,
+              'S3 Bucket Key': usesKms(encryption) && (encryption.hasBucketKey ? 'On' : 'Off'),
+              'Keys provided by clients (SSE-C)': encryption.blockedTypes.includes('SSE-C') ? 'Blocked' : 'Allowed',
+            }}
+          />
+        )}
+      </Loaded>
+      <Objects bucket={bucket} />
+    </Page>
+  );
+}
+
+function EditEncryption({ bucket, stored, onClose }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
+  const [draft, change] = useDraft(stored);
+  return (
+    <ActionModal
+      title="Edit default encryption"
+      submitText="Save"
+      disabled={!isComplete(draft)}
+      command={encryptionCommand(bucket, draft)}
+      onSubmit={() => putEncryption(bucket, draft).then(() => notify('The default encryption was saved.'))}
+      onClose={onClose}
+    >
+      <div>{SCOPE}</div>
+      <EncryptionFields draft={draft} change={change} />
+    </ActionModal>
+  );
+}

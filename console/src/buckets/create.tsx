@@ -1,0 +1,59 @@
+import { useState } from 'react';
+import { useNavigate } from 'react-router';
+import { awsCommand } from '../api/command.ts';
+import { hasCode, isAccessDenied } from '../api/error.ts';
+import { s3 } from '../api/s3.ts';
+import { useRegion } from '../api/session.ts';
+import { Fields, TextField, useDraft } from '../components/fields.tsx';
+import { ActionForm } from '../components/form.tsx';
+import { notify, warn } from '../components/notifications.tsx';
+import { Page } from '../components/page.tsx';
+import { EncryptionFields, encryptionCommand, isComplete, kmsEncryption, putEncryption, usesKms } from './encryption.tsx';
+
+/** In us-east-1, CreateBucket also succeeds for a bucket that the caller has. The form would then change its encryption. */
+async function requireUnused(bucket: string): Promise<void> {
+  try {
+    await s3({ method: 'GET', bucket, query: { location: '' } });
+  } catch (error) {
+    if (hasCode(error, 'NoSuchBucket')) return;
+    if (!isAccessDenied(error)) throw error;
+  }
+  throw new Error(`A bucket named ${bucket} exists already. Choose another name.`);
+}
+
+export function CreateBucketPage() {
+  const navigate = useNavigate();
+  const region = useRegion();
+  const [bucket, setBucket] = useState('');
+  const [encryption, change] = useDraft(kmsEncryption);
+  const location = region === 'us-east-1' ? undefined : { LocationConstraint: region };
+
+  async function create(): Promise<void> {
+    await requireUnused(bucket);
+    await s3({ method: 'PUT', bucket, ...(location && { body: ['CreateBucketConfiguration', location] }) });
+    try {
+      if (usesKms(encryption)) await putEncryption(bucket, encryption);
+      notify('The bucket was created.');
+    } catch (error) {
+      warn(`The bucket was created, but it does not use your KMS key. ${(error as Error).message}`);
+    }
+    await navigate(`/buckets/${bucket}`);
+  }
+
+  const command = [
+    awsCommand('s3api', 'create-bucket', { bucket, 'create-bucket-configuration': location }),
+    ...(usesKms(encryption) ? [encryptionCommand(bucket, encryption)] : []),
+  ];
+  return (
+    <Page title="Create bucket" parents={[{ text: 'Buckets', path: '/buckets' }]}>
+      <ActionForm submitText="Create bucket" command={command} onSubmit={create} onCancel={() => void navigate('/buckets')} disabled={bucket === '' || !isComplete(encryption)}>
+        <Fields title="Bucket">
+          <TextField label="Bucket name" constraintText="3 to 63 lowercase letters, digits, dots and hyphens. It must be unique on this server." value={bucket} onChange={setBucket} />
+        </Fields>
+        <Fields title="Default encryption">
+          <EncryptionFields draft={encryption} change={change} />
+        </Fields>
+      </ActionForm>
+    </Page>
+  );
+}

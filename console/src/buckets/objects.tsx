@@ -1,0 +1,117 @@
+/** The current objects of a bucket, folder by folder. The prefix is part of the address. */
+import Button from '@cloudscape-design/components/button';
+import Input from '@cloudscape-design/components/input';
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import { useSearchParams } from 'react-router';
+import { awsCommand, quote } from '../api/command.ts';
+import { ApiError } from '../api/error.ts';
+import { type ListPage, useList } from '../api/queries.ts';
+import { children, childText, s3 } from '../api/s3.ts';
+import { custodyColumn } from '../components/custody-link.tsx';
+import { Actions } from '../components/details.tsx';
+import { CommandButton } from '../components/dialogs.tsx';
+import { Link } from '../components/link.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { LoadedCell } from '../components/state.tsx';
+import { timeColumn } from '../components/time.tsx';
+import { EncryptionKey } from './encryption.tsx';
+
+interface Entry {
+  readonly key: string;
+  readonly isFolder: boolean;
+  readonly size?: number;
+  readonly modified?: number;
+}
+
+const PAGE_SIZE = 1000;
+const NO_CONTENT = 'The content of objects never passes through the console. Run this command in a terminal.';
+
+/** Keys are requested in URL encoding, because XML cannot carry all their characters. */
+async function listObjects(bucket: string, prefix: string, token: string | undefined, signal: AbortSignal): Promise<ListPage<Entry>> {
+  const query = { 'list-type': '2', 'encoding-type': 'url', delimiter: '/', prefix, 'continuation-token': token };
+  const { xml } = await s3({ method: 'GET', bucket, query }, { signal });
+  const decode = (text = '') => decodeURIComponent(text.replaceAll('+', ' '));
+  const folders = children(xml, 'CommonPrefixes').map((each) => ({ key: decode(childText(each, 'Prefix')), isFolder: true }));
+  const objects = children(xml, 'Contents').map((each) => ({
+    key: decode(childText(each, 'Key')),
+    isFolder: false,
+    size: Number(childText(each, 'Size')),
+    modified: Date.parse(childText(each, 'LastModified') ?? ''),
+  }));
+  return { items: [...folders, ...objects], next: childText(xml, 'NextContinuationToken') };
+}
+
+/** A listing does not name keys, so each visible object needs HeadObject. That call decrypts nothing. */
+function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: string }) {
+  const query = useQuery({
+    queryKey: ['s3', 'HeadObject', bucket, name],
+    async queryFn({ signal }) {
+      const { headers } = await s3({ method: 'HEAD', bucket, key: name }, { signal });
+      return {
+        algorithm: headers.get('x-amz-server-side-encryption') ?? '',
+        key: headers.get('x-amz-server-side-encryption-aws-kms-key-id') ?? undefined,
+      };
+    },
+  });
+  // S3 refuses HeadObject without the client's key, and that response has no body to give the reason.
+  if (query.error instanceof ApiError && query.error.status === 400) return 'Not shown: probably a key of the client (SSE-C)';
+  return <LoadedCell query={query}>{(encryption) => <EncryptionKey of={encryption} />}</LoadedCell>;
+}
+
+function sizeInWords(bytes: number): string {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+const folderOf = (prefix: string): string => prefix.slice(0, prefix.lastIndexOf('/') + 1);
+const copyCommand = (from: string, to: string): string => awsCommand('s3', `cp ${quote(from)} ${quote(to)}`);
+
+export function Objects({ bucket }: { readonly bucket: string }) {
+  const [search, setSearch] = useSearchParams();
+  const prefix = search.get('prefix') ?? '';
+  const folder = folderOf(prefix);
+  const list = useList(['s3', 'ListObjectsV2', bucket, prefix], (token, signal) => listObjects(bucket, prefix, token, signal), PAGE_SIZE);
+  const pathTo = (key: string) => `/buckets/${bucket}?${new URLSearchParams({ prefix: key })}`;
+  const nameOf = ({ key }: Entry) => key.slice(folder.length) || '/';
+  return (
+    <ResourceTable
+      key={`${bucket}/${folder}`}
+      title="Objects"
+      description={folder !== '' && (
+        <>
+          In {folder} <Link variant="primary" fontSize="inherit" to={pathTo(folderOf(folder.slice(0, -1)))}>Up one level</Link>
+        </>
+      )}
+      list={list}
+      idOf={({ key }) => key}
+      selectionType="single"
+      filter={<PrefixFilter prefix={prefix} onApply={(typed) => setSearch({ prefix: typed })} />}
+      columns={[
+        { header: 'Name', value: nameOf, cell: (entry) => (entry.isFolder ? <Link to={pathTo(entry.key)}>{nameOf(entry)}</Link> : nameOf(entry)) },
+        { header: 'Encryption', cell: ({ key, isFolder }) => (isFolder ? '-' : <ObjectKey bucket={bucket} name={key} />) },
+        { header: 'Size', value: ({ size }) => size, cell: ({ size }) => (size === undefined ? '-' : sizeInWords(size)) },
+        timeColumn('Modified', ({ modified }) => modified),
+        custodyColumn(({ key, isFolder }) => (isFolder ? undefined : `s3://${bucket}/${key}`)),
+      ]}
+      actions={([entry]) => (
+        <Actions>
+          <CommandButton text="Download" title="Download the object" disabled={entry?.isFolder ?? true} command={copyCommand(`s3://${bucket}/${entry?.key}`, 'FILE')}>{NO_CONTENT}</CommandButton>
+          <CommandButton text="Upload" title="Upload a file" command={copyCommand('FILE', `s3://${bucket}/${folder}`)}>{NO_CONTENT}</CommandButton>
+        </Actions>
+      )}
+      empty={prefix === '' ? 'This bucket has no current objects.' : 'No object has this prefix.'}
+    />
+  );
+}
+
+function PrefixFilter({ prefix, onApply }: { readonly prefix: string; readonly onApply: (prefix: string) => void }) {
+  const [draft, setDraft] = useState({ prefix, text: prefix });
+  const text = draft.prefix === prefix ? draft.text : prefix;
+  return (
+    <form className="search-form" onSubmit={(event) => { event.preventDefault(); onApply(text); }}>
+      <Input type="search" ariaLabel="Find objects by prefix" placeholder="Find objects by prefix" value={text} onChange={({ detail }) => setDraft({ prefix, text: detail.value })} />
+      <Button>Find</Button>
+    </form>
+  );
+}

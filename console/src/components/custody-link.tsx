@@ -1,0 +1,22 @@
+/** Links to the page "Who could read it". A subject is named as in `lockholm custody report`. */
+import { Link, LinkButton } from './link.tsx';
+import type { Column } from './resource-table.tsx';
+
+const custodyPath = (subject: string): string => `/custody?${new URLSearchParams({ subject })}`;
+
+export const CustodyButton = ({ subject }: { readonly subject: string }) => (
+  <LinkButton variant="primary" to={custodyPath(subject)}>Who could read it?</LinkButton>
+);
+
+/** Rows without a subject get no link. */
+export const custodyColumn = <Item,>(subjectOf: (item: Item) => string | undefined): Column<Item> => ({
+  header: 'Custody',
+  cell(item) {
+    const subject = subjectOf(item);
+    return subject === undefined ? '-' : (
+      <Link to={custodyPath(subject)} ariaLabel={`Who could read it? ${subject}`}>
+        <span className="no-wrap">Who could read it?</span>
+      </Link>
+    );
+  },
+});

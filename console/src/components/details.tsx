@@ -1,0 +1,39 @@
+/** The parts of a page about one resource. */
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import Tabs from '@cloudscape-design/components/tabs';
+import type { ReactNode } from 'react';
+import { useSearchParams } from 'react-router';
+
+interface DetailsProps {
+  readonly title: string;
+  readonly description?: ReactNode;
+  readonly actions?: ReactNode;
+  /** Values by their label. Those that are false, empty or undefined are omitted. */
+  readonly items: Readonly<Record<string, ReactNode>>;
+}
+
+export const Details = ({ title, description, actions, items }: DetailsProps) => (
+  <Container header={<Header description={description} actions={actions && <Actions>{actions}</Actions>}>{title}</Header>}>
+    <KeyValuePairs columns={3} items={Object.entries(items).flatMap(([label, value]) => (value ? [{ label, value }] : []))} />
+  </Container>
+);
+
+export const Actions = ({ children }: { readonly children: ReactNode }) => (
+  <SpaceBetween direction="horizontal" size="xs">{children}</SpaceBetween>
+);
+
+export interface Tab {
+  readonly id: string;
+  readonly label: string;
+  readonly content: ReactNode;
+}
+
+/** Tabs whose choice is part of the address. Only the chosen one is rendered, and so loads its data. */
+export function PageTabs({ tabs }: { readonly tabs: readonly Tab[] }) {
+  const [search, setSearch] = useSearchParams();
+  const active = tabs.find(({ id }) => id === search.get('tab')) ?? tabs[0];
+  return <Tabs tabs={tabs} activeTabId={active?.id ?? ''} onChange={({ detail }) => setSearch({ tab: detail.activeTabId }, { replace: true })} />;
+}

@@ -1,0 +1,61 @@
+/** Labelled inputs whose value is a plain string. */
+import FormField, { type FormFieldProps } from '@cloudscape-design/components/form-field';
+import Input from '@cloudscape-design/components/input';
+import Select from '@cloudscape-design/components/select';
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { type ReactNode, useState } from 'react';
+
+/** A group of fields on a page. */
+export const Fields = ({ title, children }: { readonly title?: string; readonly children: ReactNode }) => (
+  <Container header={title && <Header>{title}</Header>}>
+    <SpaceBetween size="l">{children}</SpaceBetween>
+  </Container>
+);
+
+type FieldProps<Value> = FormFieldProps & {
+  readonly value: Value;
+  readonly onChange: (value: Value) => void;
+};
+
+export const TextField = ({ value, onChange, type = 'text', ...field }: FieldProps<string> & { readonly type?: 'text' | 'number' }) => (
+  <FormField {...field}>
+    <Input type={type} value={value} autoComplete={false} spellcheck={false} onChange={({ detail }) => onChange(detail.value)} />
+  </FormField>
+);
+
+export interface Choice<Value extends string = string> {
+  readonly value: Value;
+  readonly label: string;
+  readonly description?: string;
+}
+
+/** A longer list gets a search field, and renders only its visible part. */
+export const MANY_CHOICES = 25;
+
+export function SelectField<Value extends string>({ value, onChange, choices, ...field }: FieldProps<Value> & { readonly choices: readonly Choice<Value>[] }) {
+  return (
+    <FormField {...field}>
+      <Select
+        options={choices}
+        selectedOption={choices.find((choice) => choice.value === value) ?? null}
+        onChange={({ detail }) => onChange(detail.selectedOption.value as Value)}
+        placeholder="Choose"
+        empty="There is nothing to choose from."
+        {...(choices.length > MANY_CHOICES && { filteringType: 'auto', filteringAriaLabel: 'Search', noMatch: 'Nothing matches the search.', virtualScroll: true })}
+      />
+    </FormField>
+  );
+}
+
+/** The input of a form with many fields. `change` replaces some of them. */
+export function useDraft<Draft extends object>(initial: Draft) {
+  const [draft, setDraft] = useState(initial);
+  return [draft, (changed: Partial<Draft>) => setDraft((before) => ({ ...before, ...changed }))] as const;
+}
+
+export interface DraftProps<Draft> {
+  readonly draft: Draft;
+  readonly change: (changed: Partial<Draft>) => void;
+}

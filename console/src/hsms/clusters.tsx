@@ -1,0 +1,106 @@
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useParams } from 'react-router';
+import { type Cluster, cloudHsm, type Hsm } from '../api/cloudhsm.ts';
+import { quote } from '../api/command.ts';
+import { asList, type List, useCall, useList, usePolling } from '../api/queries.ts';
+import { CustodyButton, custodyColumn } from '../components/custody-link.tsx';
+import { Actions, Details } from '../components/details.tsx';
+import { CommandButton } from '../components/dialogs.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { type Column, ResourceTable } from '../components/resource-table.tsx';
+import { inWords, isChanging, State } from '../components/state.tsx';
+import { Time, timeColumn } from '../components/time.tsx';
+import { Backups } from './backups.tsx';
+import { Cost } from './cost.tsx';
+import { ClusterLink, CreateStoreButton, KeyStoreTable } from './key-stores.tsx';
+import { useKeyStores } from './queries.ts';
+
+const isBusy = (cluster: Cluster): boolean => [cluster, ...(cluster.Hsms ?? [])].some((each) => isChanging(each.State));
+const membersOf = ({ Hsms = [] }: Cluster): string => `${Hsms.filter((hsm) => hsm.State === 'ACTIVE').length} of ${Hsms.length} active`;
+
+const stateColumn: Column<Cluster | Hsm> = { header: 'State', value: (each) => inWords(each.State), cell: (each) => <State value={each.State} /> };
+
+const columns: readonly Column<Cluster>[] = [
+  { header: 'Cluster ID', value: ({ ClusterId }) => ClusterId, cell: ({ ClusterId }) => <ClusterLink id={ClusterId} /> },
+  stateColumn,
+  { header: 'HSMs', value: membersOf },
+  timeColumn('Created', ({ CreateTimestamp }) => CreateTimestamp),
+  custodyColumn(({ ClusterId }) => ClusterId),
+];
+
+export function ClustersPage() {
+  const list = useList(['cloudhsm', 'DescribeClusters'], async (NextToken, signal) => {
+    const page = await cloudHsm.call('DescribeClusters', { NextToken }, { signal });
+    return { items: page.Clusters, next: page.NextToken };
+  });
+  usePolling(list.items.some(isBusy), list);
+  return (
+    <Page title="HSM clusters" description="The HSMs of a cluster hold the same keys and users." actions={<CreateStoreButton text="Create cluster" />}>
+      <ResourceTable title="Clusters" list={list} idOf={({ ClusterId = '' }) => ClusterId} columns={columns} empty="You have no HSM clusters in this Region." />
+      <Backups />
+    </Page>
+  );
+}
+
+export function ClusterPage() {
+  const { id = '' } = useParams();
+  const query = useCall(cloudHsm, 'DescribeClusters', { Filters: { clusterIds: [id] } });
+  const cluster = query.data?.Clusters?.[0];
+  usePolling(cluster !== undefined && isBusy(cluster), query);
+  return (
+    <Page
+      title={id}
+      parents={[{ text: 'HSM clusters', path: '/hsms' }]}
+      actions={cluster && (
+        <Actions>
+          <CommandButton text="Unlock" title="Unlock the HSMs" command={`lockholm hsm unlock --cluster-id ${quote(id)}`}>
+            After a restart, attended HSMs wait for their unlock code, which never enters the browser. Run this command on a machine that has the cluster's saved profile.
+          </CommandButton>
+          <CustodyButton subject={id} />
+        </Actions>
+      )}
+    >
+      <Loaded query={query}>
+        {() => (cluster ? <ClusterParts cluster={cluster} members={asList(query, () => cluster.Hsms)} /> : 'You have no cluster with this ID in this Region.')}
+      </Loaded>
+    </Page>
+  );
+}
+
+function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonly members: List<Hsm> }) {
+  const { ClusterId = '', TagList = [] } = cluster;
+  const stores = useKeyStores();
+  return (
+    <SpaceBetween size="l">
+      <Details
+        title="Summary"
+        items={{
+          State: <State value={cluster.State} />,
+          Problem: cluster.StateMessage,
+          HSMs: membersOf(cluster),
+          Created: <Time value={cluster.CreateTimestamp} />,
+          'Backups are kept for': `${cluster.BackupRetentionPolicy?.Value} days`,
+          'Restored from': cluster.SourceBackupId,
+          Tags: TagList.map(({ Key, Value }) => `${Key} = ${Value}`).join(', '),
+        }}
+      />
+      <ResourceTable
+        title="HSMs"
+        list={members}
+        idOf={({ HsmId }) => HsmId}
+        columns={[
+          { header: 'HSM ID', value: ({ HsmId }) => HsmId },
+          stateColumn,
+          { header: 'Address', value: ({ EniIp }) => EniIp },
+          { header: 'Zone', value: ({ AvailabilityZone }) => AvailabilityZone },
+          { header: 'Problem', value: ({ StateMessage }) => StateMessage },
+        ]}
+        empty="This cluster has no HSMs."
+      />
+      <KeyStoreTable list={{ ...stores, items: stores.items.filter((store) => store.CloudHsmClusterId === ClusterId) }} empty="No key store uses this cluster." />
+      <Backups clusterId={ClusterId} />
+      <Cost clusterId={ClusterId} />
+    </SpaceBetween>
+  );
+}

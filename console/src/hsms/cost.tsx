@@ -1,0 +1,33 @@
+import Box from '@cloudscape-design/components/box';
+import { lockholm } from '../api/lockholm.ts';
+import { useCall } from '../api/queries.ts';
+import { Details } from '../components/details.tsx';
+import { Loaded } from '../components/loaded.tsx';
+
+/** The part of the custody report that is shown here (schemas/custody-report.json). */
+interface Report {
+  readonly subjects: readonly { readonly cost: readonly { readonly what: string; readonly usd: number; readonly how: string }[] }[];
+}
+
+const dollars = new Intl.NumberFormat('en', { style: 'currency', currency: 'USD' });
+
+/** The server meters the hours of HSMs, and the custody report prices them. */
+export const Cost = ({ clusterId }: { readonly clusterId: string }) => (
+  <Loaded query={useCall(lockholm, 'ReportCustody', { Subject: clusterId })}>
+    {(answer) => (
+      <Details
+        title="Cost so far"
+        description="What AWS would charge at its list price. Lockholm charges nothing."
+        items={Object.fromEntries(
+          ((JSON.parse(answer.Report) as Report).subjects[0]?.cost ?? []).map(({ what, usd, how }) => [
+            what,
+            <div key={what}>
+              <Box fontSize="heading-xl" fontWeight="bold">{dollars.format(usd)}</Box>
+              <Box variant="small">{how}</Box>
+            </div>,
+          ]),
+        )}
+      />
+    )}
+  </Loaded>
+);

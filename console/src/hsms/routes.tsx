@@ -1,0 +1,14 @@
+/** HSM clusters. A task that needs a password or an unlock code shows its command: no such secret enters the browser. */
+import { Route, Routes } from 'react-router';
+import { NotFound } from '../components/not-found.tsx';
+import { ClusterPage, ClustersPage } from './clusters.tsx';
+
+export default function HsmRoutes() {
+  return (
+    <Routes>
+      <Route index element={<ClustersPage />} />
+      <Route path=":id" element={<ClusterPage />} />
+      <Route path="*" element={<NotFound />} />
+    </Routes>
+  );
+}

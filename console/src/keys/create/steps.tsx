@@ -1,0 +1,141 @@
+import Checkbox from '@cloudscape-design/components/checkbox';
+import FormField from '@cloudscape-design/components/form-field';
+import Multiselect from '@cloudscape-design/components/multiselect';
+import RadioGroup from '@cloudscape-design/components/radio-group';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useMemo } from 'react';
+import { type KeySpecRow, keySpecs } from '../../../../src/core/key-specs.ts';
+import { useIamList } from '../../access/iam-list.ts';
+import type { KeySpec, KeyUsageType, OriginType } from '../../api/kms.ts';
+import { type DraftProps, Fields, MANY_CHOICES, SelectField, TextField } from '../../components/fields.tsx';
+import { PairsField } from '../../components/pairs-field.tsx';
+import { inWords } from '../../components/state.tsx';
+import { useKeyStores } from '../../hsms/queries.ts';
+import { ALIAS_RULE } from '../aliases.tsx';
+import { origins } from '../key.tsx';
+import type { KeyDraft, Principals } from './draft.ts';
+
+type StepProps = DraftProps<KeyDraft> & {
+  /** Why the user cannot leave the step. */
+  readonly problem?: string | undefined;
+};
+
+export const usages: Readonly<Record<KeyUsageType, string>> = {
+  ENCRYPT_DECRYPT: 'Encrypt and decrypt',
+  SIGN_VERIFY: 'Sign and verify',
+  GENERATE_VERIFY_MAC: 'Generate and verify MACs',
+  KEY_AGREEMENT: 'Key agreement',
+  ENCAPSULATE_DECAPSULATE: 'Encapsulate and decapsulate',
+};
+
+const originChoices = [
+  { value: 'AWS_KMS', description: 'KMS creates and stores the key material.' },
+  { value: 'EXTERNAL', description: 'You create the key material, keep a copy, and import it into KMS.' },
+  { value: 'AWS_CLOUDHSM', description: 'Your HSMs create and use the key material. You can disconnect them from KMS.' },
+] as const;
+
+const rowOf = (spec: KeySpec): KeySpecRow => keySpecs[spec];
+const specsFor = (usage: KeyUsageType) => (Object.keys(keySpecs) as KeySpec[]).filter((spec) => rowOf(spec).supported && usage in rowOf(spec).algorithms);
+
+export function TypeStep({ draft, change, problem }: StepProps) {
+  const chooseSpec = (spec: KeySpec) => change({ spec, ...(!rowOf(spec).origins.includes(draft.origin) && { origin: 'AWS_KMS' }) });
+  return (
+    <Fields>
+      <SelectField
+        label="Usage"
+        choices={Object.entries(usages).map(([value, label]) => ({ value: value as KeyUsageType, label }))}
+        value={draft.usage}
+        onChange={(usage) => {
+          change({ usage });
+          chooseSpec(specsFor(usage)[0] ?? draft.spec);
+        }}
+      />
+      <SelectField label="Key spec" description="Buckets and volumes need SYMMETRIC_DEFAULT." choices={specsFor(draft.usage).map((value) => ({ value, label: value }))} value={draft.spec} onChange={chooseSpec} />
+      <FormField label="Origin of the key material">
+        <RadioGroup
+          items={originChoices.map((choice) => ({ ...choice, label: origins[choice.value], disabled: !rowOf(draft.spec).origins.includes(choice.value) }))}
+          value={draft.origin}
+          onChange={({ detail }) => change({ origin: detail.value as OriginType, ...(detail.value === 'AWS_CLOUDHSM' && { isMultiRegion: false }) })}
+        />
+      </FormField>
+      {draft.origin === 'AWS_CLOUDHSM' ? (
+        <StoreField draft={draft} change={change} problem={problem} />
+      ) : (
+        <Checkbox checked={draft.isMultiRegion} onChange={({ detail }) => change({ isMultiRegion: detail.checked })}>Allow replicas in other Regions</Checkbox>
+      )}
+    </Fields>
+  );
+}
+
+function StoreField({ draft, change, problem }: StepProps) {
+  const { items, error } = useKeyStores();
+  return (
+    <SelectField
+      label="Key store"
+      description="It must be connected. To create one, see Custom key stores."
+      errorText={error?.message ?? problem}
+      choices={items.map(({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({ value, label, description: inWords(ConnectionState) }))}
+      value={draft.storeId}
+      onChange={(storeId) => change({ storeId })}
+    />
+  );
+}
+
+export const LabelsStep = ({ draft, change, problem }: StepProps) => (
+  <Fields>
+    <TextField label="Alias" description="The name by which you and your applications find the key." constraintText={ALIAS_RULE} errorText={problem} value={draft.alias} onChange={(alias) => change({ alias })} />
+    <TextField label="Description" value={draft.description} onChange={(description) => change({ description })} />
+    <PairsField name="Tag" pairs={draft.tags} onChange={(tags) => change({ tags })} />
+  </Fields>
+);
+
+export const AdministratorsStep = ({ draft, change }: StepProps) => (
+  <Fields>
+    <PrincipalsField label="Key administrators" value={draft.administrators} onChange={(administrators) => change({ administrators })} />
+    <Checkbox checked={draft.canDelete} onChange={({ detail }) => change({ canDelete: detail.checked })}>Allow administrators to delete this key</Checkbox>
+  </Fields>
+);
+
+export const UsersStep = ({ draft, change }: StepProps) => (
+  <Fields>
+    <PrincipalsField label="Key users" value={draft.users} onChange={(users) => change({ users })} />
+  </Fields>
+);
+
+interface PrincipalsFieldProps {
+  readonly label: string;
+  readonly value: Principals;
+  readonly onChange: (value: Principals) => void;
+}
+
+function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps) {
+  const users = useIamList('ListUsers', {}, ({ Users }) => Users);
+  const roles = useIamList('ListRoles', {}, ({ Roles }) => Roles);
+  const options = useMemo(
+    () => [
+      ...users.items.map(({ Arn, UserName }) => ({ value: Arn, label: UserName, labelTag: 'User' })),
+      ...roles.items.map(({ Arn, RoleName }) => ({ value: Arn, label: RoleName, labelTag: 'Role' })),
+    ],
+    [users.items, roles.items],
+  );
+  const error = users.error ?? roles.error;
+  return (
+    <SpaceBetween size="l">
+      <FormField label={label} warningText={error && `The list is incomplete, but you can enter ARNs below. ${error.message}`}>
+        <Multiselect
+          placeholder="Choose users and roles"
+          options={options}
+          selectedOptions={value.chosen.map((arn) => options.find((option) => option.value === arn) ?? { value: arn })}
+          onChange={({ detail }) => onChange({ ...value, chosen: detail.selectedOptions.map((option) => option.value ?? '') })}
+          statusType={users.isPending || roles.isPending ? 'loading' : 'finished'}
+          loadingText="Loading users and roles"
+          empty="No users or roles were found."
+          filteringType="auto"
+          filteringAriaLabel="Find users and roles"
+          virtualScroll={options.length > MANY_CHOICES}
+        />
+      </FormField>
+      <TextField label="Other principals" description="The ARNs of users, roles or other accounts, separated by spaces." value={value.typed} onChange={(typed) => onChange({ ...value, typed })} />
+    </SpaceBetween>
+  );
+}

@@ -1,0 +1,114 @@
+import ExpandableSection from '@cloudscape-design/components/expandable-section';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import Wizard from '@cloudscape-design/components/wizard';
+import { useState } from 'react';
+import { useNavigate, useSearchParams } from 'react-router';
+import { kms } from '../../api/kms.ts';
+import { useIdentity } from '../../api/session.ts';
+import { CodeBlock, EquivalentCommand } from '../../components/code.tsx';
+import { Details } from '../../components/details.tsx';
+import { ErrorAlert } from '../../components/error-alert.tsx';
+import { useDraft } from '../../components/fields.tsx';
+import { useAction } from '../../components/form.tsx';
+import { notify, warn } from '../../components/notifications.tsx';
+import { Page } from '../../components/page.tsx';
+import { filled } from '../../components/pairs-field.tsx';
+import { fullAlias, keyPath, origins } from '../key.tsx';
+import { arnsOf, commandOf, emptyDraft, type KeyDraft, policyOf, requestOf } from './draft.ts';
+import { AdministratorsStep, LabelsStep, TypeStep, UsersStep, usages } from './steps.tsx';
+
+/** The problem of each step, if it has one. */
+const problemsOf = ({ origin, storeId, alias }: KeyDraft): readonly (string | undefined)[] => [
+  origin === 'AWS_CLOUDHSM' && storeId === '' ? 'Choose a key store.' : undefined,
+  alias === '' || /^alias\/(?!aws\/)[\w/-]{1,250}$/.test(fullAlias(alias)) ? undefined : 'This is not a valid alias.',
+];
+
+/** A key cannot be deleted at once. So the alias is checked first, and its failure does not lead to a second key. */
+async function createKey(draft: KeyDraft, root: string): Promise<string> {
+  const AliasName = draft.alias && fullAlias(draft.alias);
+  if (AliasName && (await kms.call('DescribeKey', { KeyId: AliasName }).catch(() => undefined)))
+    throw new Error(`Another key has the alias ${AliasName}. Go back and choose another alias.`);
+  const TargetKeyId = (await kms.call('CreateKey', requestOf(draft, root))).KeyMetadata?.KeyId ?? '';
+  try {
+    if (AliasName) await kms.call('CreateAlias', { AliasName, TargetKeyId });
+    notify(draft.origin === 'EXTERNAL' ? 'The key was created. Now import its material.' : 'The key was created.');
+  } catch (error) {
+    warn(`The key was created, but its alias was not. ${(error as Error).message}`);
+  }
+  return TargetKeyId;
+}
+
+/** The address may choose the origin: `?origin=EXTERNAL`, or `?origin=AWS_CLOUDHSM&store=ID`. */
+function initialDraft(search: URLSearchParams): KeyDraft {
+  const origin = search.get('origin');
+  return origin === 'EXTERNAL' || origin === 'AWS_CLOUDHSM' ? { ...emptyDraft, origin, storeId: search.get('store') ?? '' } : emptyDraft;
+}
+
+export function CreateKeyPage() {
+  const navigate = useNavigate();
+  const { account, arn } = useIdentity();
+  const root = `arn:${arn.split(':')[1]}:iam::${account}:root`;
+  const [draft, change] = useDraft(initialDraft(useSearchParams()[0]));
+  const [{ step, isChecked }, setProgress] = useState({ step: 0, isChecked: false });
+  const { mutate, error, isPending, reset } = useAction(() => createKey(draft, root));
+  const problems = problemsOf(draft);
+  const props = { draft, change, problem: isChecked ? problems[step] : undefined };
+
+  function goTo(wanted: number): void {
+    const blocked = problems.slice(0, wanted).findIndex(Boolean);
+    setProgress(blocked === -1 ? { step: wanted, isChecked: false } : { step: blocked, isChecked: true });
+    if (!isPending) reset();
+  }
+
+  return (
+    <Page title="Create key" parents={[{ text: 'Customer managed keys', path: '/keys' }]}>
+      <Wizard
+        activeStepIndex={step}
+        allowSkipTo
+        submitButtonText="Create key"
+        isLoadingNextStep={isPending}
+        onNavigate={({ detail }) => goTo(detail.requestedStepIndex)}
+        onCancel={() => void navigate('/keys')}
+        onSubmit={() => mutate(undefined, { onSuccess: (id) => void navigate(keyPath(id)) })}
+        steps={[
+          { title: 'Type and origin', description: 'These cannot be changed later.', content: <TypeStep {...props} /> },
+          { title: 'Labels', isOptional: true, content: <LabelsStep {...props} /> },
+          {
+            title: 'Administrators',
+            isOptional: true,
+            description: 'They manage the key. They can change its policy and create grants, and so give themselves any permission.',
+            content: <AdministratorsStep {...props} />,
+          },
+          { title: 'Users', isOptional: true, description: 'They use the key, directly or through buckets and volumes.', content: <UsersStep {...props} /> },
+          { title: 'Review', content: <Review draft={draft} root={root} error={error} /> },
+        ]}
+      />
+    </Page>
+  );
+}
+
+const Review = ({ draft, root, error }: { readonly draft: KeyDraft; readonly root: string; readonly error: Error | null }) => (
+  <SpaceBetween size="l">
+    <Details
+      title="New key"
+      description="The account's root user has full access to the key, and IAM policies can give access to more principals."
+      items={{
+        Alias: draft.alias || 'None',
+        Usage: usages[draft.usage],
+        'Key spec': draft.spec,
+        Origin: origins[draft.origin],
+        'Key store': draft.origin === 'AWS_CLOUDHSM' && draft.storeId,
+        Replicas: draft.isMultiRegion && 'Allowed',
+        Administrators: arnsOf(draft.administrators).join(' ') || 'None',
+        Users: arnsOf(draft.users).join(' ') || 'None',
+        Description: draft.description,
+        Tags: filled(draft.tags).map((pair) => pair.join(' = ')).join(', '),
+      }}
+    />
+    <ExpandableSection headerText="Key policy">
+      <CodeBlock name="policy">{JSON.stringify(policyOf(draft, root), null, 2)}</CodeBlock>
+    </ExpandableSection>
+    <EquivalentCommand command={commandOf(draft, root)} />
+    {error && <ErrorAlert error={error} />}
+  </SpaceBetween>
+);

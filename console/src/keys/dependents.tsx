@@ -1,0 +1,113 @@
+/** What becomes unreadable without a key. */
+import Alert from '@cloudscape-design/components/alert';
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import TextContent from '@cloudscape-design/components/text-content';
+import { useQuery } from '@tanstack/react-query';
+import { useState } from 'react';
+import Checkbox from '@cloudscape-design/components/checkbox';
+import { type KeyMetadata, kms } from '../api/kms.ts';
+import { type KeyDependent, type ListKeyDependentsResponse, lockholm } from '../api/lockholm.ts';
+import { asList, useCall } from '../api/queries.ts';
+import { ActionModal, type ActionModalProps } from '../components/form.tsx';
+import { Link } from '../components/link.tsx';
+import { Loading } from '../components/loaded.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { inWords } from '../components/state.tsx';
+import { Time } from '../components/time.tsx';
+import type { KeyProps } from './key.tsx';
+
+/** A decision rests on the answer, so it is loaded again each time that it is shown. */
+const useDependents = ({ Arn: KeyArn = '' }: KeyMetadata) =>
+  useQuery({
+    queryKey: ['lockholm', 'ListKeyDependents', KeyArn],
+    queryFn: ({ signal }) => lockholm.call('ListKeyDependents', { KeyArn }, { signal }),
+    refetchOnMount: 'always',
+  });
+
+const count = (n: number, noun: string): string => `${n.toLocaleString('en')} ${noun}${n === 1 ? '' : 's'}`;
+
+const pathOf = ({ Kind, Name }: KeyDependent): string =>
+  ({ bucket: `/buckets/${Name}`, volume: `/volumes/${Name}`, snapshot: `/volumes/snapshots/${Name}` })[Kind];
+
+const dependencyOf = ({ Kind, Objects, HasUploads, IsDefault, IsAttached }: KeyDependent): string =>
+  Kind === 'bucket'
+    ? [Objects && count(Objects, 'object'), HasUploads && 'unfinished uploads', IsDefault && 'default encryption'].filter(Boolean).join(', ')
+    : `All content${IsAttached ? '. It is attached, and stays readable until it is detached or the server restarts.' : ''}`;
+
+function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType<typeof useDependents> }) {
+  const { data, error, isFetchedAfterMount } = query;
+  if (!isFetchedAfterMount) return <Loading />;
+  if (error || data === undefined)
+    return (
+      <Alert type="warning" header="The dependent data could not be listed">
+        Assume that some data needs this key. {error?.message}
+      </Alert>
+    );
+  return (
+    <SpaceBetween size="s">
+      {data.Dependents.length > 0 && (
+        <ResourceTable
+          title="Resources that need this key"
+          variant="embedded"
+          list={asList(query, ({ Dependents }) => Dependents)}
+          idOf={pathOf}
+          columns={[
+            { header: 'Name', value: ({ Name }) => Name, cell: (each) => <Link to={pathOf(each)}>{each.Name}</Link> },
+            { header: 'Type', value: ({ Kind }) => inWords(Kind) },
+            { header: 'What needs the key', value: dependencyOf },
+          ]}
+          empty=""
+        />
+      )}
+      <TextContent>
+        <ul>
+          {notesOf(data).map((note) => <li key={note}>{note}</li>)}
+          <LastUse metadata={metadata} />
+        </ul>
+      </TextContent>
+    </SpaceBetween>
+  );
+}
+
+const notesOf = ({ Dependents, Omitted, IsVolumeDefault, Ciphertexts, OtherAccounts }: ListKeyDependentsResponse): readonly string[] =>
+  [
+    Dependents.length === 0 && 'No bucket, volume or snapshot of this account needs this key.',
+    Omitted > 0 && `The list omits ${count(Omitted, 'more resource')}.`,
+    IsVolumeDefault && 'It is the default key of new volumes.',
+    OtherAccounts.length > 0 && `Other accounts have used it, and their data is not listed: ${OtherAccounts.join(', ')}.`,
+    Ciphertexts > 0 && `The log records ${count(Ciphertexts, 'ciphertext')} under this key.`,
+    'Data that applications have encrypted and stored themselves cannot be listed.',
+  ].filter((note) => note !== false);
+
+function LastUse({ metadata: { KeyId } }: KeyProps) {
+  const usage = useCall(kms, 'GetKeyLastUsage', { KeyId }).data?.KeyLastUsage;
+  return usage?.Timestamp !== undefined && <li>Last recorded use: {usage.Operation}, <Time value={usage.Timestamp} />.</li>;
+}
+
+export const DependentsTab = ({ metadata }: KeyProps) => (
+  <Container header={<Header description="This data cannot be decrypted without the key.">Dependent data</Header>}>
+    <Dependents metadata={metadata} query={useDependents(metadata)} />
+  </Container>
+);
+
+type DependentsModalProps = KeyProps & Omit<ActionModalProps, 'disabled'> & {
+  readonly effect: string;
+  /** The label of a box that the user must tick. */
+  readonly confirmation?: string;
+};
+
+/** A dialog for a change that makes a key unusable. It can be submitted only once it shows what depends on the key. */
+export function DependentsModal({ metadata, effect, confirmation, children, ...dialog }: DependentsModalProps) {
+  const query = useDependents(metadata);
+  const [isConfirmed, setConfirmed] = useState(confirmation === undefined);
+  return (
+    <ActionModal {...dialog} size="large" disabled={!isConfirmed || !query.isFetchedAfterMount}>
+      <Alert type="warning">{effect}</Alert>
+      <Dependents metadata={metadata} query={query} />
+      {children}
+      {confirmation && <Checkbox checked={isConfirmed} onChange={({ detail }) => setConfirmed(detail.checked)}>{confirmation}</Checkbox>}
+    </ActionModal>
+  );
+}

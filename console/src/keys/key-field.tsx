@@ -1,0 +1,60 @@
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useMemo, useState } from 'react';
+import { isAccessDenied } from '../api/error.ts';
+import { SelectField, TextField } from '../components/fields.tsx';
+import { inWords } from '../components/state.tsx';
+import { useKey, useKeys } from './key.tsx';
+
+interface KeyFieldProps {
+  /** Undefined selects the service's default key. It is empty until the user has typed an ARN. */
+  readonly value: string | undefined;
+  readonly onChange: (value: string | undefined) => void;
+  /** The name of the service's default key. */
+  readonly defaultLabel: string;
+}
+
+const [DEFAULT, TYPED] = ['default', 'typed'];
+
+/** Chooses the key that encrypts a bucket or a volume. */
+export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
+  const { items, error, isPending } = useKeys();
+  const [wantsToType, setWantsToType] = useState(false);
+  const choices = useMemo(
+    () => [
+      { value: DEFAULT, label: defaultLabel },
+      ...items.filter(({ isAwsManaged }) => !isAwsManaged).map(({ id, arn, aliases: [alias] }) => ({ value: arn, label: alias ?? id, ...(alias && { description: id }) })),
+      { value: TYPED, label: 'Enter a key ARN' },
+    ],
+    [items, defaultLabel],
+  );
+  const isTyped = wantsToType || (value !== undefined && !choices.some((choice) => choice.value === value));
+  const warningText = useKeyWarning(value ?? '');
+  return (
+    <SpaceBetween size="s">
+      <SelectField
+        label="KMS key"
+        description="The key must be symmetric, and in this Region."
+        constraintText={isPending ? 'Loading keys' : error && `The keys could not be listed: ${error.message}`}
+        warningText={!isTyped && warningText}
+        choices={choices}
+        value={isTyped ? TYPED : (value ?? DEFAULT)}
+        onChange={(chosen) => {
+          setWantsToType(chosen === TYPED);
+          onChange(chosen === DEFAULT ? undefined : chosen === TYPED ? '' : chosen);
+        }}
+      />
+      {isTyped && <TextField label="Key ARN" warningText={warningText} value={value ?? ''} onChange={(text) => onChange(text.trim())} />}
+    </SpaceBetween>
+  );
+}
+
+/** S3 accepts any default key, and fails only at the first upload. So the form checks the key, if the user may. */
+function useKeyWarning(arn: string): string | undefined {
+  const isComplete = /:key\/[\w-]{36}$/.test(arn);
+  const { data, error } = useKey(arn, isComplete);
+  if (arn !== '' && !isComplete) return 'This is not the ARN of a key, so it was not checked.';
+  if (error) return isAccessDenied(error) ? undefined : error.message;
+  const { KeySpec = 'SYMMETRIC_DEFAULT', KeyState = 'Enabled' } = data?.KeyMetadata ?? {};
+  if (KeySpec !== 'SYMMETRIC_DEFAULT') return `Encryption will fail, because this key has the spec ${KeySpec}.`;
+  return KeyState === 'Enabled' ? undefined : `Encryption will fail while this key is ${inWords(KeyState).toLowerCase()}.`;
+}

@@ -1,0 +1,103 @@
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useState } from 'react';
+import { useParams } from 'react-router';
+import { keySpecs } from '../../../src/core/key-specs.ts';
+import { type KeyMetadata, kms } from '../api/kms.ts';
+import { Copyable } from '../components/code.tsx';
+import { CustodyButton } from '../components/custody-link.tsx';
+import { Actions, Details, PageTabs, type Tab } from '../components/details.tsx';
+import { calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { TextField } from '../components/fields.tsx';
+import { ActionModal } from '../components/form.tsx';
+import { Link } from '../components/link.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { State } from '../components/state.tsx';
+import { Time } from '../components/time.tsx';
+import { Aliases } from './aliases.tsx';
+import { DependentsTab } from './dependents.tsx';
+import { Grants } from './grants.tsx';
+import { type KeyProps, origins, shortAlias, useAliases, useKey } from './key.tsx';
+import { LifecycleButtons } from './lifecycle.tsx';
+import { ImportedMaterial } from './material.tsx';
+import { KeyPolicy } from './policy.tsx';
+import { Rotation } from './rotation.tsx';
+import { Tags } from './tags.tsx';
+
+export function KeyPage() {
+  const { id = '' } = useParams();
+  const query = useKey(id);
+  const key = query.data?.KeyMetadata;
+  const alias = useAliases(id).items[0]?.AliasName;
+  const parent = key?.KeyManager === 'AWS' ? { text: 'AWS managed keys', path: '/keys/aws-managed' } : { text: 'Customer managed keys', path: '/keys' };
+  return (
+    <Page
+      title={shortAlias(alias ?? id)}
+      parents={[parent]}
+      actions={key && (
+        <Actions>
+          {key.KeyManager === 'CUSTOMER' && <LifecycleButtons metadata={key} />}
+          <CustodyButton subject={key.Arn ?? id} />
+        </Actions>
+      )}
+    >
+      <Loaded query={query}>
+        {() => key && (
+          <SpaceBetween key={key.KeyId} size="l">
+            <Summary metadata={key} />
+            <PageTabs tabs={tabsOf(key)} />
+          </SpaceBetween>
+        )}
+      </Loaded>
+    </Page>
+  );
+}
+
+function tabsOf(metadata: KeyMetadata): readonly Tab[] {
+  const { KeySpec = 'SYMMETRIC_DEFAULT', Origin, KeyManager } = metadata;
+  const canRotate = keySpecs[KeySpec].rotates && Origin === 'AWS_KMS';
+  return [
+    Origin === 'EXTERNAL' && { id: 'material', label: 'Key material', content: <ImportedMaterial metadata={metadata} /> },
+    { id: 'policy', label: 'Key policy', content: <KeyPolicy metadata={metadata} /> },
+    { id: 'data', label: 'Dependent data', content: <DependentsTab metadata={metadata} /> },
+    canRotate && { id: 'rotation', label: 'Rotation', content: <Rotation metadata={metadata} /> },
+    { id: 'grants', label: 'Grants', content: <Grants metadata={metadata} /> },
+    KeyManager === 'CUSTOMER' && { id: 'aliases', label: 'Aliases', content: <Aliases metadata={metadata} /> },
+    KeyManager === 'CUSTOMER' && { id: 'tags', label: 'Tags', content: <Tags metadata={metadata} /> },
+  ].filter((tab) => tab !== false);
+}
+
+function Summary({ metadata }: KeyProps) {
+  const { Arn = '', Origin, CustomKeyStoreId, DeletionDate, MultiRegionConfiguration: related } = metadata;
+  return (
+    <Details
+      title="Summary"
+      actions={metadata.KeyManager === 'CUSTOMER' && (
+        <DialogButton text="Edit description">{(onClose) => <EditDescription metadata={metadata} onClose={onClose} />}</DialogButton>
+      )}
+      items={{
+        State: <State value={metadata.KeyState} />,
+        'Will be deleted': DeletionDate && <Time value={DeletionDate} />,
+        ARN: <Copyable name="ARN">{Arn}</Copyable>,
+        Created: <Time value={metadata.CreationDate} />,
+        'Key spec': metadata.KeySpec,
+        Usage: metadata.KeyUsage,
+        Origin: Origin && origins[Origin],
+        'Key store': CustomKeyStoreId && <Link to={`/keys/stores/${CustomKeyStoreId}`}>{CustomKeyStoreId}</Link>,
+        'Primary Region': related?.PrimaryKey?.Region,
+        Replicas: related?.ReplicaKeys?.map(({ Region }) => Region).join(', '),
+        Description: metadata.Description,
+      }}
+    />
+  );
+}
+
+function EditDescription({ metadata, onClose }: KeyProps & DialogProps) {
+  const [Description, setDescription] = useState(metadata.Description ?? '');
+  const change = calling(kms, 'UpdateKeyDescription', { KeyId: metadata.KeyId, Description }, 'The description was saved.');
+  return (
+    <ActionModal title="Edit description" submitText="Save" onClose={onClose} {...change}>
+      <TextField label="Description" value={Description} onChange={setDescription} />
+    </ActionModal>
+  );
+}

@@ -1,0 +1,75 @@
+import Button from '@cloudscape-design/components/button';
+import Container from '@cloudscape-design/components/container';
+import FormField from '@cloudscape-design/components/form-field';
+import Header from '@cloudscape-design/components/header';
+import Textarea from '@cloudscape-design/components/textarea';
+import { useRef, useState } from 'react';
+import { kms } from '../api/kms.ts';
+import { useCall } from '../api/queries.ts';
+import { CodeBlock } from '../components/code.tsx';
+import { calling, type DialogProps } from '../components/dialogs.tsx';
+import { ActionForm } from '../components/form.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import type { KeyProps } from './key.tsx';
+
+const PolicyName = 'default';
+
+export function KeyPolicy({ metadata }: KeyProps) {
+  const query = useCall(kms, 'GetKeyPolicy', { KeyId: metadata.KeyId, PolicyName });
+  const [isEditing, setEditing] = useState(false);
+  const canEdit = metadata.KeyManager === 'CUSTOMER' && query.data !== undefined && !isEditing;
+  return (
+    <Container
+      header={
+        <Header description="IAM policies give access to this key only if this policy allows them to." actions={canEdit && <Button onClick={() => setEditing(true)}>Edit policy</Button>}>
+          Key policy
+        </Header>
+      }
+    >
+      <Loaded query={query}>
+        {({ Policy = '{}' }) =>
+          isEditing ? <Editor metadata={metadata} stored={Policy} onClose={() => setEditing(false)} /> : <CodeBlock name="policy">{indent(Policy)}</CodeBlock>
+        }
+      </Loaded>
+    </Container>
+  );
+}
+
+/** A policy that has line breaks keeps its author's layout. */
+const indent = (policy: string): string => (policy.includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2));
+
+function syntaxErrorOf(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+    return undefined;
+  } catch (error) {
+    return `This is not valid JSON. ${(error as Error).message}`;
+  }
+}
+
+function Editor({ metadata: { KeyId }, stored, onClose }: KeyProps & DialogProps & { readonly stored: string }) {
+  const [Policy, setPolicy] = useState(() => indent(stored));
+  const base = useRef(stored);
+  const { command, onSubmit } = calling(kms, 'PutKeyPolicy', { KeyId, PolicyName, Policy }, 'The key policy was saved.');
+
+  // PutKeyPolicy has no condition. This check leaves a short race, but catches changes made while the user was typing.
+  async function save(): Promise<void> {
+    const { Policy: current = '' } = await kms.call('GetKeyPolicy', { KeyId, PolicyName });
+    if (current !== base.current) {
+      base.current = current;
+      throw new Error('The policy was changed while you were editing it. Cancel to see that change, or save again to overwrite it.');
+    }
+    await onSubmit();
+    onClose();
+  }
+
+  return (
+    <ActionForm submitText="Save policy" command={command} onSubmit={save} onCancel={onClose}>
+      <FormField stretch label="Policy document" constraintText="The server refuses a policy that would stop you from changing it again." errorText={syntaxErrorOf(Policy)}>
+        <div className="code-input">
+          <Textarea autoFocus rows={22} spellcheck={false} value={Policy} onChange={({ detail }) => setPolicy(detail.value)} />
+        </div>
+      </FormField>
+    </ActionForm>
+  );
+}

@@ -1,0 +1,78 @@
+import Checkbox from '@cloudscape-design/components/checkbox';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import { useState } from 'react';
+import { type GetKeyRotationStatusResponse, type IncludeKeyMaterial, kms } from '../api/kms.ts';
+import { useCall, useList } from '../api/queries.ts';
+import { Details } from '../components/details.tsx';
+import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { TextField } from '../components/fields.tsx';
+import { ActionModal } from '../components/form.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { inWords, State } from '../components/state.tsx';
+import { Time, timeColumn } from '../components/time.tsx';
+import type { KeyProps } from './key.tsx';
+
+export const useMaterials = (KeyId: string, IncludeKeyMaterial: IncludeKeyMaterial) =>
+  useList(['kms', 'ListKeyRotations', KeyId, IncludeKeyMaterial], async (Marker, signal) => {
+    const page = await kms.call('ListKeyRotations', { KeyId, IncludeKeyMaterial, Marker }, { signal });
+    return { items: page.Rotations, next: page.NextMarker };
+  });
+
+export const RotateButton = ({ metadata: { KeyId, Enabled }, disabled = false }: KeyProps & { readonly disabled?: boolean }) => (
+  <ConfirmButton text="Rotate now" title="Rotate the key" disabled={disabled || !Enabled} {...calling(kms, 'RotateKeyOnDemand', { KeyId }, 'The key was rotated.')}>
+    New data is encrypted with new key material. Existing data is not re-encrypted, and stays readable. The number of on-demand rotations of a key is limited.
+  </ConfirmButton>
+);
+
+export function Rotation({ metadata }: KeyProps) {
+  const { KeyId, KeyManager, Enabled } = metadata;
+  const isOwn = KeyManager === 'CUSTOMER';
+  return (
+    <SpaceBetween size="l">
+      <Loaded query={useCall(kms, 'GetKeyRotationStatus', { KeyId })}>
+        {(status) => (
+          <Details
+            title="Automatic rotation"
+            actions={isOwn && (
+              <DialogButton text="Edit rotation" disabled={!Enabled}>
+                {(onClose) => <EditRotation metadata={metadata} status={status} onClose={onClose} />}
+              </DialogButton>
+            )}
+            items={{
+              Status: <State value={status.KeyRotationEnabled ? 'Enabled' : 'Disabled'} />,
+              Period: status.RotationPeriodInDays && `${status.RotationPeriodInDays} days`,
+              'Next rotation': status.NextRotationDate && <Time value={status.NextRotationDate} />,
+            }}
+          />
+        )}
+      </Loaded>
+      <ResourceTable
+        title="Rotations"
+        list={useMaterials(KeyId, 'ROTATIONS_ONLY')}
+        idOf={({ KeyMaterialId = '' }) => KeyMaterialId}
+        columns={[
+          timeColumn('Date', ({ RotationDate }) => RotationDate),
+          { header: 'Type', value: ({ RotationType }) => inWords(RotationType) },
+          { header: 'Key material ID', value: ({ KeyMaterialId }) => KeyMaterialId },
+        ]}
+        actions={() => isOwn && <RotateButton metadata={metadata} />}
+        empty="This key has never been rotated."
+      />
+    </SpaceBetween>
+  );
+}
+
+function EditRotation({ metadata: { KeyId }, status, onClose }: KeyProps & DialogProps & { readonly status: GetKeyRotationStatusResponse }) {
+  const [isOn, setOn] = useState(status.KeyRotationEnabled ?? false);
+  const [days, setDays] = useState(String(status.RotationPeriodInDays ?? 365));
+  const change = isOn
+    ? calling(kms, 'EnableKeyRotation', { KeyId, RotationPeriodInDays: Number(days) }, 'Automatic rotation is on.')
+    : calling(kms, 'DisableKeyRotation', { KeyId }, 'Automatic rotation is off.');
+  return (
+    <ActionModal title="Edit automatic rotation" submitText="Save" onClose={onClose} {...change}>
+      <Checkbox checked={isOn} onChange={({ detail }) => setOn(detail.checked)}>Rotate this key automatically</Checkbox>
+      {isOn && <TextField type="number" label="Period in days" constraintText="From 90 to 2,560." value={days} onChange={setDays} />}
+    </ActionModal>
+  );
+}

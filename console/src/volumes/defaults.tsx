@@ -1,0 +1,53 @@
+/** The account's settings for new volumes in the Region. */
+import { useState } from 'react';
+import { ec2 } from '../api/ec2.ts';
+import { useCall } from '../api/queries.ts';
+import { Actions, Details } from '../components/details.tsx';
+import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { ActionModal } from '../components/form.tsx';
+import { LoadedCell, State } from '../components/state.tsx';
+import { KeyLink } from '../keys/key.tsx';
+import { KeyField } from '../keys/key-field.tsx';
+
+const MANAGED_KEY = 'alias/aws/ebs';
+
+export function VolumeDefaults() {
+  const byDefault = useCall(ec2, 'GetEbsEncryptionByDefault', {});
+  const key = useCall(ec2, 'GetEbsDefaultKmsKeyId', {});
+  const stored = key.data?.KmsKeyId === MANAGED_KEY ? undefined : key.data?.KmsKeyId;
+  return (
+    <Details
+      title="Default encryption"
+      description="These settings apply to new volumes in this Region."
+      actions={
+        <Actions>
+          {byDefault.data?.EbsEncryptionByDefault ? (
+            <ConfirmButton text="Allow unencrypted" title="Allow unencrypted volumes" {...calling(ec2, 'DisableEbsEncryptionByDefault', {}, 'Encryption by default is off.')}>
+              A new volume is then encrypted only if its request says so, or if its snapshot is.
+            </ConfirmButton>
+          ) : (
+            <ConfirmButton text="Always encrypt" title="Encrypt all new volumes" disabled={byDefault.isPending} {...calling(ec2, 'EnableEbsEncryptionByDefault', {}, 'Encryption by default is on.')}>
+              Existing volumes do not change.
+            </ConfirmButton>
+          )}
+          <DialogButton text="Change key" disabled={key.isPending}>{(onClose) => <ChangeKey stored={stored} onClose={onClose} />}</DialogButton>
+        </Actions>
+      }
+      items={{
+        'Encryption by default': <LoadedCell query={byDefault}>{({ EbsEncryptionByDefault }) => <State value={EbsEncryptionByDefault ? 'Enabled' : 'Disabled'} />}</LoadedCell>,
+        'Default key': <LoadedCell query={key}>{() => (stored === undefined ? 'aws/ebs' : <KeyLink name={stored} />)}</LoadedCell>,
+      }}
+    />
+  );
+}
+
+function ChangeKey({ stored, onClose }: DialogProps & { readonly stored: string | undefined }) {
+  const [KmsKeyId, setKey] = useState(stored);
+  const success = 'The default key was saved.';
+  const change = KmsKeyId === undefined ? calling(ec2, 'ResetEbsDefaultKmsKeyId', {}, success) : calling(ec2, 'ModifyEbsDefaultKmsKeyId', { KmsKeyId }, success);
+  return (
+    <ActionModal title="Change the default key" submitText="Save" disabled={KmsKeyId === ''} onClose={onClose} {...change}>
+      <KeyField defaultLabel="AWS managed key (aws/ebs)" value={KmsKeyId} onChange={setKey} />
+    </ActionModal>
+  );
+}
