@@ -26,6 +26,33 @@ export const areas: readonly Area[] = [
     ],
   },
   {
+    path: '/keys/*',
+    component: lazy(() => import('./keys/routes.tsx')),
+    links: [
+      { section: 'Keys', text: 'Customer managed keys', path: '/keys' },
+      { section: 'Keys', text: 'AWS managed keys', path: '/keys/aws-managed' },
+      { section: 'Keys', text: 'Custom key stores', path: '/keys/stores' },
+    ],
+  },
+  {
+    path: '/hsms/*',
+    component: lazy(() => import('./hsms/routes.tsx')),
+    links: [{ section: 'Keys', text: 'HSM clusters', path: '/hsms' }],
+  },
+  {
+    path: '/buckets/*',
+    component: lazy(() => import('./buckets/routes.tsx')),
+    links: [{ section: 'Storage', text: 'Buckets', path: '/buckets' }],
+  },
+  {
+    path: '/volumes/*',
+    component: lazy(() => import('./volumes/routes.tsx')),
+    links: [
+      { section: 'Storage', text: 'Volumes', path: '/volumes' },
+      { section: 'Storage', text: 'Snapshots', path: '/volumes/snapshots' },
+    ],
+  },
+  {
     path: '/access/*',
     component: lazy(() => import('./access/routes.tsx')),
     links: [

@@ -1,6 +1,6 @@
 import { Link } from '../components/link.tsx';
 import type { Column } from '../components/resource-table.tsx';
-import { Time } from '../components/time.tsx';
+import { timeColumn } from '../components/time.tsx';
 
 export type Kind = 'users' | 'groups' | 'roles' | 'policies';
 
@@ -17,8 +17,7 @@ export const nameColumn = <Item,>(
   cell: (item) => <Link to={pathOf(kind, idOf(item))}>{nameOf(item)}</Link>,
 });
 
-export const createdColumn: Column<{ readonly CreateDate?: number | undefined }> = {
-  header: 'Created',
-  value: ({ CreateDate }) => CreateDate,
-  cell: ({ CreateDate }) => <Time value={CreateDate} />,
-};
+export const createdColumn: Column<{ readonly CreateDate?: number | undefined }> = timeColumn(
+  'Created',
+  ({ CreateDate }) => CreateDate,
+);

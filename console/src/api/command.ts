@@ -4,9 +4,13 @@ import { isSensitive } from '../../../src/core/shape.ts';
 import { membersOf, toJson } from './codecs.ts';
 import { region } from './session.ts';
 
-/** Quotes a word for a POSIX shell, if it needs that. */
-export const quote = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+/** Quotes a word for a POSIX shell, if it needs that. Control characters are escaped, because a terminal would obey them. */
+export function quote(word: string): string {
+  if (/^[\w@%+=:,./-]+$/.test(word)) return word;
+  const inHex = (byte: number) => `\\x${byte.toString(16).padStart(2, '0')}`;
+  const escaped = (text: string) => `'$'${Array.from(new TextEncoder().encode(text), inHex).join('')}''`;
+  return `'${word.replaceAll("'", "'\\''").replace(/(?!\n)[\p{Cc}\p{Cf}]/gu, escaped)}'`;
+}
 
 /** An object is written as JSON, and a boolean as `--name` or `--no-name`. */
 export type CommandOptions = Readonly<Record<string, string | number | boolean | object | undefined>>;
@@ -29,16 +33,29 @@ export function awsCommand(service: string, operation: string, options: CommandO
 export const kebabCase = (name: string): string =>
   name.replace(/(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase();
 
+/** `lockholmCommand('key-store connect', name)`. The chosen Region is added. */
+export const lockholmCommand = (command: string, argument: string): string =>
+  `lockholm ${command} --region ${quote(region.get())} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
+
+/** The `aws` command replaces such a value with the content of that file or URL, except inside JSON. */
+const isExpanded = (value: unknown): boolean =>
+  typeof value === 'string' && /^(?:fileb?|https?):\/\//.test(value);
+
 /** Returns the options for an operation's input. Bytes and secrets are never shown: their option names a file. */
-export const optionsOf = (shape: StructureShape, input: unknown): CommandOptions =>
-  Object.fromEntries(
-    membersOf(shape, input).map(([member, inner, value]) => {
-      const name = kebabCase(member);
-      if (inner.type === 'blob') return [name, `fileb://${name}.bin`];
-      if (isSensitive(inner)) return [name, `file://${name}.txt`];
-      return [
-        name,
-        inner.type === 'timestamp' ? new Date(value as number).toISOString() : toJson(inner, value),
-      ];
-    }),
-  ) as CommandOptions;
+export function optionsOf(shape: StructureShape, input: unknown): CommandOptions {
+  const options: Record<string, unknown> = {};
+  const inJson: Record<string, unknown> = {};
+  for (const [member, inner, value] of membersOf(shape, input)) {
+    const name = kebabCase(member);
+    if (inner.type === 'blob') options[name] = `fileb://${name}.bin`;
+    else if (isSensitive(inner)) options[name] = `file://${name}.txt`;
+    else if (isExpanded(value)) inJson[member] = value;
+    else
+      options[name] =
+        inner.type === 'timestamp' ? new Date(value as number).toISOString() : toJson(inner, value);
+  }
+  return {
+    ...options,
+    ...(Object.keys(inJson).length > 0 && { 'cli-input-json': inJson }),
+  } as CommandOptions;
+}

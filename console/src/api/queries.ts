@@ -1,6 +1,6 @@
 /** Hooks that load data. Their cache belongs to one principal and one Region, so keys need not name either. */
 import { type UseQueryResult, useInfiniteQuery, useQuery } from '@tanstack/react-query';
-import { useEffect, useMemo } from 'react';
+import { useEffect, useEffectEvent, useMemo } from 'react';
 import type { InputOf, Model, NameIn, OutputOf } from '../../../src/core/shapes/operation-model.ts';
 import type { Client } from './client.ts';
 
@@ -74,3 +74,16 @@ export const asList = <Data, Item>(
   isFetching,
   refresh: () => void refetch(),
 });
+
+const POLL_MS = 2000;
+
+/** Reloads a list or a query while a resource in it is changing its state. */
+export function usePolling(isChanging: boolean, source: List<unknown> | UseQueryResult): void {
+  const reload = useEffectEvent(() => ('refresh' in source ? source.refresh() : void source.refetch()));
+  const shouldPoll = isChanging && !source.isFetching && source.error === null;
+  useEffect(() => {
+    if (!shouldPoll) return undefined;
+    const timer = setInterval(reload, POLL_MS);
+    return () => clearInterval(timer);
+  }, [shouldPoll]);
+}

@@ -9,7 +9,16 @@ import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
-import { type Encryption, EncryptionFields, EncryptionKey, encryptionCommand, isComplete, putEncryption, useEncryption, usesKms } from './encryption.tsx';
+import {
+  type Encryption,
+  EncryptionFields,
+  EncryptionKey,
+  encryptionCommand,
+  isComplete,
+  putEncryption,
+  useEncryption,
+  usesKms,
+} from './encryption.tsx';
 import { Objects } from './objects.tsx';
 
 const SCOPE = 'It applies to new objects whose upload names no other key. Existing objects keep their keys.';
@@ -23,7 +32,12 @@ export function BucketPage() {
       parents={[{ text: 'Buckets', path: '/buckets' }]}
       actions={
         <Actions>
-          <DeleteButton name={bucket} thenGoTo="/buckets" command={awsCommand('s3api', 'delete-bucket', { bucket })} onSubmit={remove}>
+          <DeleteButton
+            name={bucket}
+            thenGoTo="/buckets"
+            command={awsCommand('s3api', 'delete-bucket', { bucket })}
+            onSubmit={remove}
+          >
             Only an empty bucket can be deleted. Any account can then take its name.
           </DeleteButton>
           <CustodyButton subject={`s3://${bucket}`} />
@@ -35,11 +49,17 @@ export function BucketPage() {
           <Details
             title="Default encryption"
             description={SCOPE}
-            actions={<DialogButton text="Edit encryption">{(onClose) => <EditEncryption bucket={bucket} stored={encryption} onClose={onClose} />}</DialogButton>}
+            actions={
+              <DialogButton text="Edit encryption">
+                {(onClose) => <EditEncryption bucket={bucket} stored={encryption} onClose={onClose} />}
+              </DialogButton>
+            }
             items={{
               Key: <EncryptionKey of={encryption} />,
               'S3 Bucket Key': usesKms(encryption) && (encryption.hasBucketKey ? 'On' : 'Off'),
-              'Keys provided by clients (SSE-C)': encryption.blockedTypes.includes('SSE-C') ? 'Blocked' : 'Allowed',
+              'Keys provided by clients (SSE-C)': encryption.blockedTypes.includes('SSE-C')
+                ? 'Blocked'
+                : 'Allowed',
             }}
           />
         )}
@@ -49,7 +69,11 @@ export function BucketPage() {
   );
 }
 
-function EditEncryption({ bucket, stored, onClose }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
+function EditEncryption({
+  bucket,
+  stored,
+  onClose,
+}: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
   const [draft, change] = useDraft(stored);
   return (
     <ActionModal

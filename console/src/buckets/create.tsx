@@ -8,7 +8,14 @@ import { Fields, TextField, useDraft } from '../components/fields.tsx';
 import { ActionForm } from '../components/form.tsx';
 import { notify, warn } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
-import { EncryptionFields, encryptionCommand, isComplete, kmsEncryption, putEncryption, usesKms } from './encryption.tsx';
+import {
+  EncryptionFields,
+  encryptionCommand,
+  isComplete,
+  kmsEncryption,
+  putEncryption,
+  usesKms,
+} from './encryption.tsx';
 
 /** In us-east-1, CreateBucket also succeeds for a bucket that the caller has. The form would then change its encryption. */
 async function requireUnused(bucket: string): Promise<void> {
@@ -46,9 +53,20 @@ export function CreateBucketPage() {
   ];
   return (
     <Page title="Create bucket" parents={[{ text: 'Buckets', path: '/buckets' }]}>
-      <ActionForm submitText="Create bucket" command={command} onSubmit={create} onCancel={() => void navigate('/buckets')} disabled={bucket === '' || !isComplete(encryption)}>
+      <ActionForm
+        submitText="Create bucket"
+        command={command}
+        onSubmit={create}
+        onCancel={() => void navigate('/buckets')}
+        disabled={bucket === '' || !isComplete(encryption)}
+      >
         <Fields title="Bucket">
-          <TextField label="Bucket name" constraintText="3 to 63 lowercase letters, digits, dots and hyphens. It must be unique on this server." value={bucket} onChange={setBucket} />
+          <TextField
+            label="Bucket name"
+            constraintText="3 to 63 lowercase letters, digits, dots and hyphens. It must be unique on this server."
+            value={bucket}
+            onChange={setBucket}
+          />
         </Fields>
         <Fields title="Default encryption">
           <EncryptionFields draft={encryption} change={change} />

@@ -19,7 +19,12 @@ export interface Encryption {
   readonly blockedTypes: readonly string[];
 }
 
-export const kmsEncryption: Encryption = { algorithm: SSE_KMS, key: undefined, hasBucketKey: false, blockedTypes: [] };
+export const kmsEncryption: Encryption = {
+  algorithm: SSE_KMS,
+  key: undefined,
+  hasBucketKey: false,
+  blockedTypes: [],
+};
 
 export const usesKms = ({ algorithm }: Pick<Encryption, 'algorithm'>): boolean => algorithm !== SSE_S3;
 export const isComplete = (encryption: Encryption): boolean => !usesKms(encryption) || encryption.key !== '';
@@ -34,28 +39,42 @@ export const useEncryption = (bucket: string) =>
         algorithm: childText(rule, 'ApplyServerSideEncryptionByDefault', 'SSEAlgorithm') ?? SSE_S3,
         key: childText(rule, 'ApplyServerSideEncryptionByDefault', 'KMSMasterKeyID'),
         hasBucketKey: childText(rule, 'BucketKeyEnabled') === 'true',
-        blockedTypes: children(rule, 'BlockedEncryptionTypes', 'EncryptionType').map((type) => type.textContent),
+        blockedTypes: children(rule, 'BlockedEncryptionTypes', 'EncryptionType').map(
+          (type) => type.textContent,
+        ),
       };
     },
   });
 
 const ruleOf = ({ algorithm, key, hasBucketKey, blockedTypes }: Encryption) => ({
-  ApplyServerSideEncryptionByDefault: { SSEAlgorithm: algorithm, KMSMasterKeyID: algorithm === SSE_S3 ? undefined : key },
+  ApplyServerSideEncryptionByDefault: {
+    SSEAlgorithm: algorithm,
+    KMSMasterKeyID: algorithm === SSE_S3 ? undefined : key,
+  },
   BucketKeyEnabled: algorithm === SSE_KMS && hasBucketKey,
   BlockedEncryptionTypes: blockedTypes.length > 0 ? { EncryptionType: blockedTypes } : undefined,
 });
 
 export const putEncryption = (bucket: string, encryption: Encryption) =>
-  s3({ method: 'PUT', bucket, query: { encryption: '' }, body: ['ServerSideEncryptionConfiguration', { Rule: ruleOf(encryption) }] });
+  s3({
+    method: 'PUT',
+    bucket,
+    query: { encryption: '' },
+    body: ['ServerSideEncryptionConfiguration', { Rule: ruleOf(encryption) }],
+  });
 
 export const encryptionCommand = (bucket: string, encryption: Encryption): string =>
-  awsCommand('s3api', 'put-bucket-encryption', { bucket, 'server-side-encryption-configuration': { Rules: [ruleOf(encryption)] } });
+  awsCommand('s3api', 'put-bucket-encryption', {
+    bucket,
+    'server-side-encryption-configuration': { Rules: [ruleOf(encryption)] },
+  });
 
 /** Names the key of a bucket or an object. */
 export const EncryptionKey = ({ of }: { readonly of: Pick<Encryption, 'algorithm' | 'key'> }) =>
   usesKms(of) ? (
     <span>
-      {of.algorithm === DSSE_KMS ? 'DSSE-KMS' : 'SSE-KMS'}: {of.key === undefined ? 'aws/s3' : <KeyLink name={of.key} />}
+      {of.algorithm === DSSE_KMS ? 'DSSE-KMS' : 'SSE-KMS'}:{' '}
+      {of.key === undefined ? 'aws/s3' : <KeyLink name={of.key} />}
     </span>
   ) : (
     'SSE-S3: a key of S3'
@@ -70,14 +89,27 @@ export const EncryptionFields = ({ draft, change }: DraftProps<Encryption>) => (
     >
       Encrypt with a KMS key
     </Checkbox>
-    {usesKms(draft) && <KeyField defaultLabel="AWS managed key (aws/s3)" value={draft.key} onChange={(key) => change({ key })} />}
+    {usesKms(draft) && (
+      <KeyField
+        defaultLabel="AWS managed key (aws/s3)"
+        value={draft.key}
+        onChange={(key) => change({ key })}
+      />
+    )}
     {draft.algorithm === SSE_KMS && (
-      <Checkbox checked={draft.hasBucketKey} onChange={({ detail }) => change({ hasBucketKey: detail.checked })} description="S3 calls KMS less often, so KMS no longer checks and logs each read.">
+      <Checkbox
+        checked={draft.hasBucketKey}
+        onChange={({ detail }) => change({ hasBucketKey: detail.checked })}
+        description="S3 calls KMS less often, so KMS no longer checks and logs each read."
+      >
         Use an S3 Bucket Key
       </Checkbox>
     )}
     {usesKms(draft) && (
-      <Checkbox checked={draft.algorithm === DSSE_KMS} onChange={({ detail }) => change({ algorithm: detail.checked ? DSSE_KMS : SSE_KMS })}>
+      <Checkbox
+        checked={draft.algorithm === DSSE_KMS}
+        onChange={({ detail }) => change({ algorithm: detail.checked ? DSSE_KMS : SSE_KMS })}
+      >
         Add a second layer of encryption (DSSE-KMS)
       </Checkbox>
     )}

@@ -19,7 +19,11 @@ const DefaultKey = ({ bucket }: { readonly bucket: string }) => (
 );
 
 const columns: readonly Column<Bucket>[] = [
-  { header: 'Name', value: ({ name }) => name, cell: ({ name }) => <Link to={`/buckets/${name}`}>{name}</Link> },
+  {
+    header: 'Name',
+    value: ({ name }) => name,
+    cell: ({ name }) => <Link to={`/buckets/${name}`}>{name}</Link>,
+  },
   { header: 'Default encryption', cell: ({ name }) => <DefaultKey bucket={name} /> },
   timeColumn('Created', ({ created }) => created),
   custodyColumn(({ name }) => `s3://${name}`),
@@ -37,8 +41,22 @@ export function BucketsPage() {
     return { items, next: childText(xml, 'ContinuationToken') };
   });
   return (
-    <Page title="Buckets" description={`The buckets of ${region}. Every object is encrypted; you choose the key.`} actions={<LinkButton variant="primary" to="/buckets/_create">Create bucket</LinkButton>}>
-      <ResourceTable title="Buckets" list={list} idOf={({ name }) => name} columns={columns} empty="You have no buckets in this Region." />
+    <Page
+      title="Buckets"
+      description={`The buckets of ${region}. Every object is encrypted; you choose the key.`}
+      actions={
+        <LinkButton variant="primary" to="/buckets/_create">
+          Create bucket
+        </LinkButton>
+      }
+    >
+      <ResourceTable
+        title="Buckets"
+        list={list}
+        idOf={({ name }) => name}
+        columns={columns}
+        empty="You have no buckets in this Region."
+      />
     </Page>
   );
 }

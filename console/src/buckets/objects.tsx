@@ -28,11 +28,25 @@ const PAGE_SIZE = 1000;
 const NO_CONTENT = 'The content of objects never passes through the console. Run this command in a terminal.';
 
 /** Keys are requested in URL encoding, because XML cannot carry all their characters. */
-async function listObjects(bucket: string, prefix: string, token: string | undefined, signal: AbortSignal): Promise<ListPage<Entry>> {
-  const query = { 'list-type': '2', 'encoding-type': 'url', delimiter: '/', prefix, 'continuation-token': token };
+async function listObjects(
+  bucket: string,
+  prefix: string,
+  token: string | undefined,
+  signal: AbortSignal,
+): Promise<ListPage<Entry>> {
+  const query = {
+    'list-type': '2',
+    'encoding-type': 'url',
+    delimiter: '/',
+    prefix,
+    'continuation-token': token,
+  };
   const { xml } = await s3({ method: 'GET', bucket, query }, { signal });
   const decode = (text = '') => decodeURIComponent(text.replaceAll('+', ' '));
-  const folders = children(xml, 'CommonPrefixes').map((each) => ({ key: decode(childText(each, 'Prefix')), isFolder: true }));
+  const folders = children(xml, 'CommonPrefixes').map((each) => ({
+    key: decode(childText(each, 'Prefix')),
+    isFolder: true,
+  }));
   const objects = children(xml, 'Contents').map((each) => ({
     key: decode(childText(each, 'Key')),
     isFolder: false,
@@ -55,7 +69,8 @@ function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: s
     },
   });
   // S3 refuses HeadObject without the client's key, and that response has no body to give the reason.
-  if (query.error instanceof ApiError && query.error.status === 400) return 'Not shown: probably a key of the client (SSE-C)';
+  if (query.error instanceof ApiError && query.error.status === 400)
+    return 'Not shown: probably a key of the client (SSE-C)';
   return <LoadedCell query={query}>{(encryption) => <EncryptionKey of={encryption} />}</LoadedCell>;
 }
 
@@ -71,33 +86,67 @@ export function Objects({ bucket }: { readonly bucket: string }) {
   const [search, setSearch] = useSearchParams();
   const prefix = search.get('prefix') ?? '';
   const folder = folderOf(prefix);
-  const list = useList(['s3', 'ListObjectsV2', bucket, prefix], (token, signal) => listObjects(bucket, prefix, token, signal), PAGE_SIZE);
+  const list = useList(
+    ['s3', 'ListObjectsV2', bucket, prefix],
+    (token, signal) => listObjects(bucket, prefix, token, signal),
+    PAGE_SIZE,
+  );
   const pathTo = (key: string) => `/buckets/${bucket}?${new URLSearchParams({ prefix: key })}`;
   const nameOf = ({ key }: Entry) => key.slice(folder.length) || '/';
   return (
     <ResourceTable
       key={`${bucket}/${folder}`}
       title="Objects"
-      description={folder !== '' && (
-        <>
-          In {folder} <Link variant="primary" fontSize="inherit" to={pathTo(folderOf(folder.slice(0, -1)))}>Up one level</Link>
-        </>
-      )}
+      description={
+        folder !== '' && (
+          <>
+            In {folder}{' '}
+            <Link variant="primary" fontSize="inherit" to={pathTo(folderOf(folder.slice(0, -1)))}>
+              Up one level
+            </Link>
+          </>
+        )
+      }
       list={list}
       idOf={({ key }) => key}
       selectionType="single"
       filter={<PrefixFilter prefix={prefix} onApply={(typed) => setSearch({ prefix: typed })} />}
       columns={[
-        { header: 'Name', value: nameOf, cell: (entry) => (entry.isFolder ? <Link to={pathTo(entry.key)}>{nameOf(entry)}</Link> : nameOf(entry)) },
-        { header: 'Encryption', cell: ({ key, isFolder }) => (isFolder ? '-' : <ObjectKey bucket={bucket} name={key} />) },
-        { header: 'Size', value: ({ size }) => size, cell: ({ size }) => (size === undefined ? '-' : sizeInWords(size)) },
-        timeColumn('Modified', ({ modified }) => modified),
-        custodyColumn(({ key, isFolder }) => (isFolder ? undefined : `s3://${bucket}/${key}`)),
+        {
+          header: 'Name',
+          value: nameOf,
+          cell: (entry) =>
+            entry.isFolder ? <Link to={pathTo(entry.key)}>{nameOf(entry)}</Link> : nameOf(entry),
+        },
+        {
+          header: 'Encryption',
+          cell: ({ key, isFolder }) => (isFolder ? '-' : <ObjectKey bucket={bucket} name={key} />),
+        },
+        {
+          header: 'Size',
+          value: ({ size }) => size,
+          cell: ({ size }) => (size === undefined ? '-' : sizeInWords(size)),
+        },
+        timeColumn<Entry>('Modified', ({ modified }) => modified),
+        custodyColumn<Entry>(({ key, isFolder }) => (isFolder ? undefined : `s3://${bucket}/${key}`)),
       ]}
       actions={([entry]) => (
         <Actions>
-          <CommandButton text="Download" title="Download the object" disabled={entry?.isFolder ?? true} command={copyCommand(`s3://${bucket}/${entry?.key}`, 'FILE')}>{NO_CONTENT}</CommandButton>
-          <CommandButton text="Upload" title="Upload a file" command={copyCommand('FILE', `s3://${bucket}/${folder}`)}>{NO_CONTENT}</CommandButton>
+          <CommandButton
+            text="Download"
+            title="Download the object"
+            disabled={entry?.isFolder ?? true}
+            command={copyCommand(`s3://${bucket}/${entry?.key}`, 'FILE')}
+          >
+            {NO_CONTENT}
+          </CommandButton>
+          <CommandButton
+            text="Upload"
+            title="Upload a file"
+            command={copyCommand('FILE', `s3://${bucket}/${folder}`)}
+          >
+            {NO_CONTENT}
+          </CommandButton>
         </Actions>
       )}
       empty={prefix === '' ? 'This bucket has no current objects.' : 'No object has this prefix.'}
@@ -105,12 +154,30 @@ export function Objects({ bucket }: { readonly bucket: string }) {
   );
 }
 
-function PrefixFilter({ prefix, onApply }: { readonly prefix: string; readonly onApply: (prefix: string) => void }) {
+function PrefixFilter({
+  prefix,
+  onApply,
+}: {
+  readonly prefix: string;
+  readonly onApply: (prefix: string) => void;
+}) {
   const [draft, setDraft] = useState({ prefix, text: prefix });
   const text = draft.prefix === prefix ? draft.text : prefix;
   return (
-    <form className="search-form" onSubmit={(event) => { event.preventDefault(); onApply(text); }}>
-      <Input type="search" ariaLabel="Find objects by prefix" placeholder="Find objects by prefix" value={text} onChange={({ detail }) => setDraft({ prefix, text: detail.value })} />
+    <form
+      className="search-form"
+      onSubmit={(event) => {
+        event.preventDefault();
+        onApply(text);
+      }}
+    >
+      <Input
+        type="search"
+        ariaLabel="Find objects by prefix"
+        placeholder="Find objects by prefix"
+        value={text}
+        onChange={({ detail }) => setDraft({ prefix, text: detail.value })}
+      />
       <Button>Find</Button>
     </form>
   );

@@ -5,7 +5,9 @@ import type { Column } from './resource-table.tsx';
 const custodyPath = (subject: string): string => `/custody?${new URLSearchParams({ subject })}`;
 
 export const CustodyButton = ({ subject }: { readonly subject: string }) => (
-  <LinkButton variant="primary" to={custodyPath(subject)}>Who could read it?</LinkButton>
+  <LinkButton variant="primary" to={custodyPath(subject)}>
+    Who could read it?
+  </LinkButton>
 );
 
 /** Rows without a subject get no link. */
@@ -13,7 +15,9 @@ export const custodyColumn = <Item,>(subjectOf: (item: Item) => string | undefin
   header: 'Custody',
   cell(item) {
     const subject = subjectOf(item);
-    return subject === undefined ? '-' : (
+    return subject === undefined ? (
+      '-'
+    ) : (
       <Link to={custodyPath(subject)} ariaLabel={`Who could read it? ${subject}`}>
         <span className="no-wrap">Who could read it?</span>
       </Link>

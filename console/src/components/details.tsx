@@ -16,13 +16,24 @@ interface DetailsProps {
 }
 
 export const Details = ({ title, description, actions, items }: DetailsProps) => (
-  <Container header={<Header description={description} actions={actions && <Actions>{actions}</Actions>}>{title}</Header>}>
-    <KeyValuePairs columns={3} items={Object.entries(items).flatMap(([label, value]) => (value ? [{ label, value }] : []))} />
+  <Container
+    header={
+      <Header description={description} actions={actions && <Actions>{actions}</Actions>}>
+        {title}
+      </Header>
+    }
+  >
+    <KeyValuePairs
+      columns={3}
+      items={Object.entries(items).flatMap(([label, value]) => (value ? [{ label, value }] : []))}
+    />
   </Container>
 );
 
 export const Actions = ({ children }: { readonly children: ReactNode }) => (
-  <SpaceBetween direction="horizontal" size="xs">{children}</SpaceBetween>
+  <SpaceBetween direction="horizontal" size="xs">
+    {children}
+  </SpaceBetween>
 );
 
 export interface Tab {
@@ -35,5 +46,11 @@ export interface Tab {
 export function PageTabs({ tabs }: { readonly tabs: readonly Tab[] }) {
   const [search, setSearch] = useSearchParams();
   const active = tabs.find(({ id }) => id === search.get('tab')) ?? tabs[0];
-  return <Tabs tabs={tabs} activeTabId={active?.id ?? ''} onChange={({ detail }) => setSearch({ tab: detail.activeTabId }, { replace: true })} />;
+  return (
+    <Tabs
+      tabs={tabs}
+      activeTabId={active?.id ?? ''}
+      onChange={({ detail }) => setSearch({ tab: detail.activeTabId }, { replace: true })}
+    />
+  );
 }

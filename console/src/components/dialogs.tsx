@@ -7,7 +7,7 @@ import { useNavigate } from 'react-router';
 import type { InputOf, Model, NameIn } from '../../../src/core/shapes/operation-model.ts';
 import type { Client } from '../api/client.ts';
 import { CodeBlock } from './code.tsx';
-import { ActionModal, type ActionFormProps } from './form.tsx';
+import { type ActionFormProps, ActionModal } from './form.tsx';
 import { notify } from './notifications.tsx';
 
 export interface DialogProps {
@@ -20,11 +20,17 @@ interface ButtonProps {
 }
 
 /** The dialog is rendered only while it is open, so it starts with fresh input each time. */
-export function DialogButton({ text, disabled = false, children }: ButtonProps & { readonly children: (onClose: () => void) => ReactNode }) {
+export function DialogButton({
+  text,
+  disabled = false,
+  children,
+}: ButtonProps & { readonly children: (onClose: () => void) => ReactNode }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <Button formAction="none" disabled={disabled} onClick={() => setOpen(true)}>{text}</Button>
+      <Button formAction="none" disabled={disabled} onClick={() => setOpen(true)}>
+        {text}
+      </Button>
       {isOpen && children(() => setOpen(false))}
     </>
   );
@@ -33,20 +39,34 @@ export function DialogButton({ text, disabled = false, children }: ButtonProps &
 type Change = Pick<ActionFormProps, 'command' | 'onSubmit'>;
 
 /** Returns the `command` and `onSubmit` of a form that makes one call, so that they cannot differ. */
-export const calling = <M extends Model, N extends NameIn<M>>(client: Client<M>, name: N, input: InputOf<M, N>, success: string): Change => ({
+export const calling = <M extends Model, N extends NameIn<M>>(
+  client: Client<M>,
+  name: N,
+  input: InputOf<M, N>,
+  success: string,
+): Change => ({
   command: client.command(name, input),
   onSubmit: () => client.call(name, input).then(() => notify(success)),
 });
 
 /** A change that needs no input. `children` explains its effect. */
-export const ConfirmButton = ({ text, disabled = false, ...dialog }: ButtonProps & Change & { readonly title: string; readonly children: ReactNode }) => (
+export const ConfirmButton = ({
+  text,
+  disabled = false,
+  ...dialog
+}: ButtonProps & Change & { readonly title: string; readonly children: ReactNode }) => (
   <DialogButton text={text} disabled={disabled}>
     {(onClose) => <ActionModal {...dialog} submitText={text} onClose={onClose} />}
   </DialogButton>
 );
 
 /** A task that the browser must not do, because it involves a secret or the content of data. `children` says why. */
-export const CommandButton = ({ title, command, children, ...button }: ButtonProps & { readonly title: string; readonly command: string; readonly children: ReactNode }) => (
+export const CommandButton = ({
+  title,
+  command,
+  children,
+  ...button
+}: ButtonProps & { readonly title: string; readonly command: string; readonly children: ReactNode }) => (
   <DialogButton {...button}>
     {(onClose) => (
       <Modal visible header={title} onDismiss={onClose}>
@@ -60,7 +80,19 @@ export const CommandButton = ({ title, command, children, ...button }: ButtonPro
 );
 
 /** Deletes the resource of the page, and then leaves the page. `children` says what is lost. */
-export function DeleteButton({ name, thenGoTo, onSubmit, ...dialog }: Change & { readonly name: string; readonly thenGoTo: string; readonly children: ReactNode }) {
+export function DeleteButton({
+  name,
+  thenGoTo,
+  onSubmit,
+  ...dialog
+}: Change & { readonly name: string; readonly thenGoTo: string; readonly children: ReactNode }) {
   const navigate = useNavigate();
-  return <ConfirmButton {...dialog} text="Delete" title={`Delete ${name}`} onSubmit={() => onSubmit().then(() => navigate(thenGoTo))} />;
+  return (
+    <ConfirmButton
+      {...dialog}
+      text="Delete"
+      title={`Delete ${name}`}
+      onSubmit={() => onSubmit().then(() => navigate(thenGoTo))}
+    />
+  );
 }

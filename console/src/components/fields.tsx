@@ -1,9 +1,10 @@
 /** Labelled inputs whose value is a plain string. */
+
+import Container from '@cloudscape-design/components/container';
 import FormField, { type FormFieldProps } from '@cloudscape-design/components/form-field';
+import Header from '@cloudscape-design/components/header';
 import Input from '@cloudscape-design/components/input';
 import Select from '@cloudscape-design/components/select';
-import Container from '@cloudscape-design/components/container';
-import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 
@@ -19,9 +20,20 @@ type FieldProps<Value> = FormFieldProps & {
   readonly onChange: (value: Value) => void;
 };
 
-export const TextField = ({ value, onChange, type = 'text', ...field }: FieldProps<string> & { readonly type?: 'text' | 'number' }) => (
+export const TextField = ({
+  value,
+  onChange,
+  type = 'text',
+  ...field
+}: FieldProps<string> & { readonly type?: 'text' | 'number' }) => (
   <FormField {...field}>
-    <Input type={type} value={value} autoComplete={false} spellcheck={false} onChange={({ detail }) => onChange(detail.value)} />
+    <Input
+      type={type}
+      value={value}
+      autoComplete={false}
+      spellcheck={false}
+      onChange={({ detail }) => onChange(detail.value)}
+    />
   </FormField>
 );
 
@@ -34,7 +46,12 @@ export interface Choice<Value extends string = string> {
 /** A longer list gets a search field, and renders only its visible part. */
 export const MANY_CHOICES = 25;
 
-export function SelectField<Value extends string>({ value, onChange, choices, ...field }: FieldProps<Value> & { readonly choices: readonly Choice<Value>[] }) {
+export function SelectField<Value extends string>({
+  value,
+  onChange,
+  choices,
+  ...field
+}: FieldProps<Value> & { readonly choices: readonly Choice<Value>[] }) {
   return (
     <FormField {...field}>
       <Select
@@ -43,7 +60,12 @@ export function SelectField<Value extends string>({ value, onChange, choices, ..
         onChange={({ detail }) => onChange(detail.selectedOption.value as Value)}
         placeholder="Choose"
         empty="There is nothing to choose from."
-        {...(choices.length > MANY_CHOICES && { filteringType: 'auto', filteringAriaLabel: 'Search', noMatch: 'Nothing matches the search.', virtualScroll: true })}
+        {...(choices.length > MANY_CHOICES && {
+          filteringType: 'auto',
+          filteringAriaLabel: 'Search',
+          noMatch: 'Nothing matches the search.',
+          virtualScroll: true,
+        })}
       />
     </FormField>
   );

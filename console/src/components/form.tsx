@@ -74,21 +74,22 @@ export function ActionForm(props: ActionFormProps) {
   return <Form actions={buttons}>{fields}</Form>;
 }
 
-type ActionModalProps = Omit<ActionFormProps, 'onCancel'> & {
+export type ActionModalProps = Omit<ActionFormProps, 'onCancel'> & {
   readonly title: string;
+  readonly size?: 'medium' | 'large';
   /** Called after a success, and if the user cancels. */
   readonly onClose: () => void;
 };
 
 /** A form in a dialog. Render it only while it is open. */
-export function ActionModal({ title, onClose, onSubmit, ...props }: ActionModalProps) {
+export function ActionModal({ title, size = 'medium', onClose, onSubmit, ...props }: ActionModalProps) {
   const { fields, buttons } = useFormParts({
     ...props,
     onCancel: onClose,
     onSubmit: () => onSubmit().then(onClose),
   });
   return (
-    <Modal visible header={title} onDismiss={onClose} footer={<Box float="right">{buttons}</Box>}>
+    <Modal visible size={size} header={title} onDismiss={onClose} footer={<Box float="right">{buttons}</Box>}>
       {fields}
     </Modal>
   );

@@ -1,19 +1,19 @@
 import Flashbar from '@cloudscape-design/components/flashbar';
 import { createStore, useStore } from '../api/store.ts';
 
-const message = createStore<string | undefined>(undefined);
+const message = createStore<{ readonly type: 'success' | 'warning'; readonly content: string } | undefined>(
+  undefined,
+);
 
 /** Reports a success above the page, until it is dismissed or replaced. Undefined removes it. */
-export const notify = message.set;
+export const notify = (content: string | undefined): void =>
+  message.set(content === undefined ? undefined : { type: 'success', content });
+
+/** Reports that a change succeeded only in part. */
+export const warn = (content: string): void => message.set({ type: 'warning', content });
 
 export function Notifications() {
-  const content = useStore(message);
-  const item = {
-    type: 'success',
-    content,
-    dismissible: true,
-    ariaRole: 'status',
-    id: content ?? '',
-  } as const;
-  return <Flashbar items={content === undefined ? [] : [{ ...item, onDismiss: () => notify(undefined) }]} />;
+  const shown = useStore(message);
+  const common = { dismissible: true, ariaRole: 'status', onDismiss: () => notify(undefined) } as const;
+  return <Flashbar items={shown === undefined ? [] : [{ ...common, ...shown, id: shown.content }]} />;
 }

@@ -13,7 +13,12 @@ interface PairsFieldProps {
 /** Edits tags, or an encryption context. */
 export function PairsField({ name, pairs, onChange }: PairsFieldProps) {
   const input = (side: 0 | 1) => (pair: Pair, i: number) => (
-    <Input value={pair[side]} onChange={({ detail: { value } }) => onChange(pairs.with(i, side === 0 ? [value, pair[1]] : [pair[0], value]))} />
+    <Input
+      value={pair[side]}
+      onChange={({ detail: { value } }) =>
+        onChange(pairs.with(i, side === 0 ? [value, pair[1]] : [pair[0], value]))
+      }
+    />
   );
   return (
     <AttributeEditor
@@ -31,4 +36,5 @@ export function PairsField({ name, pairs, onChange }: PairsFieldProps) {
 }
 
 /** Omits the rows that were left empty. */
-export const filled = (pairs: readonly Pair[]): readonly Pair[] => pairs.filter((pair) => pair.join('') !== '');
+export const filled = (pairs: readonly Pair[]): readonly Pair[] =>
+  pairs.filter((pair) => pair.join('') !== '');

@@ -15,22 +15,45 @@ const states: Partial<Record<StatusIndicatorProps.Type, readonly string[]>> = {
   stopped: ['Deleted', 'Disabled', 'Disconnected'],
   error: ['Error', 'Failed'],
   pending: ['Initialized', 'Pending import', 'Uninitialized'],
-  'in-progress': ['Connecting', 'Create in progress', 'Creating', 'Delete in progress', 'Deleting', 'Disconnecting', 'Initialize in progress', 'Pending', 'Updating'],
+  'in-progress': [
+    'Connecting',
+    'Create in progress',
+    'Creating',
+    'Delete in progress',
+    'Deleting',
+    'Disconnecting',
+    'Initialize in progress',
+    'Pending',
+    'Updating',
+  ],
 };
 
 const typeOf = (state: string | undefined) =>
-  (Object.entries(states).find(([, names]) => names.includes(inWords(state)))?.[0] ?? 'warning') as StatusIndicatorProps.Type;
+  (Object.entries(states).find(([, names]) => names.includes(inWords(state)))?.[0] ??
+    'warning') as StatusIndicatorProps.Type;
 
 /** Whether the server will leave this state without another call. */
 export const isChanging = (state: string | undefined): boolean => typeOf(state) === 'in-progress';
 
 export const State = ({ value }: { readonly value: string | undefined }) => (
-  <StatusIndicator type={typeOf(value)} wrapText={false}>{inWords(value)}</StatusIndicator>
+  <StatusIndicator type={typeOf(value)} wrapText={false}>
+    {inWords(value)}
+  </StatusIndicator>
 );
 
 /** Like `Loaded`, but small enough for a table cell. */
-export function LoadedCell<Data>({ query, children }: { readonly query: UseQueryResult<Data>; readonly children: (data: Data) => ReactNode }) {
+export function LoadedCell<Data>({
+  query,
+  children,
+}: {
+  readonly query: UseQueryResult<Data>;
+  readonly children: (data: Data) => ReactNode;
+}) {
   if (isAccessDenied(query.error)) return <StatusIndicator type="warning">Access denied</StatusIndicator>;
   if (query.error) return <StatusIndicator type="error">{query.error.message}</StatusIndicator>;
-  return query.data === undefined ? <StatusIndicator type="pending">Loading</StatusIndicator> : children(query.data);
+  return query.data === undefined ? (
+    <StatusIndicator type="pending">Loading</StatusIndicator>
+  ) : (
+    children(query.data)
+  );
 }

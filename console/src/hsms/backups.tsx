@@ -1,4 +1,4 @@
-import { type Backup, cloudHsm } from '../api/cloudhsm.ts';
+import { type Backup, cloudhsm } from '../api/cloudhsm.ts';
 import { useList, usePolling } from '../api/queries.ts';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
@@ -6,20 +6,34 @@ import { timeColumn } from '../components/time.tsx';
 
 const columns: readonly Column<Backup>[] = [
   { header: 'Backup ID', value: ({ BackupId }) => BackupId },
-  { header: 'State', value: ({ BackupState }) => inWords(BackupState), cell: ({ BackupState }) => <State value={BackupState} /> },
+  {
+    header: 'State',
+    value: ({ BackupState }) => inWords(BackupState),
+    cell: ({ BackupState }) => <State value={BackupState} />,
+  },
   { header: 'Cluster', value: ({ ClusterId }) => ClusterId },
   timeColumn('Created', ({ CreateTimestamp }) => CreateTimestamp),
-  { header: 'Retention', value: ({ NeverExpires }) => (NeverExpires ? 'Never expires' : 'As set for the cluster') },
+  {
+    header: 'Retention',
+    value: ({ NeverExpires }) => (NeverExpires ? 'Never expires' : 'As set for the cluster'),
+  },
 ];
 
 /** The backups of one cluster, or of all, including clusters that were deleted. */
 export function Backups({ clusterId }: { readonly clusterId?: string }) {
-  const list = useList(['cloudhsm', 'DescribeBackups', clusterId], async (NextToken, signal) => {
-    const Filters = clusterId === undefined ? undefined : { clusterIds: [clusterId] };
-    const page = await cloudHsm.call('DescribeBackups', { Filters, NextToken }, { signal });
-    return { items: page.Backups, next: page.NextToken };
-  }, 500);
-  usePolling(list.items.some(({ BackupState }) => isChanging(BackupState)), list);
+  const list = useList(
+    ['cloudhsm', 'DescribeBackups', clusterId],
+    async (NextToken, signal) => {
+      const Filters = clusterId === undefined ? undefined : { clusterIds: [clusterId] };
+      const page = await cloudhsm.call('DescribeBackups', { Filters, NextToken }, { signal });
+      return { items: page.Backups, next: page.NextToken };
+    },
+    500,
+  );
+  usePolling(
+    list.items.some(({ BackupState }) => isChanging(BackupState)),
+    list,
+  );
   return (
     <ResourceTable
       title="Backups"

@@ -1,6 +1,6 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
-import { type Cluster, cloudHsm, type Hsm } from '../api/cloudhsm.ts';
+import { type Cluster, cloudhsm, type Hsm } from '../api/cloudhsm.ts';
 import { quote } from '../api/command.ts';
 import { asList, type List, useCall, useList, usePolling } from '../api/queries.ts';
 import { CustodyButton, custodyColumn } from '../components/custody-link.tsx';
@@ -16,13 +16,23 @@ import { Cost } from './cost.tsx';
 import { ClusterLink, CreateStoreButton, KeyStoreTable } from './key-stores.tsx';
 import { useKeyStores } from './queries.ts';
 
-const isBusy = (cluster: Cluster): boolean => [cluster, ...(cluster.Hsms ?? [])].some((each) => isChanging(each.State));
-const membersOf = ({ Hsms = [] }: Cluster): string => `${Hsms.filter((hsm) => hsm.State === 'ACTIVE').length} of ${Hsms.length} active`;
+const isBusy = (cluster: Cluster): boolean =>
+  [cluster, ...(cluster.Hsms ?? [])].some((each) => isChanging(each.State));
+const membersOf = ({ Hsms = [] }: Cluster): string =>
+  `${Hsms.filter((hsm) => hsm.State === 'ACTIVE').length} of ${Hsms.length} active`;
 
-const stateColumn: Column<Cluster | Hsm> = { header: 'State', value: (each) => inWords(each.State), cell: (each) => <State value={each.State} /> };
+const stateColumn: Column<Cluster | Hsm> = {
+  header: 'State',
+  value: (each) => inWords(each.State),
+  cell: (each) => <State value={each.State} />,
+};
 
 const columns: readonly Column<Cluster>[] = [
-  { header: 'Cluster ID', value: ({ ClusterId }) => ClusterId, cell: ({ ClusterId }) => <ClusterLink id={ClusterId} /> },
+  {
+    header: 'Cluster ID',
+    value: ({ ClusterId }) => ClusterId,
+    cell: ({ ClusterId }) => <ClusterLink id={ClusterId} />,
+  },
   stateColumn,
   { header: 'HSMs', value: membersOf },
   timeColumn('Created', ({ CreateTimestamp }) => CreateTimestamp),
@@ -31,13 +41,23 @@ const columns: readonly Column<Cluster>[] = [
 
 export function ClustersPage() {
   const list = useList(['cloudhsm', 'DescribeClusters'], async (NextToken, signal) => {
-    const page = await cloudHsm.call('DescribeClusters', { NextToken }, { signal });
+    const page = await cloudhsm.call('DescribeClusters', { NextToken }, { signal });
     return { items: page.Clusters, next: page.NextToken };
   });
   usePolling(list.items.some(isBusy), list);
   return (
-    <Page title="HSM clusters" description="The HSMs of a cluster hold the same keys and users." actions={<CreateStoreButton text="Create cluster" />}>
-      <ResourceTable title="Clusters" list={list} idOf={({ ClusterId = '' }) => ClusterId} columns={columns} empty="You have no HSM clusters in this Region." />
+    <Page
+      title="HSM clusters"
+      description="The HSMs of a cluster hold the same keys and users."
+      actions={<CreateStoreButton text="Create cluster" />}
+    >
+      <ResourceTable
+        title="Clusters"
+        list={list}
+        idOf={({ ClusterId = '' }) => ClusterId}
+        columns={columns}
+        empty="You have no HSM clusters in this Region."
+      />
       <Backups />
     </Page>
   );
@@ -45,24 +65,37 @@ export function ClustersPage() {
 
 export function ClusterPage() {
   const { id = '' } = useParams();
-  const query = useCall(cloudHsm, 'DescribeClusters', { Filters: { clusterIds: [id] } });
+  const query = useCall(cloudhsm, 'DescribeClusters', { Filters: { clusterIds: [id] } });
   const cluster = query.data?.Clusters?.[0];
   usePolling(cluster !== undefined && isBusy(cluster), query);
   return (
     <Page
       title={id}
       parents={[{ text: 'HSM clusters', path: '/hsms' }]}
-      actions={cluster && (
-        <Actions>
-          <CommandButton text="Unlock" title="Unlock the HSMs" command={`lockholm hsm unlock --cluster-id ${quote(id)}`}>
-            After a restart, attended HSMs wait for their unlock code, which never enters the browser. Run this command on a machine that has the cluster's saved profile.
-          </CommandButton>
-          <CustodyButton subject={id} />
-        </Actions>
-      )}
+      actions={
+        cluster && (
+          <Actions>
+            <CommandButton
+              text="Unlock"
+              title="Unlock the HSMs"
+              command={`lockholm hsm unlock --cluster-id ${quote(id)}`}
+            >
+              After a restart, attended HSMs wait for their unlock code, which never enters the browser. Run
+              this command on a machine that has the cluster's saved profile.
+            </CommandButton>
+            <CustodyButton subject={id} />
+          </Actions>
+        )
+      }
     >
       <Loaded query={query}>
-        {() => (cluster ? <ClusterParts cluster={cluster} members={asList(query, () => cluster.Hsms)} /> : 'You have no cluster with this ID in this Region.')}
+        {() =>
+          cluster ? (
+            <ClusterParts cluster={cluster} members={asList(query, () => cluster.Hsms)} />
+          ) : (
+            'You have no cluster with this ID in this Region.'
+          )
+        }
       </Loaded>
     </Page>
   );
@@ -98,7 +131,10 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
         ]}
         empty="This cluster has no HSMs."
       />
-      <KeyStoreTable list={{ ...stores, items: stores.items.filter((store) => store.CloudHsmClusterId === ClusterId) }} empty="No key store uses this cluster." />
+      <KeyStoreTable
+        list={{ ...stores, items: stores.items.filter((store) => store.CloudHsmClusterId === ClusterId) }}
+        empty="No key store uses this cluster."
+      />
       <Backups clusterId={ClusterId} />
       <Cost clusterId={ClusterId} />
     </SpaceBetween>

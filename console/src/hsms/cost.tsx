@@ -6,7 +6,9 @@ import { Loaded } from '../components/loaded.tsx';
 
 /** The part of the custody report that is shown here (schemas/custody-report.json). */
 interface Report {
-  readonly subjects: readonly { readonly cost: readonly { readonly what: string; readonly usd: number; readonly how: string }[] }[];
+  readonly subjects: readonly {
+    readonly cost: readonly { readonly what: string; readonly usd: number; readonly how: string }[];
+  }[];
 }
 
 const dollars = new Intl.NumberFormat('en', { style: 'currency', currency: 'USD' });
@@ -22,7 +24,9 @@ export const Cost = ({ clusterId }: { readonly clusterId: string }) => (
           ((JSON.parse(answer.Report) as Report).subjects[0]?.cost ?? []).map(({ what, usd, how }) => [
             what,
             <div key={what}>
-              <Box fontSize="heading-xl" fontWeight="bold">{dollars.format(usd)}</Box>
+              <Box fontSize="heading-xl" fontWeight="bold">
+                {dollars.format(usd)}
+              </Box>
               <Box variant="small">{how}</Box>
             </div>,
           ]),

@@ -19,29 +19,58 @@ import { useKeyStores } from './queries.ts';
 type Store = CustomKeyStoresListEntry;
 
 export const ClusterLink = ({ id }: { readonly id: string | undefined }) => (
-  <Link to={`/hsms/${id}`}><span className="no-wrap">{id}</span></Link>
+  <Link to={`/hsms/${id}`}>
+    <span className="no-wrap">{id}</span>
+  </Link>
 );
 
 export const CreateStoreButton = ({ text }: { readonly text: string }) => (
-  <CommandButton text={text} title="Create a cluster and its key store" command={lockholmCommand('key-store create', 'vault')}>
-    This command creates two HSMs and a connected key store named vault. It writes their unlock code and password to your machine. They never enter the browser.
+  <CommandButton
+    text={text}
+    title="Create a cluster and its key store"
+    command={lockholmCommand('key-store create', 'vault')}
+  >
+    This command creates two HSMs and a connected key store named vault. It writes their unlock code and
+    password to your machine. They never enter the browser.
   </CommandButton>
 );
 
 const columns: readonly Column<Store>[] = [
-  { header: 'Name', value: (store) => store.CustomKeyStoreName, cell: (store) => <Link to={`/keys/stores/${store.CustomKeyStoreId}`}>{store.CustomKeyStoreName}</Link> },
-  { header: 'State', value: (store) => inWords(store.ConnectionState), cell: (store) => <State value={store.ConnectionState} /> },
+  {
+    header: 'Name',
+    value: (store) => store.CustomKeyStoreName,
+    cell: (store) => <Link to={`/keys/stores/${store.CustomKeyStoreId}`}>{store.CustomKeyStoreName}</Link>,
+  },
+  {
+    header: 'State',
+    value: (store) => inWords(store.ConnectionState),
+    cell: (store) => <State value={store.ConnectionState} />,
+  },
   { header: 'Key store ID', value: (store) => store.CustomKeyStoreId },
-  { header: 'HSM cluster', value: (store) => store.CloudHsmClusterId, cell: (store) => <ClusterLink id={store.CloudHsmClusterId} /> },
+  {
+    header: 'HSM cluster',
+    value: (store) => store.CloudHsmClusterId,
+    cell: (store) => <ClusterLink id={store.CloudHsmClusterId} />,
+  },
   custodyColumn((store) => store.CloudHsmClusterId),
 ];
 
 export const KeyStoreTable = ({ list, empty }: { readonly list: List<Store>; readonly empty: string }) => (
-  <ResourceTable title="Key stores" list={list} idOf={({ CustomKeyStoreId = '' }) => CustomKeyStoreId} columns={columns} empty={empty} />
+  <ResourceTable
+    title="Key stores"
+    list={list}
+    idOf={({ CustomKeyStoreId = '' }) => CustomKeyStoreId}
+    columns={columns}
+    empty={empty}
+  />
 );
 
 export const KeyStoresPage = () => (
-  <Page title="Custom key stores" description="The keys of a store stay in your HSMs. KMS can use them only while the store is connected." actions={<CreateStoreButton text="Create key store" />}>
+  <Page
+    title="Custom key stores"
+    description="The keys of a store stay in your HSMs. KMS can use them only while the store is connected."
+    actions={<CreateStoreButton text="Create key store" />}
+  >
     <KeyStoreTable list={useKeyStores()} empty="You have no custom key stores in this Region." />
   </Page>
 );
@@ -52,21 +81,27 @@ export function KeyStorePage() {
   const store = query.data?.CustomKeyStores?.[0];
   usePolling(isChanging(store?.ConnectionState), query);
   return (
-    <Page title={store?.CustomKeyStoreName ?? id} parents={[{ text: 'Custom key stores', path: '/keys/stores' }]} actions={store && <StoreActions store={store} />}>
+    <Page
+      title={store?.CustomKeyStoreName ?? id}
+      parents={[{ text: 'Custom key stores', path: '/keys/stores' }]}
+      actions={store && <StoreActions store={store} />}
+    >
       <Loaded query={query}>
-        {() => store && (
-          <Details
-            title="Summary"
-            description={meanings[store.ConnectionState ?? 'FAILED']}
-            items={{
-              State: <State value={store.ConnectionState} />,
-              Problem: store.ConnectionErrorCode,
-              'HSM cluster': <ClusterLink id={store.CloudHsmClusterId} />,
-              'Key store ID': id,
-              Created: <Time value={store.CreationDate} />,
-            }}
-          />
-        )}
+        {() =>
+          store && (
+            <Details
+              title="Summary"
+              description={meanings[store.ConnectionState ?? 'FAILED']}
+              items={{
+                State: <State value={store.ConnectionState} />,
+                Problem: store.ConnectionErrorCode,
+                'HSM cluster': <ClusterLink id={store.CloudHsmClusterId} />,
+                'Key store ID': id,
+                Created: <Time value={store.CreationDate} />,
+              }}
+            />
+          )
+        }
       </Loaded>
     </Page>
   );
@@ -86,12 +121,25 @@ function StoreActions({ store }: { readonly store: Store }) {
   return (
     <Actions>
       {ConnectionState !== 'DISCONNECTED' && (
-        <ConfirmButton text="Disconnect" title={`Disconnect ${CustomKeyStoreName}`} {...calling(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId }, 'The disconnection was started.')}>
+        <ConfirmButton
+          text="Disconnect"
+          title={`Disconnect ${CustomKeyStoreName}`}
+          {...calling(
+            kms,
+            'DisconnectCustomKeyStore',
+            { CustomKeyStoreId },
+            'The disconnection was started.',
+          )}
+        >
           <SpaceBetween size="m">
             <Alert type="warning">
-              KMS can then use no key of this store, so data under these keys cannot be decrypted. Attached volumes keep working until they are detached or the server restarts.
+              KMS can then use no key of this store, so data under these keys cannot be decrypted. Attached
+              volumes keep working until they are detached or the server restarts.
             </Alert>
-            <div>To connect it again you need this command, and the password of an HSM administrator. Without that password, the data is lost.</div>
+            <div>
+              To connect it again you need this command, and the password of an HSM administrator. Without
+              that password, the data is lost.
+            </div>
             <CodeBlock name="connect command">{connect}</CodeBlock>
           </SpaceBetween>
         </ConfirmButton>
@@ -100,7 +148,8 @@ function StoreActions({ store }: { readonly store: Store }) {
         <LinkButton to={`/keys/create?origin=AWS_CLOUDHSM&store=${CustomKeyStoreId}`}>Create key</LinkButton>
       ) : (
         <CommandButton text="Connect" title={`Connect ${CustomKeyStoreName}`} command={connect}>
-          Connecting needs the password of an HSM administrator, which never enters the browser. Run this command in a terminal.
+          Connecting needs the password of an HSM administrator, which never enters the browser. Run this
+          command in a terminal.
         </CommandButton>
       )}
       <CustodyButton subject={CloudHsmClusterId} />

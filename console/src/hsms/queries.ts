@@ -7,6 +7,9 @@ export function useKeyStores() {
     const page = await kms.call('DescribeCustomKeyStores', { Marker }, { signal });
     return { items: page.CustomKeyStores, next: page.NextMarker };
   });
-  usePolling(list.items.some(({ ConnectionState }) => isChanging(ConnectionState)), list);
+  usePolling(
+    list.items.some(({ ConnectionState }) => isChanging(ConnectionState)),
+    list,
+  );
   return list;
 }

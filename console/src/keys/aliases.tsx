@@ -1,5 +1,5 @@
 import { useState } from 'react';
-import { kms } from '../api/kms.ts';
+import { type AliasListEntry, kms } from '../api/kms.ts';
 import { Actions } from '../components/details.tsx';
 import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { TextField } from '../components/fields.tsx';
@@ -19,14 +19,21 @@ export const Aliases = ({ metadata }: KeyProps) => (
     columns={[
       { header: 'Name', value: ({ AliasName }) => shortAlias(AliasName) },
       { header: 'ARN', value: ({ AliasArn }) => AliasArn },
-      timeColumn('Created', ({ CreationDate }) => CreationDate),
+      timeColumn<AliasListEntry>('Created', ({ CreationDate }) => CreationDate),
     ]}
     actions={([{ AliasName = '' } = {}]) => (
       <Actions>
-        <ConfirmButton text="Delete" title={`Delete ${AliasName}`} disabled={AliasName === ''} {...calling(kms, 'DeleteAlias', { AliasName }, 'The alias was deleted.')}>
+        <ConfirmButton
+          text="Delete"
+          title={`Delete ${AliasName}`}
+          disabled={AliasName === ''}
+          {...calling(kms, 'DeleteAlias', { AliasName }, 'The alias was deleted.')}
+        >
           The key is kept, but applications and buckets that name it by this alias will fail.
         </ConfirmButton>
-        <DialogButton text="Create alias">{(onClose) => <CreateAlias metadata={metadata} onClose={onClose} />}</DialogButton>
+        <DialogButton text="Create alias">
+          {(onClose) => <CreateAlias metadata={metadata} onClose={onClose} />}
+        </DialogButton>
       </Actions>
     )}
     empty="This key has no alias."
@@ -35,9 +42,20 @@ export const Aliases = ({ metadata }: KeyProps) => (
 
 function CreateAlias({ metadata, onClose }: KeyProps & DialogProps) {
   const [name, setName] = useState('');
-  const change = calling(kms, 'CreateAlias', { AliasName: fullAlias(name), TargetKeyId: metadata.KeyId }, 'The alias was created.');
+  const change = calling(
+    kms,
+    'CreateAlias',
+    { AliasName: fullAlias(name), TargetKeyId: metadata.KeyId },
+    'The alias was created.',
+  );
   return (
-    <ActionModal title="Create an alias" submitText="Create alias" disabled={name === ''} onClose={onClose} {...change}>
+    <ActionModal
+      title="Create an alias"
+      submitText="Create alias"
+      disabled={name === ''}
+      onClose={onClose}
+      {...change}
+    >
       <TextField label="Alias" constraintText={ALIAS_RULE} value={name} onChange={setName} />
     </ActionModal>
   );

@@ -1,12 +1,12 @@
 /** What becomes unreadable without a key. */
 import Alert from '@cloudscape-design/components/alert';
+import Checkbox from '@cloudscape-design/components/checkbox';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import TextContent from '@cloudscape-design/components/text-content';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
-import Checkbox from '@cloudscape-design/components/checkbox';
 import { type KeyMetadata, kms } from '../api/kms.ts';
 import { type KeyDependent, type ListKeyDependentsResponse, lockholm } from '../api/lockholm.ts';
 import { asList, useCall } from '../api/queries.ts';
@@ -33,7 +33,13 @@ const pathOf = ({ Kind, Name }: KeyDependent): string =>
 
 const dependencyOf = ({ Kind, Objects, HasUploads, IsDefault, IsAttached }: KeyDependent): string =>
   Kind === 'bucket'
-    ? [Objects && count(Objects, 'object'), HasUploads && 'unfinished uploads', IsDefault && 'default encryption'].filter(Boolean).join(', ')
+    ? [
+        Objects && count(Objects, 'object'),
+        HasUploads && 'unfinished uploads',
+        IsDefault && 'default encryption',
+      ]
+        .filter(Boolean)
+        .join(', ')
     : `All content${IsAttached ? '. It is attached, and stays readable until it is detached or the server restarts.' : ''}`;
 
 function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType<typeof useDependents> }) {
@@ -54,7 +60,11 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
           list={asList(query, ({ Dependents }) => Dependents)}
           idOf={pathOf}
           columns={[
-            { header: 'Name', value: ({ Name }) => Name, cell: (each) => <Link to={pathOf(each)}>{each.Name}</Link> },
+            {
+              header: 'Name',
+              value: ({ Name }) => Name,
+              cell: (each) => <Link to={pathOf(each)}>{each.Name}</Link>,
+            },
             { header: 'Type', value: ({ Kind }) => inWords(Kind) },
             { header: 'What needs the key', value: dependencyOf },
           ]}
@@ -63,7 +73,9 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
       )}
       <TextContent>
         <ul>
-          {notesOf(data).map((note) => <li key={note}>{note}</li>)}
+          {notesOf(data).map((note) => (
+            <li key={note}>{note}</li>
+          ))}
           <LastUse metadata={metadata} />
         </ul>
       </TextContent>
@@ -71,35 +83,57 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
   );
 }
 
-const notesOf = ({ Dependents, Omitted, IsVolumeDefault, Ciphertexts, OtherAccounts }: ListKeyDependentsResponse): readonly string[] =>
+const notesOf = ({
+  Dependents,
+  Omitted,
+  IsVolumeDefault,
+  Ciphertexts,
+  OtherAccounts,
+}: ListKeyDependentsResponse): readonly string[] =>
   [
     Dependents.length === 0 && 'No bucket, volume or snapshot of this account needs this key.',
     Omitted > 0 && `The list omits ${count(Omitted, 'more resource')}.`,
     IsVolumeDefault && 'It is the default key of new volumes.',
-    OtherAccounts.length > 0 && `Other accounts have used it, and their data is not listed: ${OtherAccounts.join(', ')}.`,
+    OtherAccounts.length > 0 &&
+      `Other accounts have used it, and their data is not listed: ${OtherAccounts.join(', ')}.`,
     Ciphertexts > 0 && `The log records ${count(Ciphertexts, 'ciphertext')} under this key.`,
     'Data that applications have encrypted and stored themselves cannot be listed.',
   ].filter((note) => note !== false);
 
 function LastUse({ metadata: { KeyId } }: KeyProps) {
   const usage = useCall(kms, 'GetKeyLastUsage', { KeyId }).data?.KeyLastUsage;
-  return usage?.Timestamp !== undefined && <li>Last recorded use: {usage.Operation}, <Time value={usage.Timestamp} />.</li>;
+  return (
+    usage?.Timestamp !== undefined && (
+      <li>
+        Last recorded use: {usage.Operation}, <Time value={usage.Timestamp} />.
+      </li>
+    )
+  );
 }
 
 export const DependentsTab = ({ metadata }: KeyProps) => (
-  <Container header={<Header description="This data cannot be decrypted without the key.">Dependent data</Header>}>
+  <Container
+    header={<Header description="This data cannot be decrypted without the key.">Dependent data</Header>}
+  >
     <Dependents metadata={metadata} query={useDependents(metadata)} />
   </Container>
 );
 
-type DependentsModalProps = KeyProps & Omit<ActionModalProps, 'disabled'> & {
-  readonly effect: string;
-  /** The label of a box that the user must tick. */
-  readonly confirmation?: string;
-};
+type DependentsModalProps = KeyProps &
+  Omit<ActionModalProps, 'disabled'> & {
+    readonly effect: string;
+    /** The label of a box that the user must tick. */
+    readonly confirmation?: string;
+  };
 
 /** A dialog for a change that makes a key unusable. It can be submitted only once it shows what depends on the key. */
-export function DependentsModal({ metadata, effect, confirmation, children, ...dialog }: DependentsModalProps) {
+export function DependentsModal({
+  metadata,
+  effect,
+  confirmation,
+  children,
+  ...dialog
+}: DependentsModalProps) {
   const query = useDependents(metadata);
   const [isConfirmed, setConfirmed] = useState(confirmation === undefined);
   return (
@@ -107,7 +141,11 @@ export function DependentsModal({ metadata, effect, confirmation, children, ...d
       <Alert type="warning">{effect}</Alert>
       <Dependents metadata={metadata} query={query} />
       {children}
-      {confirmation && <Checkbox checked={isConfirmed} onChange={({ detail }) => setConfirmed(detail.checked)}>{confirmation}</Checkbox>}
+      {confirmation && (
+        <Checkbox checked={isConfirmed} onChange={({ detail }) => setConfirmed(detail.checked)}>
+          {confirmation}
+        </Checkbox>
+      )}
     </ActionModal>
   );
 }

@@ -14,25 +14,40 @@ import type { KeyProps } from './key.tsx';
 
 const granteeOf = (grant: GrantListEntry) => grant.GranteePrincipal ?? grant.GranteeServicePrincipal;
 
-const constraintsOf = ({ Constraints: { EncryptionContextEquals, EncryptionContextSubset, SourceArn } = {} }: GrantListEntry): string =>
+const constraintsOf = ({
+  Constraints: { EncryptionContextEquals, EncryptionContextSubset, SourceArn } = {},
+}: GrantListEntry): string =>
   [
     EncryptionContextEquals && `Context is ${JSON.stringify(EncryptionContextEquals)}`,
     EncryptionContextSubset && `Context includes ${JSON.stringify(EncryptionContextSubset)}`,
     SourceArn && `Source is ${SourceArn}`,
-  ].filter(Boolean).join('; ');
+  ]
+    .filter(Boolean)
+    .join('; ');
 
 export function Grants({ metadata }: KeyProps) {
   const { KeyId, KeyManager } = metadata;
-  const list = useList(['kms', 'ListGrants', KeyId], async (Marker, signal) => {
-    const { Grants, NextMarker } = await kms.call('ListGrants', { KeyId, Marker, Limit: 100 }, { signal });
-    return { items: Grants, next: NextMarker };
-  }, 2000);
+  const list = useList(
+    ['kms', 'ListGrants', KeyId],
+    async (Marker, signal) => {
+      const { Grants, NextMarker } = await kms.call('ListGrants', { KeyId, Marker, Limit: 100 }, { signal });
+      return { items: Grants, next: NextMarker };
+    },
+    2000,
+  );
   const actions = ([grant]: readonly GrantListEntry[]) => (
     <Actions>
-      <ConfirmButton text="Revoke" title="Revoke the grant" disabled={grant === undefined} {...calling(kms, 'RevokeGrant', { KeyId, GrantId: grant?.GrantId ?? '' }, 'The grant was revoked.')}>
+      <ConfirmButton
+        text="Revoke"
+        title="Revoke the grant"
+        disabled={grant === undefined}
+        {...calling(kms, 'RevokeGrant', { KeyId, GrantId: grant?.GrantId ?? '' }, 'The grant was revoked.')}
+      >
         {`${grant && granteeOf(grant)} loses the permissions of this grant. If it is the grant of an attached volume, that volume stops at the next restart.`}
       </ConfirmButton>
-      <DialogButton text="Create grant">{(onClose) => <CreateGrant metadata={metadata} onClose={onClose} />}</DialogButton>
+      <DialogButton text="Create grant">
+        {(onClose) => <CreateGrant metadata={metadata} onClose={onClose} />}
+      </DialogButton>
     </Actions>
   );
   return (
@@ -46,7 +61,7 @@ export function Grants({ metadata }: KeyProps) {
         { header: 'Name', value: ({ Name }) => Name },
         { header: 'Operations', value: ({ Operations }) => Operations?.join(', ') },
         { header: 'Constraints', value: constraintsOf },
-        timeColumn('Created', ({ CreationDate }) => CreationDate),
+        timeColumn<GrantListEntry>('Created', ({ CreationDate }) => CreationDate),
       ]}
       {...(KeyManager === 'CUSTOMER' && { selectionType: 'single', actions })}
       empty="This key has no grants."
@@ -72,19 +87,35 @@ function CreateGrant({ metadata: { KeyId }, onClose }: KeyProps & DialogProps) {
     Constraints: required.length > 0 ? { EncryptionContextSubset: Object.fromEntries(required) } : undefined,
   };
   return (
-    <ActionModal title="Create a grant" submitText="Create grant" disabled={grantee === '' || operations.length === 0} onClose={onClose} {...calling(kms, 'CreateGrant', input, 'The grant was created.')}>
-      <TextField label="Grantee" description="The ARN of a user, a role or an account." value={grantee} onChange={(text) => change({ grantee: text })} />
+    <ActionModal
+      title="Create a grant"
+      submitText="Create grant"
+      disabled={grantee === '' || operations.length === 0}
+      onClose={onClose}
+      {...calling(kms, 'CreateGrant', input, 'The grant was created.')}
+    >
+      <TextField
+        label="Grantee"
+        description="The ARN of a user, a role or an account."
+        value={grantee}
+        onChange={(text) => change({ grantee: text })}
+      />
       <FormField label="Operations">
         <Multiselect
           placeholder="Choose operations"
           expandToViewport
           options={grantOperationValues.map(optionOf)}
           selectedOptions={operations.map(optionOf)}
-          onChange={({ detail }) => change({ operations: detail.selectedOptions.map(({ value }) => value as GrantOperation) })}
+          onChange={({ detail }) =>
+            change({ operations: detail.selectedOptions.map(({ value }) => value as GrantOperation) })
+          }
         />
       </FormField>
       <TextField label="Name (optional)" value={name} onChange={(text) => change({ name: text })} />
-      <FormField label="Encryption context (optional)" description="The grant applies only to requests whose context includes these pairs." />
+      <FormField
+        label="Encryption context (optional)"
+        description="The grant applies only to requests whose context includes these pairs."
+      />
       <PairsField name="Context" pairs={context} onChange={(pairs) => change({ context: pairs })} />
     </ActionModal>
   );

@@ -17,20 +17,32 @@ const DAY_MS = 86_400_000;
 /** The sizes in bytes that can be valid. The server checks the content. */
 function formatOf(spec: KeySpec): { readonly min: number; readonly max: number; readonly text: string } {
   const { family, size } = keySpecs[spec];
-  if (isKeyPair(spec)) return { min: 32, max: family === 'rsa' ? 4096 : 446, text: 'an unencrypted private key in PKCS #8 and DER' };
+  if (isKeyPair(spec))
+    return {
+      min: 32,
+      max: family === 'rsa' ? 4096 : 446,
+      text: 'an unencrypted private key in PKCS #8 and DER',
+    };
   if (family === 'hmac') return { min: size / 8, max: 128, text: `${size / 8} to 128 random bytes` };
   return { min: 32, max: 32, text: 'exactly 32 random bytes' };
 }
 
 /** Without a `type`, KMS expects the key's first material, or one that it had before. */
-export function ImportDialog({ metadata, type, onClose }: KeyProps & DialogProps & { readonly type?: ImportType }) {
+export function ImportDialog({
+  metadata,
+  type,
+  onClose,
+}: KeyProps & DialogProps & { readonly type?: ImportType }) {
   const { KeyId, KeySpec = 'SYMMETRIC_DEFAULT' } = metadata;
   const [file, setFile] = useState<File>();
   const [expires, setExpires] = useState(false);
   const [days, setDays] = useState('90');
   const [now] = useState(Date.now);
   const { min, max, text } = formatOf(KeySpec);
-  const fileError = file && (file.size < min || file.size > max) && `This file has ${file.size} bytes. It must contain ${text}.`;
+  const fileError =
+    file &&
+    (file.size < min || file.size > max) &&
+    `This file has ${file.size} bytes. It must contain ${text}.`;
   const isPeriodValid = !expires || (Number(days) >= 1 && Number(days) <= 365);
   const parameters = { KeyId, WrappingAlgorithm: wrappingFor(KeySpec), WrappingKeySpec: 'RSA_4096' } as const;
   const request: ImportKeyMaterialRequest = {
@@ -46,7 +58,11 @@ export function ImportDialog({ metadata, type, onClose }: KeyProps & DialogProps
     const { PublicKey, ImportToken } = await kms.call('GetParametersForImport', parameters);
     if (!file || !PublicKey || !ImportToken) throw new Error('The server returned no wrapping key.');
     const material = new Uint8Array(await file.arrayBuffer());
-    const EncryptedKeyMaterial = await wrapMaterial(parameters.WrappingAlgorithm, PublicKey, material).finally(() => material.fill(0));
+    const EncryptedKeyMaterial = await wrapMaterial(
+      parameters.WrappingAlgorithm,
+      PublicKey,
+      material,
+    ).finally(() => material.fill(0));
     await kms.call('ImportKeyMaterial', { ...request, ImportToken, EncryptedKeyMaterial });
     notify('The key material was imported. Keep your own copy of it.');
   }
@@ -59,20 +75,50 @@ export function ImportDialog({ metadata, type, onClose }: KeyProps & DialogProps
     kms.command('ImportKeyMaterial', request),
   ];
   return (
-    <ActionModal title="Import key material" submitText="Wrap and import" command={command} onSubmit={submit} onClose={onClose} disabled={!file || Boolean(fileError) || !isPeriodValid}>
-      <div>Your browser encrypts the file under a wrapping key from KMS, and sends only the result. Importing does not keep the key from the server's operator: KMS decrypts and stores it.</div>
-      <FormField label="Key material" description={`The file must contain ${text}. The equivalent command reads it from key-material.bin.`}>
+    <ActionModal
+      title="Import key material"
+      submitText="Wrap and import"
+      command={command}
+      onSubmit={submit}
+      onClose={onClose}
+      disabled={!file || Boolean(fileError) || !isPeriodValid}
+    >
+      <div>
+        Your browser encrypts the file under a wrapping key from KMS, and sends only the result. Importing
+        does not keep the key from the server's operator: KMS decrypts and stores it.
+      </div>
+      <FormField
+        label="Key material"
+        description={`The file must contain ${text}. The equivalent command reads it from key-material.bin.`}
+      >
         <FileUpload
           value={file ? [file] : []}
           onChange={({ detail }) => setFile(detail.value[0])}
           errorText={fileError}
-          i18nStrings={{ uploadButtonText: () => 'Choose file', dropzoneText: () => 'Drop the file here', removeFileAriaLabel: () => 'Remove the file' }}
+          i18nStrings={{
+            uploadButtonText: () => 'Choose file',
+            dropzoneText: () => 'Drop the file here',
+            removeFileAriaLabel: () => 'Remove the file',
+          }}
         />
       </FormField>
-      <Checkbox checked={expires} onChange={({ detail }) => setExpires(detail.checked)} description="KMS then deletes it, and the key stops working until you import it again.">
+      <Checkbox
+        checked={expires}
+        onChange={({ detail }) => setExpires(detail.checked)}
+        description="KMS then deletes it, and the key stops working until you import it again."
+      >
         The material expires
       </Checkbox>
-      {expires && <TextField type="number" label="Days until it expires" constraintText="From 1 to 365." errorText={!isPeriodValid && 'Enter a number from 1 to 365.'} value={days} onChange={setDays} />}
+      {expires && (
+        <TextField
+          type="number"
+          label="Days until it expires"
+          constraintText="From 1 to 365."
+          errorText={!isPeriodValid && 'Enter a number from 1 to 365.'}
+          value={days}
+          onChange={setDays}
+        />
+      )}
     </ActionModal>
   );
 }

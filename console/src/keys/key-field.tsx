@@ -22,7 +22,13 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
   const choices = useMemo(
     () => [
       { value: DEFAULT, label: defaultLabel },
-      ...items.filter(({ isAwsManaged }) => !isAwsManaged).map(({ id, arn, aliases: [alias] }) => ({ value: arn, label: alias ?? id, ...(alias && { description: id }) })),
+      ...items
+        .filter(({ isAwsManaged }) => !isAwsManaged)
+        .map(({ id, arn, aliases: [alias] }) => ({
+          value: arn,
+          label: alias ?? id,
+          ...(alias && { description: id }),
+        })),
       { value: TYPED, label: 'Enter a key ARN' },
     ],
     [items, defaultLabel],
@@ -34,7 +40,9 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
       <SelectField
         label="KMS key"
         description="The key must be symmetric, and in this Region."
-        constraintText={isPending ? 'Loading keys' : error && `The keys could not be listed: ${error.message}`}
+        constraintText={
+          isPending ? 'Loading keys' : error && `The keys could not be listed: ${error.message}`
+        }
         warningText={!isTyped && warningText}
         choices={choices}
         value={isTyped ? TYPED : (value ?? DEFAULT)}
@@ -43,7 +51,14 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
           onChange(chosen === DEFAULT ? undefined : chosen === TYPED ? '' : chosen);
         }}
       />
-      {isTyped && <TextField label="Key ARN" warningText={warningText} value={value ?? ''} onChange={(text) => onChange(text.trim())} />}
+      {isTyped && (
+        <TextField
+          label="Key ARN"
+          warningText={warningText}
+          value={value ?? ''}
+          onChange={(text) => onChange(text.trim())}
+        />
+      )}
     </SpaceBetween>
   );
 }
@@ -55,6 +70,9 @@ function useKeyWarning(arn: string): string | undefined {
   if (arn !== '' && !isComplete) return 'This is not the ARN of a key, so it was not checked.';
   if (error) return isAccessDenied(error) ? undefined : error.message;
   const { KeySpec = 'SYMMETRIC_DEFAULT', KeyState = 'Enabled' } = data?.KeyMetadata ?? {};
-  if (KeySpec !== 'SYMMETRIC_DEFAULT') return `Encryption will fail, because this key has the spec ${KeySpec}.`;
-  return KeyState === 'Enabled' ? undefined : `Encryption will fail while this key is ${inWords(KeyState).toLowerCase()}.`;
+  if (KeySpec !== 'SYMMETRIC_DEFAULT')
+    return `Encryption will fail, because this key has the spec ${KeySpec}.`;
+  return KeyState === 'Enabled'
+    ? undefined
+    : `Encryption will fail while this key is ${inWords(KeyState).toLowerCase()}.`;
 }

@@ -29,25 +29,32 @@ export function KeyPage() {
   const query = useKey(id);
   const key = query.data?.KeyMetadata;
   const alias = useAliases(id).items[0]?.AliasName;
-  const parent = key?.KeyManager === 'AWS' ? { text: 'AWS managed keys', path: '/keys/aws-managed' } : { text: 'Customer managed keys', path: '/keys' };
+  const parent =
+    key?.KeyManager === 'AWS'
+      ? { text: 'AWS managed keys', path: '/keys/aws-managed' }
+      : { text: 'Customer managed keys', path: '/keys' };
   return (
     <Page
       title={shortAlias(alias ?? id)}
       parents={[parent]}
-      actions={key && (
-        <Actions>
-          {key.KeyManager === 'CUSTOMER' && <LifecycleButtons metadata={key} />}
-          <CustodyButton subject={key.Arn ?? id} />
-        </Actions>
-      )}
+      actions={
+        key && (
+          <Actions>
+            {key.KeyManager === 'CUSTOMER' && <LifecycleButtons metadata={key} />}
+            <CustodyButton subject={key.Arn ?? id} />
+          </Actions>
+        )
+      }
     >
       <Loaded query={query}>
-        {() => key && (
-          <SpaceBetween key={key.KeyId} size="l">
-            <Summary metadata={key} />
-            <PageTabs tabs={tabsOf(key)} />
-          </SpaceBetween>
-        )}
+        {() =>
+          key && (
+            <SpaceBetween key={key.KeyId} size="l">
+              <Summary metadata={key} />
+              <PageTabs tabs={tabsOf(key)} />
+            </SpaceBetween>
+          )
+        }
       </Loaded>
     </Page>
   );
@@ -57,12 +64,20 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
   const { KeySpec = 'SYMMETRIC_DEFAULT', Origin, KeyManager } = metadata;
   const canRotate = keySpecs[KeySpec].rotates && Origin === 'AWS_KMS';
   return [
-    Origin === 'EXTERNAL' && { id: 'material', label: 'Key material', content: <ImportedMaterial metadata={metadata} /> },
+    Origin === 'EXTERNAL' && {
+      id: 'material',
+      label: 'Key material',
+      content: <ImportedMaterial metadata={metadata} />,
+    },
     { id: 'policy', label: 'Key policy', content: <KeyPolicy metadata={metadata} /> },
     { id: 'data', label: 'Dependent data', content: <DependentsTab metadata={metadata} /> },
     canRotate && { id: 'rotation', label: 'Rotation', content: <Rotation metadata={metadata} /> },
     { id: 'grants', label: 'Grants', content: <Grants metadata={metadata} /> },
-    KeyManager === 'CUSTOMER' && { id: 'aliases', label: 'Aliases', content: <Aliases metadata={metadata} /> },
+    KeyManager === 'CUSTOMER' && {
+      id: 'aliases',
+      label: 'Aliases',
+      content: <Aliases metadata={metadata} />,
+    },
     KeyManager === 'CUSTOMER' && { id: 'tags', label: 'Tags', content: <Tags metadata={metadata} /> },
   ].filter((tab) => tab !== false);
 }
@@ -72,9 +87,13 @@ function Summary({ metadata }: KeyProps) {
   return (
     <Details
       title="Summary"
-      actions={metadata.KeyManager === 'CUSTOMER' && (
-        <DialogButton text="Edit description">{(onClose) => <EditDescription metadata={metadata} onClose={onClose} />}</DialogButton>
-      )}
+      actions={
+        metadata.KeyManager === 'CUSTOMER' && (
+          <DialogButton text="Edit description">
+            {(onClose) => <EditDescription metadata={metadata} onClose={onClose} />}
+          </DialogButton>
+        )
+      }
       items={{
         State: <State value={metadata.KeyState} />,
         'Will be deleted': DeletionDate && <Time value={DeletionDate} />,
@@ -83,7 +102,9 @@ function Summary({ metadata }: KeyProps) {
         'Key spec': metadata.KeySpec,
         Usage: metadata.KeyUsage,
         Origin: Origin && origins[Origin],
-        'Key store': CustomKeyStoreId && <Link to={`/keys/stores/${CustomKeyStoreId}`}>{CustomKeyStoreId}</Link>,
+        'Key store': CustomKeyStoreId && (
+          <Link to={`/keys/stores/${CustomKeyStoreId}`}>{CustomKeyStoreId}</Link>
+        ),
         'Primary Region': related?.PrimaryKey?.Region,
         Replicas: related?.ReplicaKeys?.map(({ Region }) => Region).join(', '),
         Description: metadata.Description,
@@ -94,7 +115,12 @@ function Summary({ metadata }: KeyProps) {
 
 function EditDescription({ metadata, onClose }: KeyProps & DialogProps) {
   const [Description, setDescription] = useState(metadata.Description ?? '');
-  const change = calling(kms, 'UpdateKeyDescription', { KeyId: metadata.KeyId, Description }, 'The description was saved.');
+  const change = calling(
+    kms,
+    'UpdateKeyDescription',
+    { KeyId: metadata.KeyId, Description },
+    'The description was saved.',
+  );
   return (
     <ActionModal title="Edit description" submitText="Save" onClose={onClose} {...change}>
       <TextField label="Description" value={Description} onChange={setDescription} />

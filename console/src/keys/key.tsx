@@ -1,7 +1,13 @@
 /** Loads and names keys, for every area that mentions one. */
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
-import { type AliasListEntry, type KeyListEntry, type KeyMetadata, kms, type OriginType } from '../api/kms.ts';
+import {
+  type AliasListEntry,
+  type KeyListEntry,
+  type KeyMetadata,
+  kms,
+  type OriginType,
+} from '../api/kms.ts';
 import { asList, type List, useCall, useList } from '../api/queries.ts';
 import { useIdentity } from '../api/session.ts';
 import { Link } from '../components/link.tsx';
@@ -27,10 +33,18 @@ export const useKey = (KeyId: string, enabled = true) => useCall(kms, 'DescribeK
 
 /** Loads the aliases of one key, or of all keys. */
 export const useAliases = (KeyId?: string): List<AliasListEntry> =>
-  useList(['kms', 'ListAliases', KeyId], async (Marker, signal) => {
-    const { Aliases, NextMarker } = await kms.call('ListAliases', { KeyId, Marker, Limit: 100 }, { signal });
-    return { items: Aliases, next: NextMarker };
-  }, Number.POSITIVE_INFINITY);
+  useList(
+    ['kms', 'ListAliases', KeyId],
+    async (Marker, signal) => {
+      const { Aliases, NextMarker } = await kms.call(
+        'ListAliases',
+        { KeyId, Marker, Limit: 100 },
+        { signal },
+      );
+      return { items: Aliases, next: NextMarker };
+    },
+    Number.POSITIVE_INFINITY,
+  );
 
 export interface ListedKey {
   readonly id: string;
@@ -70,13 +84,18 @@ export function useKeys(): List<ListedKey> & { readonly aliasError: Error | null
   };
 }
 
-function joinAliases(keys: readonly KeyListEntry[], aliases: readonly AliasListEntry[]): readonly ListedKey[] {
+function joinAliases(
+  keys: readonly KeyListEntry[],
+  aliases: readonly AliasListEntry[],
+): readonly ListedKey[] {
   const arns = new Map(keys.map(({ KeyId = '', KeyArn = '' }) => [KeyId, KeyArn]));
   const byKey = Map.groupBy(aliases, ({ TargetKeyId = '' }) => TargetKeyId);
   return [...new Set([...byKey.keys(), ...arns.keys()])].flatMap((id) => {
     const arn = arns.get(id);
     const names = byKey.get(id)?.map(({ AliasName }) => shortAlias(AliasName)) ?? [];
-    return arn === undefined ? [] : [{ id, arn, aliases: names, isAwsManaged: names.some((name) => name.startsWith('aws/')) }];
+    return arn === undefined
+      ? []
+      : [{ id, arn, aliases: names, isAwsManaged: names.some((name) => name.startsWith('aws/')) }];
   });
 }
 
@@ -86,7 +105,12 @@ export function KeyLink({ name }: { readonly name: string }) {
   const [, , , , owner = account, resource = name] = name.startsWith('arn:') ? name.split(':') : [];
   const id = resource.replace(/^key\//, '');
   const isOwn = owner === account;
-  const { data } = useCall(kms, 'ListAliases', { KeyId: id, Limit: 1 }, { enabled: isOwn && !id.startsWith('alias/') });
+  const { data } = useCall(
+    kms,
+    'ListAliases',
+    { KeyId: id, Limit: 1 },
+    { enabled: isOwn && !id.startsWith('alias/') },
+  );
   if (!isOwn) return name;
   return <Link to={keyPath(id)}>{shortAlias(data?.Aliases?.[0]?.AliasName ?? id)}</Link>;
 }

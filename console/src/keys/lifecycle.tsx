@@ -11,14 +11,22 @@ export function LifecycleButtons({ metadata }: KeyProps) {
   const { KeyId, KeyState, Enabled } = metadata;
   if (KeyState === 'PendingDeletion' || KeyState === 'PendingReplicaDeletion')
     return (
-      <ConfirmButton text="Cancel deletion" title="Cancel the deletion" {...calling(kms, 'CancelKeyDeletion', { KeyId }, 'The deletion was cancelled.')}>
+      <ConfirmButton
+        text="Cancel deletion"
+        title="Cancel the deletion"
+        {...calling(kms, 'CancelKeyDeletion', { KeyId }, 'The deletion was cancelled.')}
+      >
         The key is kept. It stays unusable until you enable it.
       </ConfirmButton>
     );
   return (
     <Actions>
       {KeyState === 'Disabled' ? (
-        <ConfirmButton text="Enable" title="Enable the key" {...calling(kms, 'EnableKey', { KeyId }, 'The key is enabled.')}>
+        <ConfirmButton
+          text="Enable"
+          title="Enable the key"
+          {...calling(kms, 'EnableKey', { KeyId }, 'The key is enabled.')}
+        >
           Principals that have permission can use the key again.
         </ConfirmButton>
       ) : (
@@ -35,7 +43,9 @@ export function LifecycleButtons({ metadata }: KeyProps) {
           )}
         </DialogButton>
       )}
-      <DialogButton text="Schedule deletion">{(onClose) => <ScheduleDeletion metadata={metadata} onClose={onClose} />}</DialogButton>
+      <DialogButton text="Schedule deletion">
+        {(onClose) => <ScheduleDeletion metadata={metadata} onClose={onClose} />}
+      </DialogButton>
     </Actions>
   );
 }
@@ -53,7 +63,13 @@ function ScheduleDeletion({ metadata, onClose }: KeyProps & DialogProps) {
       onClose={onClose}
       {...calling(kms, 'ScheduleKeyDeletion', input, 'The deletion is scheduled.')}
     >
-        <TextField type="number" label="Waiting period in days" constraintText="From 7 to 30. Until it ends, you can cancel the deletion." value={days} onChange={setDays} />
+      <TextField
+        type="number"
+        label="Waiting period in days"
+        constraintText="From 7 to 30. Until it ends, you can cancel the deletion."
+        value={days}
+        onChange={setDays}
+      />
     </DependentsModal>
   );
 }

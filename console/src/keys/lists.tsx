@@ -22,29 +22,48 @@ const columns: readonly Column<ListedKey>[] = [
   {
     header: 'Alias',
     value: ({ aliases }) => aliases.join(', '),
-    cell: ({ id, aliases }) => (aliases.length === 0 ? '-' : <Link to={keyPath(id)}>{aliases.join(', ')}</Link>),
+    cell: ({ id, aliases }) =>
+      aliases.length === 0 ? '-' : <Link to={keyPath(id)}>{aliases.join(', ')}</Link>,
   },
-  { header: 'Key ID', value: ({ id }) => id, cell: ({ id }) => <Link to={keyPath(id)}><span className="no-wrap">{id}</span></Link> },
+  {
+    header: 'Key ID',
+    value: ({ id }) => id,
+    cell: ({ id }) => (
+      <Link to={keyPath(id)}>
+        <span className="no-wrap">{id}</span>
+      </Link>
+    ),
+  },
   { header: 'State', cell: ({ id }) => <KeyState id={id} /> },
-  { header: 'Type', cell: ({ id }) => <KeyFact id={id} of={({ KeySpec }) => (KeySpec === 'SYMMETRIC_DEFAULT' ? 'Symmetric' : KeySpec)} /> },
+  {
+    header: 'Type',
+    cell: ({ id }) => (
+      <KeyFact id={id} of={({ KeySpec }) => (KeySpec === 'SYMMETRIC_DEFAULT' ? 'Symmetric' : KeySpec)} />
+    ),
+  },
   { header: 'Origin', cell: ({ id }) => <KeyFact id={id} of={({ Origin }) => Origin && origins[Origin]} /> },
   custodyColumn(({ arn }) => arn),
 ];
 
 function KeyTable({ isAwsManaged, empty }: { readonly isAwsManaged: boolean; readonly empty: string }) {
   const { aliasError, ...all } = useKeys();
-  const items = useMemo(() => all.items.filter((key) => key.isAwsManaged === isAwsManaged), [all.items, isAwsManaged]);
+  const items = useMemo(
+    () => all.items.filter((key) => key.isAwsManaged === isAwsManaged),
+    [all.items, isAwsManaged],
+  );
   const error = all.error ?? (isAwsManaged ? aliasError : null);
   const lacksAliases = aliasError !== null && error === null;
   return (
     <ResourceTable
       title="Keys"
-      description={lacksAliases && (
-        <>
-          <p>The aliases could not be loaded, so this list may include AWS managed keys.</p>
-          <ErrorAlert error={aliasError} />
-        </>
-      )}
+      description={
+        lacksAliases && (
+          <>
+            <p>The aliases could not be loaded, so this list may include AWS managed keys.</p>
+            <ErrorAlert error={aliasError} />
+          </>
+        )
+      }
       list={{ ...all, items, error }}
       idOf={({ id }) => id}
       columns={columns}
@@ -57,14 +76,21 @@ export const CustomerManagedKeysPage = () => (
   <Page
     title="Customer managed keys"
     description="You decide who may use these keys, and can rotate, disable and delete them."
-    actions={<LinkButton variant="primary" to="/keys/create">Create key</LinkButton>}
+    actions={
+      <LinkButton variant="primary" to="/keys/create">
+        Create key
+      </LinkButton>
+    }
   >
     <KeyTable isAwsManaged={false} empty="You have no customer managed keys in this Region." />
   </Page>
 );
 
 export const AwsManagedKeysPage = () => (
-  <Page title="AWS managed keys" description="A service uses its own key if you choose none. You cannot change, disable or delete such a key.">
+  <Page
+    title="AWS managed keys"
+    description="A service uses its own key if you choose none. You cannot change, disable or delete such a key."
+  >
     <KeyTable isAwsManaged empty="No service has created its key in this Region yet." />
   </Page>
 );

@@ -1,6 +1,6 @@
 /** The material of a key whose origin is EXTERNAL. Only a symmetric key can have several. */
 import { keySpecs } from '../../../src/core/key-specs.ts';
-import { kms } from '../api/kms.ts';
+import { kms, type RotationsListEntry } from '../api/kms.ts';
 import { Actions, Details } from '../components/details.tsx';
 import { calling, DialogButton } from '../components/dialogs.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
@@ -12,7 +12,11 @@ import type { KeyProps } from './key.tsx';
 import { RotateButton, useMaterials } from './rotation.tsx';
 
 export const ImportedMaterial = ({ metadata }: KeyProps) =>
-  keySpecs[metadata.KeySpec ?? 'SYMMETRIC_DEFAULT'].rotates ? <Materials metadata={metadata} /> : <OnlyMaterial metadata={metadata} />;
+  keySpecs[metadata.KeySpec ?? 'SYMMETRIC_DEFAULT'].rotates ? (
+    <Materials metadata={metadata} />
+  ) : (
+    <OnlyMaterial metadata={metadata} />
+  );
 
 function OnlyMaterial({ metadata }: KeyProps) {
   const isPresent = metadata.ExpirationModel !== undefined;
@@ -35,7 +39,9 @@ function OnlyMaterial({ metadata }: KeyProps) {
 
 function Materials({ metadata }: KeyProps) {
   const list = useMaterials(metadata.KeyId, 'ALL_KEY_MATERIAL');
-  const isRotationPending = list.items.some(({ KeyMaterialState }) => KeyMaterialState === 'PENDING_ROTATION');
+  const isRotationPending = list.items.some(
+    ({ KeyMaterialState }) => KeyMaterialState === 'PENDING_ROTATION',
+  );
   return (
     <ResourceTable
       title="Key materials"
@@ -47,11 +53,15 @@ function Materials({ metadata }: KeyProps) {
         { header: 'Key material ID', value: ({ KeyMaterialId }) => KeyMaterialId },
         { header: 'State', value: ({ KeyMaterialState }) => inWords(KeyMaterialState) },
         { header: 'Import state', value: ({ ImportState }) => inWords(ImportState) },
-        timeColumn('Expires', ({ ValidTo }) => ValidTo),
+        timeColumn<RotationsListEntry>('Expires', ({ ValidTo }) => ValidTo),
       ]}
       actions={([selected]) => (
         <Actions>
-          <DeleteButton metadata={metadata} id={selected?.KeyMaterialId} disabled={selected?.ImportState !== 'IMPORTED'} />
+          <DeleteButton
+            metadata={metadata}
+            id={selected?.KeyMaterialId}
+            disabled={selected?.ImportState !== 'IMPORTED'}
+          />
           <RotateButton metadata={metadata} disabled={!isRotationPending} />
           <DialogButton text="Import new material" disabled={!metadata.Enabled || isRotationPending}>
             {(onClose) => <ImportDialog metadata={metadata} type="NEW_KEY_MATERIAL" onClose={onClose} />}
@@ -70,7 +80,11 @@ const ImportButton = ({ metadata }: KeyProps) => (
   </DialogButton>
 );
 
-const DeleteButton = ({ metadata, id, disabled }: KeyProps & { readonly id?: string | undefined; readonly disabled: boolean }) => (
+const DeleteButton = ({
+  metadata,
+  id,
+  disabled,
+}: KeyProps & { readonly id?: string | undefined; readonly disabled: boolean }) => (
   <DialogButton text="Delete material" disabled={disabled}>
     {(onClose) => (
       <DependentsModal
@@ -80,7 +94,12 @@ const DeleteButton = ({ metadata, id, disabled }: KeyProps & { readonly id?: str
         effect="There is no waiting period. If the key has used this material, it stops working until you import the same material again. Without your own copy, its data is lost."
         confirmation="I have a copy of this material, or no longer need the data"
         onClose={onClose}
-        {...calling(kms, 'DeleteImportedKeyMaterial', { KeyId: metadata.KeyId, KeyMaterialId: id }, 'The key material was deleted.')}
+        {...calling(
+          kms,
+          'DeleteImportedKeyMaterial',
+          { KeyId: metadata.KeyId, KeyMaterialId: id },
+          'The key material was deleted.',
+        )}
       />
     )}
   </DialogButton>

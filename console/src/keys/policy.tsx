@@ -21,14 +21,21 @@ export function KeyPolicy({ metadata }: KeyProps) {
   return (
     <Container
       header={
-        <Header description="IAM policies give access to this key only if this policy allows them to." actions={canEdit && <Button onClick={() => setEditing(true)}>Edit policy</Button>}>
+        <Header
+          description="IAM policies give access to this key only if this policy allows them to."
+          actions={canEdit && <Button onClick={() => setEditing(true)}>Edit policy</Button>}
+        >
           Key policy
         </Header>
       }
     >
       <Loaded query={query}>
         {({ Policy = '{}' }) =>
-          isEditing ? <Editor metadata={metadata} stored={Policy} onClose={() => setEditing(false)} /> : <CodeBlock name="policy">{indent(Policy)}</CodeBlock>
+          isEditing ? (
+            <Editor metadata={metadata} stored={Policy} onClose={() => setEditing(false)} />
+          ) : (
+            <CodeBlock name="policy">{indent(Policy)}</CodeBlock>
+          )
         }
       </Loaded>
     </Container>
@@ -36,7 +43,8 @@ export function KeyPolicy({ metadata }: KeyProps) {
 }
 
 /** A policy that has line breaks keeps its author's layout. */
-const indent = (policy: string): string => (policy.includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2));
+const indent = (policy: string): string =>
+  policy.includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2);
 
 function syntaxErrorOf(text: string): string | undefined {
   try {
@@ -47,17 +55,28 @@ function syntaxErrorOf(text: string): string | undefined {
   }
 }
 
-function Editor({ metadata: { KeyId }, stored, onClose }: KeyProps & DialogProps & { readonly stored: string }) {
+function Editor({
+  metadata: { KeyId },
+  stored,
+  onClose,
+}: KeyProps & DialogProps & { readonly stored: string }) {
   const [Policy, setPolicy] = useState(() => indent(stored));
   const base = useRef(stored);
-  const { command, onSubmit } = calling(kms, 'PutKeyPolicy', { KeyId, PolicyName, Policy }, 'The key policy was saved.');
+  const { command, onSubmit } = calling(
+    kms,
+    'PutKeyPolicy',
+    { KeyId, PolicyName, Policy },
+    'The key policy was saved.',
+  );
 
   // PutKeyPolicy has no condition. This check leaves a short race, but catches changes made while the user was typing.
   async function save(): Promise<void> {
     const { Policy: current = '' } = await kms.call('GetKeyPolicy', { KeyId, PolicyName });
     if (current !== base.current) {
       base.current = current;
-      throw new Error('The policy was changed while you were editing it. Cancel to see that change, or save again to overwrite it.');
+      throw new Error(
+        'The policy was changed while you were editing it. Cancel to see that change, or save again to overwrite it.',
+      );
     }
     await onSubmit();
     onClose();
@@ -65,9 +84,20 @@ function Editor({ metadata: { KeyId }, stored, onClose }: KeyProps & DialogProps
 
   return (
     <ActionForm submitText="Save policy" command={command} onSubmit={save} onCancel={onClose}>
-      <FormField stretch label="Policy document" constraintText="The server refuses a policy that would stop you from changing it again." errorText={syntaxErrorOf(Policy)}>
+      <FormField
+        stretch
+        label="Policy document"
+        constraintText="The server refuses a policy that would stop you from changing it again."
+        errorText={syntaxErrorOf(Policy)}
+      >
         <div className="code-input">
-          <Textarea autoFocus rows={22} spellcheck={false} value={Policy} onChange={({ detail }) => setPolicy(detail.value)} />
+          <Textarea
+            autoFocus
+            rows={22}
+            spellcheck={false}
+            value={Policy}
+            onChange={({ detail }) => setPolicy(detail.value)}
+          />
         </div>
       </FormField>
     </ActionForm>

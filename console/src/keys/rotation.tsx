@@ -1,7 +1,7 @@
 import Checkbox from '@cloudscape-design/components/checkbox';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
-import { type GetKeyRotationStatusResponse, type IncludeKeyMaterial, kms } from '../api/kms.ts';
+import { type GetKeyRotationStatusResponse, type IncludeKeyMaterial, kms, type RotationsListEntry } from '../api/kms.ts';
 import { useCall, useList } from '../api/queries.ts';
 import { Details } from '../components/details.tsx';
 import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
@@ -19,9 +19,18 @@ export const useMaterials = (KeyId: string, IncludeKeyMaterial: IncludeKeyMateri
     return { items: page.Rotations, next: page.NextMarker };
   });
 
-export const RotateButton = ({ metadata: { KeyId, Enabled }, disabled = false }: KeyProps & { readonly disabled?: boolean }) => (
-  <ConfirmButton text="Rotate now" title="Rotate the key" disabled={disabled || !Enabled} {...calling(kms, 'RotateKeyOnDemand', { KeyId }, 'The key was rotated.')}>
-    New data is encrypted with new key material. Existing data is not re-encrypted, and stays readable. The number of on-demand rotations of a key is limited.
+export const RotateButton = ({
+  metadata: { KeyId, Enabled },
+  disabled = false,
+}: KeyProps & { readonly disabled?: boolean }) => (
+  <ConfirmButton
+    text="Rotate now"
+    title="Rotate the key"
+    disabled={disabled || !Enabled}
+    {...calling(kms, 'RotateKeyOnDemand', { KeyId }, 'The key was rotated.')}
+  >
+    New data is encrypted with new key material. Existing data is not re-encrypted, and stays readable. The
+    number of on-demand rotations of a key is limited.
   </ConfirmButton>
 );
 
@@ -34,11 +43,13 @@ export function Rotation({ metadata }: KeyProps) {
         {(status) => (
           <Details
             title="Automatic rotation"
-            actions={isOwn && (
-              <DialogButton text="Edit rotation" disabled={!Enabled}>
-                {(onClose) => <EditRotation metadata={metadata} status={status} onClose={onClose} />}
-              </DialogButton>
-            )}
+            actions={
+              isOwn && (
+                <DialogButton text="Edit rotation" disabled={!Enabled}>
+                  {(onClose) => <EditRotation metadata={metadata} status={status} onClose={onClose} />}
+                </DialogButton>
+              )
+            }
             items={{
               Status: <State value={status.KeyRotationEnabled ? 'Enabled' : 'Disabled'} />,
               Period: status.RotationPeriodInDays && `${status.RotationPeriodInDays} days`,
@@ -52,7 +63,7 @@ export function Rotation({ metadata }: KeyProps) {
         list={useMaterials(KeyId, 'ROTATIONS_ONLY')}
         idOf={({ KeyMaterialId = '' }) => KeyMaterialId}
         columns={[
-          timeColumn('Date', ({ RotationDate }) => RotationDate),
+          timeColumn<RotationsListEntry>('Date', ({ RotationDate }) => RotationDate),
           { header: 'Type', value: ({ RotationType }) => inWords(RotationType) },
           { header: 'Key material ID', value: ({ KeyMaterialId }) => KeyMaterialId },
         ]}
@@ -63,16 +74,35 @@ export function Rotation({ metadata }: KeyProps) {
   );
 }
 
-function EditRotation({ metadata: { KeyId }, status, onClose }: KeyProps & DialogProps & { readonly status: GetKeyRotationStatusResponse }) {
+function EditRotation({
+  metadata: { KeyId },
+  status,
+  onClose,
+}: KeyProps & DialogProps & { readonly status: GetKeyRotationStatusResponse }) {
   const [isOn, setOn] = useState(status.KeyRotationEnabled ?? false);
   const [days, setDays] = useState(String(status.RotationPeriodInDays ?? 365));
   const change = isOn
-    ? calling(kms, 'EnableKeyRotation', { KeyId, RotationPeriodInDays: Number(days) }, 'Automatic rotation is on.')
+    ? calling(
+        kms,
+        'EnableKeyRotation',
+        { KeyId, RotationPeriodInDays: Number(days) },
+        'Automatic rotation is on.',
+      )
     : calling(kms, 'DisableKeyRotation', { KeyId }, 'Automatic rotation is off.');
   return (
     <ActionModal title="Edit automatic rotation" submitText="Save" onClose={onClose} {...change}>
-      <Checkbox checked={isOn} onChange={({ detail }) => setOn(detail.checked)}>Rotate this key automatically</Checkbox>
-      {isOn && <TextField type="number" label="Period in days" constraintText="From 90 to 2,560." value={days} onChange={setDays} />}
+      <Checkbox checked={isOn} onChange={({ detail }) => setOn(detail.checked)}>
+        Rotate this key automatically
+      </Checkbox>
+      {isOn && (
+        <TextField
+          type="number"
+          label="Period in days"
+          constraintText="From 90 to 2,560."
+          value={days}
+          onChange={setDays}
+        />
+      )}
     </ActionModal>
   );
 }

@@ -22,13 +22,25 @@ export function Tags({ metadata }: KeyProps) {
       ]}
       actions={([tag]) => (
         <Actions>
-          <ConfirmButton text="Remove" title="Remove the tag" disabled={tag === undefined} {...calling(kms, 'UntagResource', { KeyId, TagKeys: tag ? [tag.TagKey] : [] }, 'The tag was removed.')}>
+          <ConfirmButton
+            text="Remove"
+            title="Remove the tag"
+            disabled={tag === undefined}
+            {...calling(
+              kms,
+              'UntagResource',
+              { KeyId, TagKeys: tag ? [tag.TagKey] : [] },
+              'The tag was removed.',
+            )}
+          >
             {`The key loses the tag ${tag?.TagKey}.`}
           </ConfirmButton>
           <DialogButton text="Edit" disabled={tag === undefined}>
             {(onClose) => tag && <SetTag metadata={metadata} tag={tag} onClose={onClose} />}
           </DialogButton>
-          <DialogButton text="Add tag">{(onClose) => <SetTag metadata={metadata} onClose={onClose} />}</DialogButton>
+          <DialogButton text="Add tag">
+            {(onClose) => <SetTag metadata={metadata} onClose={onClose} />}
+          </DialogButton>
         </Actions>
       )}
       empty="This key has no tags."
@@ -39,10 +51,17 @@ export function Tags({ metadata }: KeyProps) {
 function SetTag({ metadata: { KeyId }, tag, onClose }: KeyProps & DialogProps & { readonly tag?: Tag }) {
   const [draft, change] = useDraft(tag ?? { TagKey: '', TagValue: '' });
   return (
-    <ActionModal title={tag ? `Edit the tag ${tag.TagKey}` : 'Add a tag'} submitText="Save" disabled={draft.TagKey === ''} onClose={onClose} {...calling(kms, 'TagResource', { KeyId, Tags: [draft] }, 'The tag was saved.')}>
-      {tag === undefined && <TextField label="Tag key" value={draft.TagKey} onChange={(TagKey) => change({ TagKey })} />}
+    <ActionModal
+      title={tag ? `Edit the tag ${tag.TagKey}` : 'Add a tag'}
+      submitText="Save"
+      disabled={draft.TagKey === ''}
+      onClose={onClose}
+      {...calling(kms, 'TagResource', { KeyId, Tags: [draft] }, 'The tag was saved.')}
+    >
+      {tag === undefined && (
+        <TextField label="Tag key" value={draft.TagKey} onChange={(TagKey) => change({ TagKey })} />
+      )}
       <TextField label="Tag value" value={draft.TagValue} onChange={(TagValue) => change({ TagValue })} />
     </ActionModal>
   );
 }
-

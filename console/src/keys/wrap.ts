@@ -10,10 +10,18 @@ export const wrappingFor = (spec: KeySpec): Wrapping =>
   keySpecs[spec].family === 'rsa' ? 'RSA_AES_KEY_WRAP_SHA_256' : 'RSAES_OAEP_SHA_256';
 
 /** `publicKey` is SubjectPublicKeyInfo in DER. */
-export async function wrapMaterial(wrapping: Wrapping, publicKey: Uint8Array, material: Bytes): Promise<Bytes> {
+export async function wrapMaterial(
+  wrapping: Wrapping,
+  publicKey: Uint8Array,
+  material: Bytes,
+): Promise<Bytes> {
   const oaep = { name: 'RSA-OAEP', hash: 'SHA-256' };
-  const rsa = await crypto.subtle.importKey('spki', new Uint8Array(publicKey), oaep, false, ['encrypt', 'wrapKey']);
-  if (wrapping === 'RSAES_OAEP_SHA_256') return new Uint8Array(await crypto.subtle.encrypt(oaep, rsa, material));
+  const rsa = await crypto.subtle.importKey('spki', new Uint8Array(publicKey), oaep, false, [
+    'encrypt',
+    'wrapKey',
+  ]);
+  if (wrapping === 'RSAES_OAEP_SHA_256')
+    return new Uint8Array(await crypto.subtle.encrypt(oaep, rsa, material));
   const aes = await crypto.subtle.generateKey({ name: 'AES-CBC', length: 256 }, true, ['encrypt']);
   const wrappedAes = new Uint8Array(await crypto.subtle.wrapKey('raw', aes, rsa, oaep));
   return Uint8Array.of(...wrappedAes, ...(await wrapWithPadding(aes, material)));

@@ -13,9 +13,16 @@ import { nameTag } from './disk.tsx';
 /** Returns why the volume will be encrypted whatever the user chooses, if that is known. */
 function useForcedEncryption(snapshotId: string | undefined): string | undefined {
   const byDefault = useCall(ec2, 'GetEbsEncryptionByDefault', {});
-  const source = useCall(ec2, 'DescribeSnapshots', { SnapshotIds: [snapshotId ?? ''] }, { enabled: snapshotId !== undefined });
+  const source = useCall(
+    ec2,
+    'DescribeSnapshots',
+    { SnapshotIds: [snapshotId ?? ''] },
+    { enabled: snapshotId !== undefined },
+  );
   if (source.data?.Snapshots?.[0]?.Encrypted) return 'The snapshot is encrypted, so the volume is too.';
-  return byDefault.data?.EbsEncryptionByDefault ? 'Your account encrypts all new volumes in this Region.' : undefined;
+  return byDefault.data?.EbsEncryptionByDefault
+    ? 'Your account encrypts all new volumes in this Region.'
+    : undefined;
 }
 
 /** With `?snapshot=ID`, the volume starts with the content of that snapshot. */
@@ -47,18 +54,60 @@ export function CreateVolumePage() {
   }
 
   return (
-    <Page title="Create volume" description={SnapshotId && `It starts with the content of ${SnapshotId}.`} parents={[{ text: 'Volumes', path: '/volumes' }]}>
-      <ActionForm submitText="Create volume" command={ec2.command('CreateVolume', input)} onSubmit={create} onCancel={() => void navigate('/volumes')} disabled={input.KmsKeyId === ''}>
+    <Page
+      title="Create volume"
+      description={SnapshotId && `It starts with the content of ${SnapshotId}.`}
+      parents={[{ text: 'Volumes', path: '/volumes' }]}
+    >
+      <ActionForm
+        submitText="Create volume"
+        command={ec2.command('CreateVolume', input)}
+        onSubmit={create}
+        onCancel={() => void navigate('/volumes')}
+        disabled={input.KmsKeyId === ''}
+      >
         <Fields title="Volume">
           <TextField label="Name (optional)" value={draft.name} onChange={(name) => change({ name })} />
-          <TextField type="number" label="Size in GiB" constraintText={SnapshotId ? "Leave it empty for the snapshot's size." : 'Only the blocks that you write take disk space.'} value={draft.size} onChange={(size) => change({ size })} />
-          <TextField label="Availability zone" constraintText="It is stored, but has no effect on this server." value={draft.zone} onChange={(zone) => change({ zone })} />
+          <TextField
+            type="number"
+            label="Size in GiB"
+            constraintText={
+              SnapshotId
+                ? "Leave it empty for the snapshot's size."
+                : 'Only the blocks that you write take disk space.'
+            }
+            value={draft.size}
+            onChange={(size) => change({ size })}
+          />
+          <TextField
+            label="Availability zone"
+            constraintText="It is stored, but has no effect on this server."
+            value={draft.zone}
+            onChange={(zone) => change({ zone })}
+          />
         </Fields>
         <Fields title="Encryption">
-          <Checkbox checked={isEncrypted} disabled={forced !== undefined} onChange={({ detail }) => change({ wantsEncryption: detail.checked })} description={forced ?? 'This cannot be changed later. Without it, the content is stored in clear.'}>
+          <Checkbox
+            checked={isEncrypted}
+            disabled={forced !== undefined}
+            onChange={({ detail }) => change({ wantsEncryption: detail.checked })}
+            description={
+              forced ?? 'This cannot be changed later. Without it, the content is stored in clear.'
+            }
+          >
             Encrypt this volume
           </Checkbox>
-          {isEncrypted && <KeyField defaultLabel={SnapshotId ? "The snapshot's key, or else the default key" : "The account's default key for volumes"} value={draft.key} onChange={(key) => change({ key })} />}
+          {isEncrypted && (
+            <KeyField
+              defaultLabel={
+                SnapshotId
+                  ? "The snapshot's key, or else the default key"
+                  : "The account's default key for volumes"
+              }
+              value={draft.key}
+              onChange={(key) => change({ key })}
+            />
+          )}
         </Fields>
       </ActionForm>
     </Page>

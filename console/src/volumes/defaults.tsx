@@ -22,20 +22,41 @@ export function VolumeDefaults() {
       actions={
         <Actions>
           {byDefault.data?.EbsEncryptionByDefault ? (
-            <ConfirmButton text="Allow unencrypted" title="Allow unencrypted volumes" {...calling(ec2, 'DisableEbsEncryptionByDefault', {}, 'Encryption by default is off.')}>
+            <ConfirmButton
+              text="Allow unencrypted"
+              title="Allow unencrypted volumes"
+              {...calling(ec2, 'DisableEbsEncryptionByDefault', {}, 'Encryption by default is off.')}
+            >
               A new volume is then encrypted only if its request says so, or if its snapshot is.
             </ConfirmButton>
           ) : (
-            <ConfirmButton text="Always encrypt" title="Encrypt all new volumes" disabled={byDefault.isPending} {...calling(ec2, 'EnableEbsEncryptionByDefault', {}, 'Encryption by default is on.')}>
+            <ConfirmButton
+              text="Always encrypt"
+              title="Encrypt all new volumes"
+              disabled={byDefault.isPending}
+              {...calling(ec2, 'EnableEbsEncryptionByDefault', {}, 'Encryption by default is on.')}
+            >
               Existing volumes do not change.
             </ConfirmButton>
           )}
-          <DialogButton text="Change key" disabled={key.isPending}>{(onClose) => <ChangeKey stored={stored} onClose={onClose} />}</DialogButton>
+          <DialogButton text="Change key" disabled={key.isPending}>
+            {(onClose) => <ChangeKey stored={stored} onClose={onClose} />}
+          </DialogButton>
         </Actions>
       }
       items={{
-        'Encryption by default': <LoadedCell query={byDefault}>{({ EbsEncryptionByDefault }) => <State value={EbsEncryptionByDefault ? 'Enabled' : 'Disabled'} />}</LoadedCell>,
-        'Default key': <LoadedCell query={key}>{() => (stored === undefined ? 'aws/ebs' : <KeyLink name={stored} />)}</LoadedCell>,
+        'Encryption by default': (
+          <LoadedCell query={byDefault}>
+            {({ EbsEncryptionByDefault }) => (
+              <State value={EbsEncryptionByDefault ? 'Enabled' : 'Disabled'} />
+            )}
+          </LoadedCell>
+        ),
+        'Default key': (
+          <LoadedCell query={key}>
+            {() => (stored === undefined ? 'aws/ebs' : <KeyLink name={stored} />)}
+          </LoadedCell>
+        ),
       }}
     />
   );
@@ -44,9 +65,18 @@ export function VolumeDefaults() {
 function ChangeKey({ stored, onClose }: DialogProps & { readonly stored: string | undefined }) {
   const [KmsKeyId, setKey] = useState(stored);
   const success = 'The default key was saved.';
-  const change = KmsKeyId === undefined ? calling(ec2, 'ResetEbsDefaultKmsKeyId', {}, success) : calling(ec2, 'ModifyEbsDefaultKmsKeyId', { KmsKeyId }, success);
+  const change =
+    KmsKeyId === undefined
+      ? calling(ec2, 'ResetEbsDefaultKmsKeyId', {}, success)
+      : calling(ec2, 'ModifyEbsDefaultKmsKeyId', { KmsKeyId }, success);
   return (
-    <ActionModal title="Change the default key" submitText="Save" disabled={KmsKeyId === ''} onClose={onClose} {...change}>
+    <ActionModal
+      title="Change the default key"
+      submitText="Save"
+      disabled={KmsKeyId === ''}
+      onClose={onClose}
+      {...change}
+    >
       <KeyField defaultLabel="AWS managed key (aws/ebs)" value={KmsKeyId} onChange={setKey} />
     </ActionModal>
   );

@@ -9,13 +9,20 @@ import { KeyLink } from '../keys/key.tsx';
 
 type Disk = Volume | Snapshot;
 
-export const nameOf = ({ Tags }: Disk): string | undefined => Tags?.find(({ Key }) => Key === 'Name')?.Value || undefined;
+export const nameOf = ({ Tags }: Disk): string | undefined =>
+  Tags?.find(({ Key }) => Key === 'Name')?.Value || undefined;
 
 export const nameTag = (ResourceType: string, Value: string): readonly TagSpecification[] | undefined =>
   Value === '' ? undefined : [{ ResourceType, Tags: [{ Key: 'Name', Value }] }];
 
 export const DiskKey = ({ of: { Encrypted, KmsKeyId = '' } }: { readonly of: Disk }) =>
-  Encrypted ? <KeyLink name={KmsKeyId} /> : <StatusIndicator type="warning" wrapText={false}>Not encrypted</StatusIndicator>;
+  Encrypted ? (
+    <KeyLink name={KmsKeyId} />
+  ) : (
+    <StatusIndicator type="warning" wrapText={false}>
+      Not encrypted
+    </StatusIndicator>
+  );
 
 export const DiskLink = ({ id = '' }: { readonly id: string | undefined }) => (
   <Link to={id.startsWith('snap-') ? `/volumes/snapshots/${id}` : `/volumes/${id}`}>
@@ -23,12 +30,20 @@ export const DiskLink = ({ id = '' }: { readonly id: string | undefined }) => (
   </Link>
 );
 
-export const diskColumns = <Item extends Disk>(idOf: (disk: Item) => string, sizeOf: (disk: Item) => number | undefined, ...more: readonly Column<Item>[]): readonly Column<Item>[] => [
+export const diskColumns = <Item extends Disk>(
+  idOf: (disk: Item) => string,
+  sizeOf: (disk: Item) => number | undefined,
+  ...more: readonly Column<Item>[]
+): readonly Column<Item>[] => [
   { header: 'ID', value: idOf, cell: (disk) => <DiskLink id={idOf(disk)} /> },
   { header: 'Name', value: nameOf },
   { header: 'State', value: (disk) => inWords(disk.State), cell: (disk) => <State value={disk.State} /> },
   { header: 'Size', value: sizeOf, cell: (disk) => <span className="no-wrap">{sizeOf(disk)} GiB</span> },
-  { header: 'Key', value: ({ KmsKeyId = 'Not encrypted' }) => KmsKeyId, cell: (disk) => <DiskKey of={disk} /> },
+  {
+    header: 'Key',
+    value: ({ KmsKeyId = 'Not encrypted' }) => KmsKeyId,
+    cell: (disk) => <DiskKey of={disk} />,
+  },
   ...more,
   custodyColumn(idOf),
 ];

@@ -16,24 +16,45 @@ import { Time, timeColumn } from '../components/time.tsx';
 import { DiskKey, DiskLink, diskColumns, nameOf, nameTag } from './disk.tsx';
 
 const idOf = ({ SnapshotId = '' }: Snapshot): string => SnapshotId;
-const columns = diskColumns(idOf, ({ VolumeSize }) => VolumeSize, timeColumn('Started', ({ StartTime }) => StartTime));
+const columns = diskColumns(
+  idOf,
+  ({ VolumeSize }) => VolumeSize,
+  timeColumn('Started', ({ StartTime }) => StartTime),
+);
 
 /** The account's own snapshots, or those of one volume. */
 export function SnapshotTable({ volumeId }: { readonly volumeId?: string }) {
   const list = useList(['ec2', 'DescribeSnapshots', volumeId], async (NextToken, signal) => {
     const Filters = volumeId === undefined ? undefined : [{ Name: 'volume-id', Values: [volumeId] }];
-    const page = await ec2.call('DescribeSnapshots', { OwnerIds: ['self'], Filters, NextToken, MaxResults: 1000 }, { signal });
+    const page = await ec2.call(
+      'DescribeSnapshots',
+      { OwnerIds: ['self'], Filters, NextToken, MaxResults: 1000 },
+      { signal },
+    );
     return { items: page.Snapshots, next: page.NextToken };
   });
-  usePolling(list.items.some((snapshot) => isChanging(snapshot.State)), list);
+  usePolling(
+    list.items.some((snapshot) => isChanging(snapshot.State)),
+    list,
+  );
   return (
     <ResourceTable
       title="Snapshots"
       list={list}
       idOf={idOf}
       columns={columns}
-      actions={() => volumeId && <DialogButton text="Create snapshot">{(onClose) => <CreateSnapshot volumeId={volumeId} onClose={onClose} />}</DialogButton>}
-      empty={volumeId ? 'This volume has no snapshots.' : "You have no snapshots in this Region. Create one on a volume's page."}
+      actions={() =>
+        volumeId && (
+          <DialogButton text="Create snapshot">
+            {(onClose) => <CreateSnapshot volumeId={volumeId} onClose={onClose} />}
+          </DialogButton>
+        )
+      }
+      empty={
+        volumeId
+          ? 'This volume has no snapshots.'
+          : "You have no snapshots in this Region. Create one on a volume's page."
+      }
     />
   );
 }
@@ -42,8 +63,18 @@ function CreateSnapshot({ volumeId, onClose }: DialogProps & { readonly volumeId
   const [name, setName] = useState('');
   const input = { VolumeId: volumeId, TagSpecifications: nameTag('snapshot', name) };
   return (
-    <ActionModal title="Create a snapshot" submitText="Create snapshot" onClose={onClose} {...calling(ec2, 'CreateSnapshot', input, 'The snapshot was started.')}>
-      <TextField label="Name (optional)" description="The snapshot has the same encryption and key as the volume." value={name} onChange={setName} />
+    <ActionModal
+      title="Create a snapshot"
+      submitText="Create snapshot"
+      onClose={onClose}
+      {...calling(ec2, 'CreateSnapshot', input, 'The snapshot was started.')}
+    >
+      <TextField
+        label="Name (optional)"
+        description="The snapshot has the same encryption and key as the volume."
+        value={name}
+        onChange={setName}
+      />
     </ActionModal>
   );
 }
@@ -63,33 +94,41 @@ export function SnapshotPage() {
     <Page
       title={(snapshot && nameOf(snapshot)) ?? SnapshotId}
       parents={[{ text: 'Snapshots', path: '/volumes/snapshots' }]}
-      actions={snapshot && (
-        <Actions>
-          <DeleteButton name={SnapshotId} thenGoTo="/volumes/snapshots" {...calling(ec2, 'DeleteSnapshot', { SnapshotId }, 'The snapshot was deleted.')}>
-            This cannot be undone. Volumes that were created from it keep their content.
-          </DeleteButton>
-          <LinkButton to={`/volumes/create?snapshot=${SnapshotId}`}>Create volume</LinkButton>
-          <CustodyButton subject={SnapshotId} />
-        </Actions>
-      )}
+      actions={
+        snapshot && (
+          <Actions>
+            <DeleteButton
+              name={SnapshotId}
+              thenGoTo="/volumes/snapshots"
+              {...calling(ec2, 'DeleteSnapshot', { SnapshotId }, 'The snapshot was deleted.')}
+            >
+              This cannot be undone. Volumes that were created from it keep their content.
+            </DeleteButton>
+            <LinkButton to={`/volumes/create?snapshot=${SnapshotId}`}>Create volume</LinkButton>
+            <CustodyButton subject={SnapshotId} />
+          </Actions>
+        )
+      }
     >
       <Loaded query={query}>
-        {() => snapshot && (
-          <Details
-            title="Summary"
-            items={{
-              'Snapshot ID': SnapshotId,
-              State: <State value={snapshot.State} />,
-              Key: <DiskKey of={snapshot} />,
-              Size: `${snapshot.VolumeSize} GiB`,
-              Started: <Time value={snapshot.StartTime} />,
-              // EC2 gives copies and uploaded snapshots this placeholder.
-              Volume: snapshot.VolumeId !== 'vol-ffffffff' && <DiskLink id={snapshot.VolumeId} />,
-              Description: snapshot.Description,
-              Problem: snapshot.StateMessage,
-            }}
-          />
-        )}
+        {() =>
+          snapshot && (
+            <Details
+              title="Summary"
+              items={{
+                'Snapshot ID': SnapshotId,
+                State: <State value={snapshot.State} />,
+                Key: <DiskKey of={snapshot} />,
+                Size: `${snapshot.VolumeSize} GiB`,
+                Started: <Time value={snapshot.StartTime} />,
+                // EC2 gives copies and uploaded snapshots this placeholder.
+                Volume: snapshot.VolumeId !== 'vol-ffffffff' && <DiskLink id={snapshot.VolumeId} />,
+                Description: snapshot.Description,
+                Problem: snapshot.StateMessage,
+              }}
+            />
+          )
+        }
       </Loaded>
     </Page>
   );

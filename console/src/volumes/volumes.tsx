@@ -25,10 +25,27 @@ export function VolumesPage() {
     const page = await ec2.call('DescribeVolumes', { NextToken, MaxResults: 1000 }, { signal });
     return { items: page.Volumes, next: page.NextToken };
   });
-  usePolling(list.items.some((volume) => isChanging(volume.State)), list);
+  usePolling(
+    list.items.some((volume) => isChanging(volume.State)),
+    list,
+  );
   return (
-    <Page title="Volumes" description="Block devices that a machine uses over NBD." actions={<LinkButton variant="primary" to="/volumes/create">Create volume</LinkButton>}>
-      <ResourceTable title="Volumes" list={list} idOf={idOf} columns={columns} empty="You have no volumes in this Region." />
+    <Page
+      title="Volumes"
+      description="Block devices that a machine uses over NBD."
+      actions={
+        <LinkButton variant="primary" to="/volumes/create">
+          Create volume
+        </LinkButton>
+      }
+    >
+      <ResourceTable
+        title="Volumes"
+        list={list}
+        idOf={idOf}
+        columns={columns}
+        empty="You have no volumes in this Region."
+      />
       <VolumeDefaults />
     </Page>
   );
@@ -43,35 +60,43 @@ export function VolumePage() {
     <Page
       title={(volume && nameOf(volume)) ?? VolumeId}
       parents={[{ text: 'Volumes', path: '/volumes' }]}
-      actions={volume && (
-        <Actions>
-          <DeleteButton name={VolumeId} thenGoTo="/volumes" {...calling(ec2, 'DeleteVolume', { VolumeId }, 'The volume is being deleted.')}>
-            Its content is lost, and this cannot be undone. Its snapshots are kept.
-          </DeleteButton>
-          <ConnectButton volume={volume} />
-          <CustodyButton subject={VolumeId} />
-        </Actions>
-      )}
+      actions={
+        volume && (
+          <Actions>
+            <DeleteButton
+              name={VolumeId}
+              thenGoTo="/volumes"
+              {...calling(ec2, 'DeleteVolume', { VolumeId }, 'The volume is being deleted.')}
+            >
+              Its content is lost, and this cannot be undone. Its snapshots are kept.
+            </DeleteButton>
+            <ConnectButton volume={volume} />
+            <CustodyButton subject={VolumeId} />
+          </Actions>
+        )
+      }
     >
       <Loaded query={query}>
-        {() => volume && (
-          <SpaceBetween size="l">
-            <Details
-              title="Summary"
-              items={{
-                'Volume ID': VolumeId,
-                State: <State value={volume.State} />,
-                Key: <DiskKey of={volume} />,
-                Size: `${volume.Size} GiB`,
-                Created: <Time value={volume.CreateTime} />,
-                Zone: volume.AvailabilityZone,
-                'Attached to': attachmentOf(volume),
-                'Created from': volume.SnapshotId && <DiskLink id={volume.SnapshotId} />,
-              }}
-            />
-            <SnapshotTable volumeId={VolumeId} />
-          </SpaceBetween>
-        )}
+        {() =>
+          volume && (
+            <SpaceBetween size="l">
+              <Details
+                title="Summary"
+                items={{
+                  'Volume ID': VolumeId,
+                  State: <State value={volume.State} />,
+                  Key: <DiskKey of={volume} />,
+                  Size: `${volume.Size} GiB`,
+                  Created: <Time value={volume.CreateTime} />,
+                  Zone: volume.AvailabilityZone,
+                  'Attached to': attachmentOf(volume),
+                  'Created from': volume.SnapshotId && <DiskLink id={volume.SnapshotId} />,
+                }}
+              />
+              <SnapshotTable volumeId={VolumeId} />
+            </SpaceBetween>
+          )
+        }
       </Loaded>
     </Page>
   );
@@ -85,8 +110,13 @@ function ConnectButton({ volume }: { readonly volume: Volume }) {
   ];
   const connect = lockholmCommand('volume connect --socket disk.sock --background', VolumeId);
   return (
-    <CommandButton text="Connect" title="Use the volume" command={[...(attachmentOf(volume) ? [] : attach), connect].join('\n')}>
-      Run this on the machine that will use the volume. The connection's pre-shared key never enters the browser. An instance ID is a name that you choose for that machine.
+    <CommandButton
+      text="Connect"
+      title="Use the volume"
+      command={[...(attachmentOf(volume) ? [] : attach), connect].join('\n')}
+    >
+      Run this on the machine that will use the volume. The connection's pre-shared key never enters the
+      browser. An instance ID is a name that you choose for that machine.
     </CommandButton>
   );
 }

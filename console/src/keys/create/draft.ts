@@ -2,7 +2,13 @@
 import { administratorActions, userActions } from '../../../../src/core/key-roles.ts';
 import { isKeyPair } from '../../../../src/core/key-specs.ts';
 import { awsCommand } from '../../api/command.ts';
-import { type CreateKeyRequest, type KeySpec, type KeyUsageType, kms, type OriginType } from '../../api/kms.ts';
+import {
+  type CreateKeyRequest,
+  type KeySpec,
+  type KeyUsageType,
+  kms,
+  type OriginType,
+} from '../../api/kms.ts';
 import { filled, type Pair } from '../../components/pairs-field.tsx';
 import { fullAlias } from '../key.tsx';
 
@@ -41,16 +47,34 @@ export const emptyDraft: KeyDraft = {
   users: { chosen: [], typed: '' },
 };
 
-export const arnsOf = ({ chosen, typed }: Principals): readonly string[] => [...new Set([...chosen, ...typed.split(/\s+/).filter(Boolean)])];
+export const arnsOf = ({ chosen, typed }: Principals): readonly string[] => [
+  ...new Set([...chosen, ...typed.split(/\s+/).filter(Boolean)]),
+];
 
 const allow = (Sid: string, AWS: readonly string[], actions: readonly string[], Condition?: object) =>
-  AWS.length === 0 ? [] : [{ Sid, Effect: 'Allow', Principal: { AWS }, Action: actions.map((action) => `kms:${action}`), Resource: '*', Condition }];
+  AWS.length === 0
+    ? []
+    : [
+        {
+          Sid,
+          Effect: 'Allow',
+          Principal: { AWS },
+          Action: actions.map((action) => `kms:${action}`),
+          Resource: '*',
+          Condition,
+        },
+      ];
 
 /** KMS developer guide, "Default key policy". `root` is the ARN of the account. */
-export function policyOf({ spec, usage, origin, isMultiRegion, canDelete, ...draft }: KeyDraft, root: string): object {
+export function policyOf(
+  { spec, usage, origin, isMultiRegion, canDelete, ...draft }: KeyDraft,
+  root: string,
+): object {
   const users = arnsOf(draft.users);
   const administer = [
-    ...administratorActions.filter((action) => canDelete || !['ScheduleKeyDeletion', 'Delete*'].includes(action)),
+    ...administratorActions.filter(
+      (action) => canDelete || !['ScheduleKeyDeletion', 'Delete*'].includes(action),
+    ),
     ...(canDelete ? [] : ['DeleteAlias']),
     ...(origin === 'EXTERNAL' ? ['ImportKeyMaterial'] : []),
     ...(isMultiRegion ? ['ReplicateKey'] : []),
@@ -63,7 +87,9 @@ export function policyOf({ spec, usage, origin, isMultiRegion, canDelete, ...dra
       ...allow('KeyAdministrators', arnsOf(draft.administrators), administer),
       ...allow('KeyUsers', users, [...userActions[usage], ...(isKeyPair(spec) ? ['GetPublicKey'] : [])]),
       // Attaching a volume creates a grant in the user's name.
-      ...(spec === 'SYMMETRIC_DEFAULT' ? allow('KeyUsersAttachVolumes', users, ['CreateGrant', 'ListGrants', 'RevokeGrant'], forServices) : []),
+      ...(spec === 'SYMMETRIC_DEFAULT'
+        ? allow('KeyUsersAttachVolumes', users, ['CreateGrant', 'ListGrants', 'RevokeGrant'], forServices)
+        : []),
     ],
   };
 }

@@ -31,14 +31,21 @@ export const usages: Readonly<Record<KeyUsageType, string>> = {
 const originChoices = [
   { value: 'AWS_KMS', description: 'KMS creates and stores the key material.' },
   { value: 'EXTERNAL', description: 'You create the key material, keep a copy, and import it into KMS.' },
-  { value: 'AWS_CLOUDHSM', description: 'Your HSMs create and use the key material. You can disconnect them from KMS.' },
+  {
+    value: 'AWS_CLOUDHSM',
+    description: 'Your HSMs create and use the key material. You can disconnect them from KMS.',
+  },
 ] as const;
 
 const rowOf = (spec: KeySpec): KeySpecRow => keySpecs[spec];
-const specsFor = (usage: KeyUsageType) => (Object.keys(keySpecs) as KeySpec[]).filter((spec) => rowOf(spec).supported && usage in rowOf(spec).algorithms);
+const specsFor = (usage: KeyUsageType) =>
+  (Object.keys(keySpecs) as KeySpec[]).filter(
+    (spec) => rowOf(spec).supported && usage in rowOf(spec).algorithms,
+  );
 
 export function TypeStep({ draft, change, problem }: StepProps) {
-  const chooseSpec = (spec: KeySpec) => change({ spec, ...(!rowOf(spec).origins.includes(draft.origin) && { origin: 'AWS_KMS' }) });
+  const chooseSpec = (spec: KeySpec) =>
+    change({ spec, ...(!rowOf(spec).origins.includes(draft.origin) && { origin: 'AWS_KMS' }) });
   return (
     <Fields>
       <SelectField
@@ -50,18 +57,38 @@ export function TypeStep({ draft, change, problem }: StepProps) {
           chooseSpec(specsFor(usage)[0] ?? draft.spec);
         }}
       />
-      <SelectField label="Key spec" description="Buckets and volumes need SYMMETRIC_DEFAULT." choices={specsFor(draft.usage).map((value) => ({ value, label: value }))} value={draft.spec} onChange={chooseSpec} />
+      <SelectField
+        label="Key spec"
+        description="Buckets and volumes need SYMMETRIC_DEFAULT."
+        choices={specsFor(draft.usage).map((value) => ({ value, label: value }))}
+        value={draft.spec}
+        onChange={chooseSpec}
+      />
       <FormField label="Origin of the key material">
         <RadioGroup
-          items={originChoices.map((choice) => ({ ...choice, label: origins[choice.value], disabled: !rowOf(draft.spec).origins.includes(choice.value) }))}
+          items={originChoices.map((choice) => ({
+            ...choice,
+            label: origins[choice.value],
+            disabled: !rowOf(draft.spec).origins.includes(choice.value),
+          }))}
           value={draft.origin}
-          onChange={({ detail }) => change({ origin: detail.value as OriginType, ...(detail.value === 'AWS_CLOUDHSM' && { isMultiRegion: false }) })}
+          onChange={({ detail }) =>
+            change({
+              origin: detail.value as OriginType,
+              ...(detail.value === 'AWS_CLOUDHSM' && { isMultiRegion: false }),
+            })
+          }
         />
       </FormField>
       {draft.origin === 'AWS_CLOUDHSM' ? (
         <StoreField draft={draft} change={change} problem={problem} />
       ) : (
-        <Checkbox checked={draft.isMultiRegion} onChange={({ detail }) => change({ isMultiRegion: detail.checked })}>Allow replicas in other Regions</Checkbox>
+        <Checkbox
+          checked={draft.isMultiRegion}
+          onChange={({ detail }) => change({ isMultiRegion: detail.checked })}
+        >
+          Allow replicas in other Regions
+        </Checkbox>
       )}
     </Fields>
   );
@@ -74,7 +101,13 @@ function StoreField({ draft, change, problem }: StepProps) {
       label="Key store"
       description="It must be connected. To create one, see Custom key stores."
       errorText={error?.message ?? problem}
-      choices={items.map(({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({ value, label, description: inWords(ConnectionState) }))}
+      choices={items.map(
+        ({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({
+          value,
+          label,
+          description: inWords(ConnectionState),
+        }),
+      )}
       value={draft.storeId}
       onChange={(storeId) => change({ storeId })}
     />
@@ -83,16 +116,33 @@ function StoreField({ draft, change, problem }: StepProps) {
 
 export const LabelsStep = ({ draft, change, problem }: StepProps) => (
   <Fields>
-    <TextField label="Alias" description="The name by which you and your applications find the key." constraintText={ALIAS_RULE} errorText={problem} value={draft.alias} onChange={(alias) => change({ alias })} />
-    <TextField label="Description" value={draft.description} onChange={(description) => change({ description })} />
+    <TextField
+      label="Alias"
+      description="The name by which you and your applications find the key."
+      constraintText={ALIAS_RULE}
+      errorText={problem}
+      value={draft.alias}
+      onChange={(alias) => change({ alias })}
+    />
+    <TextField
+      label="Description"
+      value={draft.description}
+      onChange={(description) => change({ description })}
+    />
     <PairsField name="Tag" pairs={draft.tags} onChange={(tags) => change({ tags })} />
   </Fields>
 );
 
 export const AdministratorsStep = ({ draft, change }: StepProps) => (
   <Fields>
-    <PrincipalsField label="Key administrators" value={draft.administrators} onChange={(administrators) => change({ administrators })} />
-    <Checkbox checked={draft.canDelete} onChange={({ detail }) => change({ canDelete: detail.checked })}>Allow administrators to delete this key</Checkbox>
+    <PrincipalsField
+      label="Key administrators"
+      value={draft.administrators}
+      onChange={(administrators) => change({ administrators })}
+    />
+    <Checkbox checked={draft.canDelete} onChange={({ detail }) => change({ canDelete: detail.checked })}>
+      Allow administrators to delete this key
+    </Checkbox>
   </Fields>
 );
 
@@ -121,12 +171,19 @@ function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps) {
   const error = users.error ?? roles.error;
   return (
     <SpaceBetween size="l">
-      <FormField label={label} warningText={error && `The list is incomplete, but you can enter ARNs below. ${error.message}`}>
+      <FormField
+        label={label}
+        warningText={error && `The list is incomplete, but you can enter ARNs below. ${error.message}`}
+      >
         <Multiselect
           placeholder="Choose users and roles"
           options={options}
-          selectedOptions={value.chosen.map((arn) => options.find((option) => option.value === arn) ?? { value: arn })}
-          onChange={({ detail }) => onChange({ ...value, chosen: detail.selectedOptions.map((option) => option.value ?? '') })}
+          selectedOptions={value.chosen.map(
+            (arn) => options.find((option) => option.value === arn) ?? { value: arn },
+          )}
+          onChange={({ detail }) =>
+            onChange({ ...value, chosen: detail.selectedOptions.map((option) => option.value ?? '') })
+          }
           statusType={users.isPending || roles.isPending ? 'loading' : 'finished'}
           loadingText="Loading users and roles"
           empty="No users or roles were found."
@@ -135,7 +192,12 @@ function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps) {
           virtualScroll={options.length > MANY_CHOICES}
         />
       </FormField>
-      <TextField label="Other principals" description="The ARNs of users, roles or other accounts, separated by spaces." value={value.typed} onChange={(typed) => onChange({ ...value, typed })} />
+      <TextField
+        label="Other principals"
+        description="The ARNs of users, roles or other accounts, separated by spaces."
+        value={value.typed}
+        onChange={(typed) => onChange({ ...value, typed })}
+      />
     </SpaceBetween>
   );
 }

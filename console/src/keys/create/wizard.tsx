@@ -20,7 +20,9 @@ import { AdministratorsStep, LabelsStep, TypeStep, UsersStep, usages } from './s
 /** The problem of each step, if it has one. */
 const problemsOf = ({ origin, storeId, alias }: KeyDraft): readonly (string | undefined)[] => [
   origin === 'AWS_CLOUDHSM' && storeId === '' ? 'Choose a key store.' : undefined,
-  alias === '' || /^alias\/(?!aws\/)[\w/-]{1,250}$/.test(fullAlias(alias)) ? undefined : 'This is not a valid alias.',
+  alias === '' || /^alias\/(?!aws\/)[\w/-]{1,250}$/.test(fullAlias(alias))
+    ? undefined
+    : 'This is not a valid alias.',
 ];
 
 /** A key cannot be deleted at once. So the alias is checked first, and its failure does not lead to a second key. */
@@ -31,7 +33,9 @@ async function createKey(draft: KeyDraft, root: string): Promise<string> {
   const TargetKeyId = (await kms.call('CreateKey', requestOf(draft, root))).KeyMetadata?.KeyId ?? '';
   try {
     if (AliasName) await kms.call('CreateAlias', { AliasName, TargetKeyId });
-    notify(draft.origin === 'EXTERNAL' ? 'The key was created. Now import its material.' : 'The key was created.');
+    notify(
+      draft.origin === 'EXTERNAL' ? 'The key was created. Now import its material.' : 'The key was created.',
+    );
   } catch (error) {
     warn(`The key was created, but its alias was not. ${(error as Error).message}`);
   }
@@ -41,7 +45,9 @@ async function createKey(draft: KeyDraft, root: string): Promise<string> {
 /** The address may choose the origin: `?origin=EXTERNAL`, or `?origin=AWS_CLOUDHSM&store=ID`. */
 function initialDraft(search: URLSearchParams): KeyDraft {
   const origin = search.get('origin');
-  return origin === 'EXTERNAL' || origin === 'AWS_CLOUDHSM' ? { ...emptyDraft, origin, storeId: search.get('store') ?? '' } : emptyDraft;
+  return origin === 'EXTERNAL' || origin === 'AWS_CLOUDHSM'
+    ? { ...emptyDraft, origin, storeId: search.get('store') ?? '' }
+    : emptyDraft;
 }
 
 export function CreateKeyPage() {
@@ -71,15 +77,25 @@ export function CreateKeyPage() {
         onCancel={() => void navigate('/keys')}
         onSubmit={() => mutate(undefined, { onSuccess: (id) => void navigate(keyPath(id)) })}
         steps={[
-          { title: 'Type and origin', description: 'These cannot be changed later.', content: <TypeStep {...props} /> },
+          {
+            title: 'Type and origin',
+            description: 'These cannot be changed later.',
+            content: <TypeStep {...props} />,
+          },
           { title: 'Labels', isOptional: true, content: <LabelsStep {...props} /> },
           {
             title: 'Administrators',
             isOptional: true,
-            description: 'They manage the key. They can change its policy and create grants, and so give themselves any permission.',
+            description:
+              'They manage the key. They can change its policy and create grants, and so give themselves any permission.',
             content: <AdministratorsStep {...props} />,
           },
-          { title: 'Users', isOptional: true, description: 'They use the key, directly or through buckets and volumes.', content: <UsersStep {...props} /> },
+          {
+            title: 'Users',
+            isOptional: true,
+            description: 'They use the key, directly or through buckets and volumes.',
+            content: <UsersStep {...props} />,
+          },
           { title: 'Review', content: <Review draft={draft} root={root} error={error} /> },
         ]}
       />
@@ -87,7 +103,15 @@ export function CreateKeyPage() {
   );
 }
 
-const Review = ({ draft, root, error }: { readonly draft: KeyDraft; readonly root: string; readonly error: Error | null }) => (
+const Review = ({
+  draft,
+  root,
+  error,
+}: {
+  readonly draft: KeyDraft;
+  readonly root: string;
+  readonly error: Error | null;
+}) => (
   <SpaceBetween size="l">
     <Details
       title="New key"
@@ -102,7 +126,9 @@ const Review = ({ draft, root, error }: { readonly draft: KeyDraft; readonly roo
         Administrators: arnsOf(draft.administrators).join(' ') || 'None',
         Users: arnsOf(draft.users).join(' ') || 'None',
         Description: draft.description,
-        Tags: filled(draft.tags).map((pair) => pair.join(' = ')).join(', '),
+        Tags: filled(draft.tags)
+          .map((pair) => pair.join(' = '))
+          .join(', '),
       }}
     />
     <ExpandableSection headerText="Key policy">
