@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Page } from 'playwright-core';
 import type { KeyMetadata } from '../../src/core/shapes/kms.ts';
-import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
+import { apiOf, checkPage, goTo, signIn, startConsole } from '../support/console.ts';
 import {
   button,
   choose,
@@ -110,6 +110,24 @@ test('an alias that is taken creates no key, and one that is denied creates only
     await page.getByText('Labels').filter({ visible: true }).first().click();
   }
   await sees(page, /The key was created, but its alias was not\..*kms:CreateAlias/);
+  assert.equal(await countKeys(), before + 1);
+});
+
+test('a sign-in that ends in the wizard loses no input, and creates one key', async (t) => {
+  const user = await createUser('slow', ['kms:*']);
+  const setStatus = (Status: string) =>
+    query('iam', 'UpdateAccessKey', { UserName: 'slow', AccessKeyId: user.accessKeyId, Status });
+  const before = await countKeys();
+  const page = await open(t, '/keys/create', user);
+  await button(page, 'Next').click();
+  await field(page, 'Alias').fill('patient');
+  await button(page, 'Skip to Review').click();
+  await setStatus('Inactive');
+  await button(page, 'Create key').click();
+  await page.getByRole('dialog').waitFor();
+  await setStatus('Active');
+  await signIn(page, user);
+  await page.getByRole('heading', { name: 'patient' }).waitFor();
   assert.equal(await countKeys(), before + 1);
 });
 

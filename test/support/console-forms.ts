@@ -17,7 +17,8 @@ export const HOSTILE = `<img src=x onerror=alert(1)><b>it's</b> "$(touch pwned)"
 export const button = (scope: Scope, name: string): Locator =>
   scope.getByRole('button', { name, exact: true });
 export const link = (scope: Scope, name: string): Locator => scope.getByRole('link', { name, exact: true });
-export const field = (scope: Scope, name: string): Locator => scope.getByLabel(name, { exact: true });
+export const field = (scope: Scope, name: string): Locator =>
+  scope.getByLabel(name, { exact: true }).and(scope.locator('input, textarea'));
 export const row = (scope: Scope, hasText: string): Locator => scope.getByRole('row').filter({ hasText });
 export const sees = (scope: Scope, text: string | RegExp): Promise<void> =>
   scope.getByText(text).filter({ visible: true }).first().waitFor();

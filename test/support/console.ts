@@ -165,12 +165,18 @@ export async function saveScreenshots(page: Page, name: string): Promise<void> {
   const save = async (variant: string) => {
     // The layout follows the width after a few frames.
     await page.waitForTimeout(400);
+    await page.evaluate('scrollTo(0, 0)');
     await page.screenshot({ path: join(folder, `${name}-${variant}.png`), fullPage: true });
   };
+  const navigation = page.getByRole('button', { name: /^Close side navigation/ });
+  const hadNavigation = await navigation.isVisible();
   for (const [variant, width] of Object.entries(WIDTHS)) {
     await page.setViewportSize({ width, height: 900 });
     await save(variant);
   }
+  // The phone's width has closed the navigation, which the rest of the test may need.
+  if (hadNavigation && !(await navigation.isVisible()))
+    await page.getByRole('button', { name: /^Open side navigation/ }).dispatchEvent('click');
   await page.emulateMedia({ colorScheme: 'dark' });
   await save('dark');
   await page.emulateMedia({ colorScheme: 'light' });

@@ -3,28 +3,32 @@ import CloudscapeButton, { type ButtonProps } from '@cloudscape-design/component
 import CloudscapeLink, { type LinkProps } from '@cloudscape-design/components/link';
 import { useHref, useNavigate } from 'react-router';
 import { useRegion } from '../api/session.ts';
+import { notify } from './notifications.tsx';
+
+/** A notification concerns the page that the user is leaving, so following a link removes it. */
+function useFollow() {
+  const navigate = useNavigate();
+  return (event: CustomEvent, to: string): void => {
+    event.preventDefault();
+    notify(undefined);
+    void navigate(to);
+  };
+}
 
 /** Returns the `href` and `onFollow` of a Cloudscape component that leads to `to`. */
 export function useLinkTo(to: string) {
-  const navigate = useNavigate();
-  return {
-    href: useHref(to),
-    onFollow(event: CustomEvent): void {
-      event.preventDefault();
-      void navigate(to);
-    },
-  };
+  const follow = useFollow();
+  return { href: useHref(to), onFollow: (event: CustomEvent): void => follow(event, to) };
 }
 
 /** For components with many links: `hrefOf` makes each `href`, and `onFollow` follows it without a reload. */
 export function useLinks() {
-  const navigate = useNavigate();
+  const follow = useFollow();
   const prefix = `/${useRegion()}`;
   return {
     hrefOf: (path: string): string => prefix + path,
     onFollow(event: CustomEvent<{ readonly href?: string | undefined }>): void {
-      event.preventDefault();
-      void navigate(event.detail.href?.slice(prefix.length) ?? '/');
+      follow(event, event.detail.href?.slice(prefix.length) ?? '/');
     },
   };
 }

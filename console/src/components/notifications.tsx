@@ -14,6 +14,11 @@ export const warn = (content: string): void => message.set({ type: 'warning', co
 
 export function Notifications() {
   const shown = useStore(message);
-  const common = { dismissible: true, ariaRole: 'status', onDismiss: () => notify(undefined) } as const;
+  const common = {
+    dismissible: true,
+    dismissLabel: 'Dismiss',
+    ariaRole: 'status',
+    onDismiss: () => notify(undefined),
+  } as const;
   return <Flashbar items={shown === undefined ? [] : [{ ...common, ...shown, id: shown.content }]} />;
 }

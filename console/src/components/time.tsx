@@ -12,5 +12,9 @@ export const timeColumn = <Item,>(
 ): Column<Item> => ({
   header,
   value,
-  cell: (item) => <Time value={value(item)} />,
+  cell: (item) => (
+    <span className="no-wrap">
+      <Time value={value(item)} />
+    </span>
+  ),
 });

@@ -118,6 +118,7 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
           Tags: TagList.map(({ Key, Value }) => `${Key} = ${Value}`).join(', '),
         }}
       />
+      <Cost clusterId={ClusterId} />
       <ResourceTable
         title="HSMs"
         list={members}
@@ -136,7 +137,6 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
         empty="No key store uses this cluster."
       />
       <Backups clusterId={ClusterId} />
-      <Cost clusterId={ClusterId} />
     </SpaceBetween>
   );
 }

@@ -18,22 +18,10 @@ function KeyFact({ id, of }: { readonly id: string; readonly of: (key: KeyMetada
   return key === undefined ? '-' : <span className="no-wrap">{of(key)}</span>;
 }
 
+const nameOf = ({ id, aliases }: ListedKey): string => aliases.join(', ') || id;
+
 const columns: readonly Column<ListedKey>[] = [
-  {
-    header: 'Alias',
-    value: ({ aliases }) => aliases.join(', '),
-    cell: ({ id, aliases }) =>
-      aliases.length === 0 ? '-' : <Link to={keyPath(id)}>{aliases.join(', ')}</Link>,
-  },
-  {
-    header: 'Key ID',
-    value: ({ id }) => id,
-    cell: ({ id }) => (
-      <Link to={keyPath(id)}>
-        <span className="no-wrap">{id}</span>
-      </Link>
-    ),
-  },
+  { header: 'Name', value: nameOf, cell: (key) => <Link to={keyPath(key.id)}>{nameOf(key)}</Link> },
   { header: 'State', cell: ({ id }) => <KeyState id={id} /> },
   {
     header: 'Type',
@@ -43,6 +31,7 @@ const columns: readonly Column<ListedKey>[] = [
   },
   { header: 'Origin', cell: ({ id }) => <KeyFact id={id} of={({ Origin }) => Origin && origins[Origin]} /> },
   custodyColumn(({ arn }) => arn),
+  { header: 'Key ID', value: ({ id }) => id, cell: ({ id }) => <span className="no-wrap">{id}</span> },
 ];
 
 function KeyTable({ isAwsManaged, empty }: { readonly isAwsManaged: boolean; readonly empty: string }) {

@@ -1,7 +1,12 @@
 import Checkbox from '@cloudscape-design/components/checkbox';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
-import { type GetKeyRotationStatusResponse, type IncludeKeyMaterial, kms, type RotationsListEntry } from '../api/kms.ts';
+import {
+  type GetKeyRotationStatusResponse,
+  type IncludeKeyMaterial,
+  kms,
+  type RotationsListEntry,
+} from '../api/kms.ts';
 import { useCall, useList } from '../api/queries.ts';
 import { Details } from '../components/details.tsx';
 import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
