@@ -250,6 +250,12 @@ test('disabling and deleting a key first show the data that needs it', async (t)
   held.resolve();
   await row(dialog, 'ledger').getByText('1 object').waitFor();
   await row(dialog, 'vol-').waitFor();
+  // The table is inside the form, but its controls must not submit it.
+  await button(dialog, 'Refresh dependent resources').click();
+  await dialog.getByRole('searchbox').press('Enter');
+  await button(dialog, 'Equivalent aws command').click();
+  await button(dialog, 'Copy command').click();
+  assert.equal((await describeKey(KeyId)).KeyState, 'Enabled');
   await submit(dialog, 'Disable');
   assert.equal((await describeKey(KeyId)).KeyState, 'Disabled');
 

@@ -15,7 +15,14 @@ export function ErrorAlert({ error, onRetry }: ErrorAlertProps) {
       <Alert
         type={isDenied ? 'warning' : 'error'}
         header={isDenied ? 'Access denied' : error instanceof ApiError ? error.code : undefined}
-        action={onRetry && !isDenied && <Button onClick={onRetry}>Try again</Button>}
+        action={
+          onRetry &&
+          !isDenied && (
+            <Button formAction="none" onClick={onRetry}>
+              Try again
+            </Button>
+          )
+        }
       >
         {error.message}
       </Alert>

@@ -39,6 +39,11 @@ function useFormParts({
   const fields = (
     <form
       id={id}
+      onKeyDown={(event) => {
+        // Searching a table in the form must not make the change.
+        if (event.key === 'Enter' && (event.target as HTMLInputElement).type === 'search')
+          event.preventDefault();
+      }}
       onSubmit={(event) => {
         event.preventDefault();
         // React would pass the event of a dialog to the form that opened it.

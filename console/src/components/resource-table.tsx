@@ -115,6 +115,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
             <SpaceBetween direction="horizontal" size="xs">
               <Button
                 iconName="refresh"
+                formAction="none"
                 ariaLabel={`Refresh ${noun}`}
                 loading={list.isFetching}
                 onClick={list.refresh}
@@ -141,7 +142,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
       footer={
         (items.length > 0 && failure) ||
         (list.loadMore && (
-          <Button loading={list.isFetching} onClick={list.loadMore}>
+          <Button formAction="none" loading={list.isFetching} onClick={list.loadMore}>
             Load more
           </Button>
         ))

@@ -49,10 +49,17 @@ export function LoadedCell<Data>({
   readonly query: UseQueryResult<Data>;
   readonly children: (data: Data) => ReactNode;
 }) {
-  if (isAccessDenied(query.error)) return <StatusIndicator type="warning">Access denied</StatusIndicator>;
+  if (isAccessDenied(query.error))
+    return (
+      <StatusIndicator type="warning" wrapText={false}>
+        Access denied
+      </StatusIndicator>
+    );
   if (query.error) return <StatusIndicator type="error">{query.error.message}</StatusIndicator>;
   return query.data === undefined ? (
-    <StatusIndicator type="pending">Loading</StatusIndicator>
+    <StatusIndicator type="pending" wrapText={false}>
+      Loading
+    </StatusIndicator>
   ) : (
     children(query.data)
   );

@@ -55,7 +55,7 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
     <SpaceBetween size="s">
       {data.Dependents.length > 0 && (
         <ResourceTable
-          title="Resources that need this key"
+          title="Dependent resources"
           variant="embedded"
           list={asList(query, ({ Dependents }) => Dependents)}
           idOf={pathOf}
@@ -66,7 +66,7 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
               cell: (each) => <Link to={pathOf(each)}>{each.Name}</Link>,
             },
             { header: 'Type', value: ({ Kind }) => inWords(Kind) },
-            { header: 'What needs the key', value: dependencyOf },
+            { header: 'Data', value: dependencyOf },
           ]}
           empty=""
         />

@@ -60,7 +60,11 @@ export function Grants({ metadata }: KeyProps) {
         { header: 'Grantee', value: granteeOf },
         { header: 'Name', value: ({ Name }) => Name },
         { header: 'Operations', value: ({ Operations }) => Operations?.join(', ') },
-        { header: 'Constraints', value: constraintsOf },
+        {
+          header: 'Constraints',
+          value: constraintsOf,
+          cell: (grant) => <div className="wide-cell">{constraintsOf(grant) || '-'}</div>,
+        },
         timeColumn<GrantListEntry>('Created', ({ CreationDate }) => CreationDate),
       ]}
       {...(KeyManager === 'CUSTOMER' && { selectionType: 'single', actions })}
