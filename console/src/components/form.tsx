@@ -26,6 +26,9 @@ export interface ActionFormProps {
   readonly children?: ReactNode;
 }
 
+/** The buttons of a long dialog stay visible, so its error may appear outside the window. */
+const reveal = (element: HTMLElement | null): void => void element?.scrollIntoView({ block: 'nearest' });
+
 function useFormParts({
   submitText,
   command,
@@ -54,7 +57,11 @@ function useFormParts({
       <SpaceBetween size="l">
         {children}
         <EquivalentCommand command={command} />
-        {error && <ErrorAlert error={error} />}
+        {error && (
+          <div ref={reveal} className="form-error">
+            <ErrorAlert error={error} />
+          </div>
+        )}
       </SpaceBetween>
     </form>
   );

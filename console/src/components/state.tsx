@@ -55,7 +55,12 @@ export function LoadedCell<Data>({
         Access denied
       </StatusIndicator>
     );
-  if (query.error) return <StatusIndicator type="error">{query.error.message}</StatusIndicator>;
+  if (query.error)
+    return (
+      <div className="wide-cell">
+        <StatusIndicator type="error">{query.error.message}</StatusIndicator>
+      </div>
+    );
   return query.data === undefined ? (
     <StatusIndicator type="pending" wrapText={false}>
       Loading

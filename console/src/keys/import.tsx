@@ -77,6 +77,7 @@ export function ImportDialog({
   return (
     <ActionModal
       title="Import key material"
+      size="large"
       submitText="Wrap and import"
       command={command}
       onSubmit={submit}
