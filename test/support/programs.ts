@@ -38,6 +38,7 @@ const sources = {
   },
   'qemu-img': { command: 'apt-get install qemu-utils' },
   rsyslogd: { command: 'apt-get install rsyslog', file: '/usr/sbin/rsyslogd' },
+  script: { command: 'apt-get install bsdutils' },
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'softhsm2-util': { command: 'apt-get install softhsm2' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },

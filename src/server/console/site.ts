@@ -48,19 +48,25 @@ interface BuiltFile {
   compressed?: Promise<Buffer>;
 }
 
-const text = (status: number, body: string, headers: readonly string[] = []): Reply => ({
+const text = (status: number, body: string): Reply => ({
   status,
   contentType: 'text/plain; charset=utf-8',
   body,
-  headers: ['Cache-Control', 'no-store', ...headers],
+  headers: ['Cache-Control', 'no-store'],
 });
 
-const notBuilt = text(
-  503,
-  'The console is not built yet. This page reloads until it is.\n' +
-    '`npm run up` builds it in the background, and `npm run console` builds it now.\n',
-  ['Refresh', '3'],
-);
+/** The header `Refresh` would not reload an address with a fragment, such as a sign-in link. */
+const RELOAD = '/assets/reload.js';
+const reload: Reply = { ...text(200, 'setTimeout(() => location.reload(), 3000);'), contentType: 'text/javascript' };
+const notBuilt: Reply = {
+  ...text(
+    503,
+    `<!doctype html><html lang="en"><title>Lockholm</title><script src="${RELOAD}"></script>
+<h1>The console is not built yet</h1>
+<p><code>npm run up</code> builds it in the background, and so does <code>npm run console</code>. This page waits for it.`,
+  ),
+  contentType: 'text/html; charset=utf-8',
+};
 
 export class ConsoleSite {
   readonly #config: () => ConsoleConfig;
@@ -76,6 +82,7 @@ export class ConsoleSite {
   async answer(head: HttpHead): Promise<Reply> {
     if (head.path === '/console.json')
       return { ...text(200, JSON.stringify(this.#config())), contentType: 'application/json' };
+    if (head.path === RELOAD) return reload;
     const isAsset = head.path.startsWith('/assets/');
     const path = isAsset ? head.path : INDEX;
     if (!isAsset || this.#builtAt === undefined) this.#reload();
