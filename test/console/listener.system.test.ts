@@ -7,7 +7,14 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
 import { lockholm } from '../support/command-line.ts';
-import { apiOf, type Credentials, consoleUrlOf, REGION, rootCredentials } from '../support/console.ts';
+import {
+  apiOf,
+  type Credentials,
+  consoleUrlOf,
+  credentialsIn,
+  REGION,
+  rootCredentials,
+} from '../support/console.ts';
 import { startServer } from '../support/server.ts';
 
 const args = ['--console-listen', '127.0.0.1:0', '--log-level', 'debug'];
@@ -47,11 +54,6 @@ async function redeem(link: Credentials): Promise<Credentials> {
 }
 
 const whoAmI = (credentials: Credentials) => inConsole(credentials).query('sts', 'GetCallerIdentity');
-const temporaryIn = (xml: string): Credentials => ({
-  accessKeyId: /<AccessKeyId>([^<]+)/.exec(xml)?.[1] ?? '',
-  secretAccessKey: /<SecretAccessKey>([^<]+)/.exec(xml)?.[1] ?? '',
-  sessionToken: /<SessionToken>([^<]+)/.exec(xml)?.[1] ?? '',
-});
 
 test('every response has the policy, and no path reaches another file', async () => {
   const signed = new AwsClient({ ...root, service: 's3', region: REGION });
@@ -166,7 +168,7 @@ test('a session keeps the limits of a role session, and ends with the role', asy
       Policy: policy({ Action: ['lockholm:*', 'iam:ListUsers'], Resource: '*' }),
     },
   );
-  const session = await redeem(await createLink(temporaryIn(assumed)));
+  const session = await redeem(await createLink(credentialsIn(assumed)));
   await inConsole(session).query('iam', 'ListUsers');
   await assert.rejects(inConsole(session).query('iam', 'ListRoles'), /AccessDenied/);
   await api.query('iam', 'DeleteRolePolicy', { RoleName, PolicyName: 'all' });

@@ -4,7 +4,7 @@ import { after, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
 import type { Page } from 'playwright-core';
 import { lockholm } from '../support/command-line.ts';
-import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
+import { checkPage, credentialsIn, goTo, REGION, signIn, startConsole } from '../support/console.ts';
 import { shellBlocks } from '../support/documents.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -14,7 +14,7 @@ const provider = await startOidcIssuer();
 after(provider.stop);
 const issuer = `${provider.url}/honest`;
 const role = 'arn:aws:iam::000000000000:role/viewer';
-const { server, url, root, newPage, open, query, request } = await startConsole({
+const { server, url, root, newPage, open, query, request, createUser } = await startConsole({
   args: [
     ...['--web-identity-issuers', issuer, '--console-oidc-issuer', issuer],
     ...['--console-oidc-client', 'console', '--console-oidc-role', role],
@@ -118,4 +118,30 @@ test('an access key is not stored, and a Region has its own addresses', async (t
   await page.getByText('NoSuchEntity').first().waitFor();
   await goTo(page, '/nothing');
   await page.getByRole('heading', { name: 'Page not found' }).waitFor();
+});
+
+test('an expired sign-in keeps the input of a form, and repeats its call for the same principal only', async (t) => {
+  let key = await createUser('maker', ['s3:*', 'kms:*']);
+  const page = await open(t, '/buckets/_create', key);
+  const name = page.getByRole('textbox', { name: 'Bucket name' });
+  const expireAndSubmit = async (bucket: string): Promise<void> => {
+    await name.fill(bucket);
+    await page.waitForLoadState('networkidle');
+    await query('iam', 'DeleteAccessKey', { UserName: 'maker', AccessKeyId: key.accessKeyId });
+    await name.press('Enter');
+    await page.getByRole('dialog', { name: 'Your sign-in has expired' }).waitFor();
+    assert.equal(await name.inputValue(), bucket);
+  };
+  await expireAndSubmit('kept');
+  await checkPage(page, 'expired');
+  key = credentialsIn(await query('iam', 'CreateAccessKey', { UserName: 'maker' }));
+  await signIn(page, key);
+  await page.getByRole('heading', { name: 'kept', level: 1 }).waitFor();
+
+  await goTo(page, '/buckets/_create');
+  await expireAndSubmit('dropped');
+  await signIn(page, root);
+  await signedInAs(page, 'root').waitFor();
+  assert.equal(await name.inputValue(), '');
+  assert.doesNotMatch(await request('s3', '/'), /dropped/);
 });

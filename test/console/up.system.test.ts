@@ -64,9 +64,14 @@ for (const [name, command, hasTerminal] of [
 test('the console is installed after the server has started, and a failed build does not stop that', async (t) => {
   const clone = new Clone();
   t.after(() => clone.remove());
-  for (const folder of ['console/src', 'console/node_modules', 'src/core']) mkdirSync(join(clone.path, folder), { recursive: true });
-  for (const name of ['package-lock.json', 'index.html', 'vite.config.js']) clone.write(`console/${name}`, '');
-  clone.write('src/main.ts', "process.on('SIGTERM', () => process.exit(7)).on('disconnect', process.exit).send({});");
+  for (const folder of ['console/src', 'console/node_modules', 'src/core'])
+    mkdirSync(join(clone.path, folder), { recursive: true });
+  for (const name of ['package-lock.json', 'index.html', 'vite.config.js'])
+    clone.write(`console/${name}`, '');
+  clone.write(
+    'src/main.ts',
+    "process.on('SIGTERM', () => process.exit(7)).on('disconnect', process.exit).send({});",
+  );
   const child = clone.up();
   assert.match(await outputUntil(child, /The API works without the console/), /could not be built/);
   assert.match(clone.npmCalls()[1] ?? '', /^ci --prefix .*console --include=dev --ignore-scripts/);

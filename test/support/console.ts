@@ -84,6 +84,16 @@ export function rootCredentials({ credentialsFile }: TestServer): Credentials {
   };
 }
 
+/** Returns the credentials in a response of IAM or STS. */
+export function credentialsIn(xml: string): Credentials {
+  const [accessKeyId = '', secretAccessKey = '', sessionToken = ''] = [
+    'AccessKeyId',
+    'SecretAccessKey',
+    'SessionToken',
+  ].map((name) => xml.split(`<${name}>`)[1]?.split('<')[0]);
+  return { accessKeyId, secretAccessKey, sessionToken };
+}
+
 /** Calls that prepare and check what the console shows. They throw unless they succeed. */
 export function apiOf({ endpoint }: Pick<TestServer, 'endpoint'>, credentials: Credentials) {
   async function request(service: string, path: string, init: RequestInit = {}): Promise<string> {
@@ -121,11 +131,7 @@ export function apiOf({ endpoint }: Pick<TestServer, 'endpoint'>, credentials: C
     const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
     if (actions.length > 0)
       await query('iam', 'PutUserPolicy', { UserName, PolicyName: 'rights', PolicyDocument });
-    const created = await query('iam', 'CreateAccessKey', { UserName });
-    return {
-      accessKeyId: /<AccessKeyId>([^<]+)/.exec(created)?.[1] ?? '',
-      secretAccessKey: /<SecretAccessKey>([^<]+)/.exec(created)?.[1] ?? '',
-    };
+    return credentialsIn(await query('iam', 'CreateAccessKey', { UserName }));
   }
 
   return { request, json, query, createUser };

@@ -57,7 +57,10 @@ const text = (status: number, body: string): Reply => ({
 
 /** The header `Refresh` would not reload an address with a fragment, such as a sign-in link. */
 const RELOAD = '/assets/reload.js';
-const reload: Reply = { ...text(200, 'setTimeout(() => location.reload(), 3000);'), contentType: 'text/javascript' };
+const reload: Reply = {
+  ...text(200, 'setTimeout(() => location.reload(), 3000);'),
+  contentType: 'text/javascript',
+};
 const notBuilt: Reply = {
   ...text(
     503,
