@@ -27,7 +27,7 @@ export function useIdentity(): Pick<Session, 'account' | 'arn'> {
   return { account, arn };
 }
 
-/** Asks for a new sign-in. Resolves with its session, or with undefined if the user signs out or becomes another principal. */
+/** Asks for a new sign-in. Resolves with its session, or with undefined if the user cancels or becomes another principal. */
 export function renewSession(refused: Session): Promise<Session | undefined> {
   if (session.get() === refused) session.set({ ...refused, isExpired: true });
   return new Promise((resolve) => {
@@ -35,9 +35,18 @@ export function renewSession(refused: Session): Promise<Session | undefined> {
       const current = session.get();
       if (current?.isExpired) return;
       unsubscribe();
-      resolve(current?.arn === refused.arn ? current : undefined);
+      resolve(
+        current?.arn === refused.arn && current.credentials !== refused.credentials ? current : undefined,
+      );
     };
     const unsubscribe = session.subscribe(check);
     check();
   });
+}
+
+/** Fails the calls that wait for a new sign-in. The page stays, and its next call asks again. */
+export function cancelRenewal(): void {
+  const current = session.get();
+  if (current !== undefined)
+    session.set({ credentials: current.credentials, account: current.account, arn: current.arn });
 }

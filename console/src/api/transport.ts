@@ -33,7 +33,7 @@ export async function send(request: WireRequest, options: CallOptions = {}): Pro
       if (!isSignInRefused(error)) throw error;
     }
   }
-  throw new ApiError('SignedOut', 'The request was not sent, because you have signed out.', 401);
+  throw new ApiError('SignedOut', 'The request was not carried out, because your sign-in has ended.', 401);
 }
 
 async function sendAs(

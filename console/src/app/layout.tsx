@@ -1,7 +1,7 @@
 import AppLayout from '@cloudscape-design/components/app-layout';
 import SideNavigation, { type SideNavigationProps } from '@cloudscape-design/components/side-navigation';
 import { Component, type ReactNode, Suspense } from 'react';
-import { Navigate, Route, Routes, useLocation } from 'react-router';
+import { Route, Routes, useLocation } from 'react-router';
 import { ErrorAlert } from '../components/error-alert.tsx';
 import { useLinks } from '../components/link.tsx';
 import { Loading } from '../components/loaded.tsx';
@@ -12,7 +12,6 @@ import { areas, linkAbove } from '../routes.ts';
 import { TopBar } from './top-bar.tsx';
 
 const links = areas.flatMap((area) => area.links);
-const first = links[0]?.path ?? '/';
 
 export function Layout() {
   const { pathname } = useLocation();
@@ -33,7 +32,6 @@ export function Layout() {
                 {areas.map(({ path, component: Area }) => (
                   <Route key={path} path={path} element={<Area />} />
                 ))}
-                {first !== '/' && <Route index element={<Navigate to={first} replace />} />}
                 <Route path="*" element={<NotFound />} />
               </Routes>
             </Suspense>

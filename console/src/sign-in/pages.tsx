@@ -11,7 +11,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import type { OidcConfig } from '../../../src/server/console/config.ts';
 import { server } from '../api/server.ts';
-import { useIdentity } from '../api/session.ts';
+import { cancelRenewal, useIdentity } from '../api/session.ts';
 import { useStore } from '../api/store.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
 import { signInByOidc } from './oidc.ts';
@@ -34,11 +34,11 @@ export const SignInPage = () => (
   </main>
 );
 
-/** Covers the page, which keeps its state. It cannot be dismissed, because calls are waiting for it. */
+/** Covers the page, which keeps its state. */
 export const SignInDialog = () => (
   <Modal
     visible
-    className="sign-in-dialog"
+    onDismiss={cancelRenewal}
     header="Your sign-in has expired"
     footer={
       <Button variant="link" onClick={signOut}>
