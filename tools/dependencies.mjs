@@ -23,7 +23,8 @@ export const licenceNotices = () =>
   shipped()
     .flatMap(({ path, name, version, license }) => [
       `===== ${name} ${version} (${license}) =====`,
-      ...readdirSync(inRoot(path))
+      ...readdirSync(inRoot(path), { withFileTypes: true })
+        .flatMap((entry) => (entry.isFile() ? [entry.name] : []))
         .filter((file) => /^(?:licen[cs]e|notice|copy|third-party)/i.test(file))
         .map((file) => readFileSync(inRoot(path, file), 'utf8')),
     ])
