@@ -61,10 +61,18 @@ export function FindingItem({ finding: { Title, Text, Actor, Subjects }, labels 
   );
 }
 
-/** The advice for the first subject of a finding. The server has tried it on that subject's facts. */
-export function FirstStep({ finding: { Title, Actor, Subjects } }: Pick<FindingProps, 'finding'>) {
+/**
+ * The advice for the first subject of a finding, which the server has tried on that subject's facts. A finding that
+ * nothing can end, such as a disclosure, gives way to the next of `others`.
+ */
+export function FirstStep({
+  finding: { Title, Actor, Subjects },
+  others,
+}: Pick<FindingProps, 'finding'> & { readonly others: readonly Finding[] }) {
   const [subject = ''] = Subjects;
   const asked = useCustody('AskCustody', { Who: Actor, Subject: subject });
+  const [next, ...rest] = others.filter((other) => other.Title !== Title);
+  if (next && asked.data?.Steps.length === 0) return <FirstStep finding={next} others={rest} />;
   return (
     <Container fitHeight header={<Header description={Title}>What to do first</Header>}>
       <Loaded query={asked}>

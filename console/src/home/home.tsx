@@ -62,7 +62,7 @@ function Overview({ pages }: { readonly pages: List<ListCustodyFindingsResponse>
     Omitted.map(({ Name, Reason }) => `${Name}: ${Reason}`),
   );
   const isComplete = pages.loadMore === undefined;
-  const [first] = findings;
+  const [first, ...others] = findings;
   return (
     <Page title="Home" actions={<LinkButton to="/custody/ways">Compare the ways to encrypt</LinkButton>}>
       <Palette>
@@ -96,7 +96,7 @@ function Overview({ pages }: { readonly pages: List<ListCustodyFindingsResponse>
               </ol>
             )}
           </Container>
-          {first && isComplete && <FirstStep finding={first} />}
+          {first && isComplete && <FirstStep finding={first} others={others} />}
         </div>
         <SubjectTable pages={pages} />
       </Palette>
