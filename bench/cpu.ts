@@ -35,3 +35,10 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
   const ticks = processes.filter(({ pid }) => tree.has(pid)).reduce((sum, process) => sum + process.ticks, 0);
   return ticks / TICKS_PER_SECOND;
 };
+
+/** Returns the peak resident memory of the largest child of the supervisor, which is the front. */
+export function peakMib(pid: number): number {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ');
+  const peaks = children.map((child) => /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child}/status`, 'utf8')));
+  return Math.round(Math.max(...peaks.map((peak) => Number(peak?.[1]))) / 1024);
+}

@@ -1,6 +1,6 @@
 /** Measures the time and memory of a legal order on Linux: `npm run bench:order -- GIB`. The aim is under 300 MiB. */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempDisposableSync, readFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../src/cli/operator-client.ts';
@@ -11,7 +11,7 @@ import { s3Caller } from '../test/s3/s3-raw.ts';
 import { element, succeeded } from '../test/support/any-service.ts';
 import { establishCustodians, runApproved } from '../test/support/custodians.ts';
 import { startServer, type TestServer } from '../test/support/server.ts';
-import { cpuSeconds } from './cpu.ts';
+import { cpuSeconds, peakMib } from './cpu.ts';
 import { benchPath } from './paths.ts';
 
 const PART_MIB = 64;
@@ -31,13 +31,6 @@ async function fill(server: TestServer, parts: number): Promise<void> {
   }
   const complete = `<CompleteMultipartUpload>${list}</CompleteMultipartUpload>`;
   succeeded(await send('POST', `/bench/large?uploadId=${id}`, { body: complete }));
-}
-
-/** Returns the peak resident memory of the largest child of the supervisor, which is the front. */
-function peakMib(pid: number): number {
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ');
-  const peaks = children.map((child) => /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child}/status`, 'utf8')));
-  return Math.round(Math.max(...peaks.map((peak) => Number(peak?.[1]))) / 1024);
 }
 
 async function measure({ data, pid }: TestServer): Promise<void> {

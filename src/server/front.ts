@@ -10,6 +10,7 @@ import { BackupError } from '../operator/backup/errors.ts';
 import { DomainError } from '../operator/domain-keys/errors.ts';
 import { InitError } from '../operator/init/error.ts';
 import { JournalError } from '../platform/audit/contract.ts';
+import { BucketError } from '../platform/bucket/errors.ts';
 import { StoreError } from '../platform/database/contract.ts';
 import { DataFolderError } from '../platform/database/data-folder.ts';
 import { diskFull, isDiskFull } from '../platform/database/disk-space.ts';
@@ -26,6 +27,7 @@ import { TlsError } from './tls/tls.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [
+  BucketError,
   BackupError,
   DataFolderError,
   StoreError,

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { lockholm } from '../support/command-line.ts';
-import { startServer, type TestServer } from '../support/server.ts';
+import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { expectRefusal, type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -30,7 +30,7 @@ describe('a stored object', () => {
     return made().then(() => [...all()].find((name) => !before.has(name)) ?? assert.fail('no new file'));
   };
 
-  test('that was altered on disk is not served, and the server keeps running', async () => {
+  test('that was altered on disk is not served, and the server keeps running', folderOnly, async () => {
     const path = join(server.data, 'objects', await fileOf(() => put('/bucket/altered', 'A'.repeat(70_000))));
     const file = readFileSync(path);
     file[100] = (file[100] ?? 0) ^ 1;
@@ -44,7 +44,7 @@ describe('a stored object', () => {
     assert.equal((await s3('GET', '/bucket/altered')).text, 'whole again');
   });
 
-  test('that was altered in a pack is not served, but the others in the pack are', async () => {
+  test('that was altered in a pack is not served, but the others in the pack are', folderOnly, async () => {
     const names = ['x', 'y', 'z'].map((name) => `/bucket/small-${name}`);
     await Promise.all(names.map((name) => put(name, name.repeat(1000))));
     const packs = join(server.data, 'objects', 'packs');
@@ -60,16 +60,20 @@ describe('a stored object', () => {
     assert.deepEqual(outcomes.sort(), [422, 'whole', 'whole']);
   });
 
-  test('that is large and was altered aborts the download, so it cannot appear complete', async () => {
-    const body = pattern(5_000_000);
-    const path = join(server.data, 'objects', await fileOf(() => put('/bucket/large-altered', body)));
-    const file = readFileSync(path);
-    file[4_000_000] = (file[4_000_000] ?? 0) ^ 1;
-    writeFileSync(path, file);
-    await assert.rejects(s3('GET', '/bucket/large-altered'), { code: 'ECONNRESET' });
-    const start = await s3('GET', '/bucket/large-altered', { headers: { Range: 'bytes=0-99' } });
-    assert.ok(start.bytes.equals(body.subarray(0, 100)));
-  });
+  test(
+    'that is large and was altered aborts the download, so it cannot appear complete',
+    folderOnly,
+    async () => {
+      const body = pattern(5_000_000);
+      const path = join(server.data, 'objects', await fileOf(() => put('/bucket/large-altered', body)));
+      const file = readFileSync(path);
+      file[4_000_000] = (file[4_000_000] ?? 0) ^ 1;
+      writeFileSync(path, file);
+      await assert.rejects(s3('GET', '/bucket/large-altered'), { code: 'ECONNRESET' });
+      const start = await s3('GET', '/bucket/large-altered', { headers: { Range: 'bytes=0-99' } });
+      assert.ok(start.bytes.equals(body.subarray(0, 100)));
+    },
+  );
 
   test('leaves no plaintext of its body or metadata in the data folder', async () => {
     const marker = 'plaintext-marker-7c1f';

@@ -7,13 +7,13 @@ import { test } from 'node:test';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
 import { waitFor } from '../support/cloudhsm.ts';
-import { startServer } from '../support/server.ts';
+import { folderOnly, startServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { expectPut, s3Caller } from './s3-raw.ts';
 
 const written = join(import.meta.dirname, '..', 'vectors', 'data-folder');
 
-test('objects that an earlier Lockholm stored are read, and can be replaced', async (t) => {
+test('objects that an earlier Lockholm stored are read, and can be replaced', folderOnly, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-earlier-'));
   const data = join(folder, 'data');
   cpSync(written, data, { recursive: true });

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { waitFor } from '../support/cloudhsm.ts';
-import { startServer, type TestServer } from '../support/server.ts';
+import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -131,7 +131,7 @@ test('each acknowledged version exists once, and each object has one latest vers
   kept = await checkVersions(s3Caller(server), history);
 });
 
-test('nothing acknowledged is lost, and no orphaned file is left', async () => {
+test('nothing acknowledged is lost, and no orphaned file is left', folderOnly, async () => {
   const written = new Map<string, Buffer>();
   const uploads: Upload[] = [];
   await s3Caller(server)('PUT', '/kill');

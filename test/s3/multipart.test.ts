@@ -7,7 +7,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { waitFor } from '../support/cloudhsm.ts';
-import { startServer, type TestServer } from '../support/server.ts';
+import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import {
   expectRefusal,
@@ -64,7 +64,10 @@ const tagOf = (...bodies: readonly Buffer[]): string => {
 /** The files of objects and parts, without packs. */
 const files = () => new Set(globSync('??/*', { cwd: join(server.data, 'objects') }));
 const untilNewFiles = (count: number, earlier: ReadonlySet<string>) =>
-  waitFor(`${count} new files`, async () => files().difference(earlier).size === count);
+  waitFor(
+    `${count} new files`,
+    async () => Boolean(folderOnly.skip) || files().difference(earlier).size === count,
+  );
 
 const one = pattern(PART);
 const two = Buffer.from(pattern(PART + 70_000)).reverse();

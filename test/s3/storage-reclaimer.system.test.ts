@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { startServer, type TestServer } from '../support/server.ts';
+import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { expectPut, expectRefusal, type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -26,7 +26,7 @@ const packs = () => readdirSync(folder()).map((name) => join(folder(), name));
 const room = () =>
   packs().reduce((sum, path) => sum + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512, 0);
 
-test('repeatedly overwritten small objects use bounded disk space', async () => {
+test('repeatedly overwritten small objects use bounded disk space', folderOnly, async () => {
   const bodyOf = (i: number): Buffer => Buffer.concat([Buffer.from(`${i} `), pattern(60_000)]);
   await expectPut(s3, '/room/first', 'written once');
   const rounds = 75;
@@ -43,22 +43,26 @@ test('repeatedly overwritten small objects use bounded disk space', async () => 
   assert.equal((await s3('GET', '/room/first')).text, 'written once');
 });
 
-test('an object with missing content gives a non-retryable error, and can be uploaded again', async () => {
-  await expectPut(s3, '/room/large', pattern(200_000));
-  const objects = join(server.data, 'objects');
-  renameSync(objects, `${objects}.away`);
-  await server.kill();
-  const data = server.data;
-  const again = await startServer({ data });
-  try {
-    const call = s3Caller(again);
-    for (const name of ['large', 'first']) {
-      await expectRefusal(call, [422, 'ObjectContentMissing'], 'GET', `/room/${name}`);
-      assert.equal((await call('HEAD', `/room/${name}`)).status, 200);
+test(
+  'an object with missing content gives a non-retryable error, and can be uploaded again',
+  folderOnly,
+  async () => {
+    await expectPut(s3, '/room/large', pattern(200_000));
+    const objects = join(server.data, 'objects');
+    renameSync(objects, `${objects}.away`);
+    await server.kill();
+    const data = server.data;
+    const again = await startServer({ data });
+    try {
+      const call = s3Caller(again);
+      for (const name of ['large', 'first']) {
+        await expectRefusal(call, [422, 'ObjectContentMissing'], 'GET', `/room/${name}`);
+        assert.equal((await call('HEAD', `/room/${name}`)).status, 200);
+      }
+      await expectPut(call, '/room/first', 'again');
+      assert.equal((await call('GET', '/room/first')).text, 'again');
+    } finally {
+      await again.stop();
     }
-    await expectPut(call, '/room/first', 'again');
-    assert.equal((await call('GET', '/room/first')).text, 'again');
-  } finally {
-    await again.stop();
-  }
-});
+  },
+);

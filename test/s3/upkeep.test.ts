@@ -7,7 +7,7 @@ import type { StorageUsage } from '../../src/services/s3/operator/get-storage-us
 import type { StorageCheckDescription } from '../../src/services/s3/operator/storage-check.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
-import { startServer, type TestServer } from '../support/server.ts';
+import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { expectPut, type S3Call, s3Caller } from './s3-raw.ts';
 
 const KIB = 1024;
@@ -100,7 +100,7 @@ async function filesIn(folder: string): Promise<Set<string>> {
   return new Set(found.flat());
 }
 
-test('the check reads all objects and reports damage', async () => {
+test('the check reads all objects and reports damage', folderOnly, async () => {
   await s3('PUT', '/checked');
   const folder = join(server.data, 'objects');
   const putFile = async (key: string, headers: Readonly<Record<string, string>> = {}): Promise<string> => {

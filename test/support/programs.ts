@@ -37,6 +37,8 @@ const sources = {
     file: join(cache, 'venv', '.installed-requirements'),
   },
   'qemu-img': { command: 'apt-get install qemu-utils' },
+  rclone: { command: 'apt-get install rclone', conda: 'rclone' },
+  restic: { command: 'apt-get install restic', conda: 'restic' },
   rsyslogd: { command: 'apt-get install rsyslog', file: '/usr/sbin/rsyslogd' },
   script: { command: 'apt-get install bsdutils' },
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },

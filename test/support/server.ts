@@ -1,5 +1,6 @@
 /** A real server: `lockholm serve` as a process of its own, on a free port, with a data folder of its own. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,6 +32,19 @@ export interface ServerOptions {
 /** Servers that run side by side would compete for the console's default port. */
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
 
+/** `npm run test:bucket` sets this to the endpoint and credentials file of a store, separated by a space. */
+const [STORE, STORE_CREDENTIALS = ''] = process.env.LOCKHOLM_TEST_STORE?.split(' ') ?? [];
+
+/** The options of a test that looks at the files of objects, which a server on a bucket does not have. */
+export const folderOnly = { skip: STORE !== undefined && 'the objects are in a bucket' };
+
+/** Gives each data folder a prefix of its own in that store. */
+function objectFlags(data: string, args: readonly string[] = []): readonly string[] {
+  if (STORE === undefined || args.includes('--dev') || args.includes('--objects')) return [];
+  const url = `s3://upstream/${hash('sha256', data)}`;
+  return ['--objects', url, '--objects-endpoint', STORE, '--objects-credentials', STORE_CREDENTIALS];
+}
+
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
   const remove = () => {
@@ -38,9 +52,10 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   };
   const data = options.data ?? join(folder, 'data');
   const listen = options.listen ?? '127.0.0.1:0';
+  const args = [...(options.args ?? []), ...objectFlags(data, options.args)];
   const child = spawn(
     process.execPath,
-    [lockholmMain, 'serve', '--data', data, '--listen', listen, ...(options.args ?? [])],
+    [lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
     { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...WITHOUT_CONSOLE, ...options.env } },
   );
   const exited = once(child, 'exit');

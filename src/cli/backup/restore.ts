@@ -11,12 +11,12 @@ import { parsePath } from '../path-argument.ts';
 import type { Flags } from '../program.ts';
 import { givenFlags } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
+import { addObjectOptions, type ObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
 
-interface Options {
+interface Options extends ObjectOptions {
   readonly data: string;
   readonly config?: string;
   readonly at?: number;
-  readonly objects?: string;
   readonly json?: boolean;
 }
 
@@ -24,7 +24,7 @@ interface Options {
 export type FindSeal = (flags: Flags) => string;
 
 export function registerRestore(backup: Command, findSeal: FindSeal): void {
-  backup
+  const command = backup
     .command('restore')
     .argument('<folder>', 'a repository or a lone snapshot', parsePath)
     .requiredOption('--data <folder>', 'the data folder to restore into: new or empty')
@@ -33,14 +33,16 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
       '--at <time>',
       'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
       parseInstant,
-    )
-    .option('--objects <folder>', 'for a backup with a manifest.json: your copy of objects/', parsePath)
+    );
+  addObjectOptions(command)
     .option('--json', 'print JSON')
     .description('restore a backup into a new data folder, with all accounts suspended')
     .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
     .action(async (folder: string, options: Options, self: Command) => {
       const { data, at, objects, json } = options;
-      const seal = findSeal(givenFlags(self));
+      const objectBucket = objectBucketOf(options);
+      const flags = Object.entries(givenFlags(self)).filter(([name]) => !name.startsWith('objects'));
+      const seal = findSeal(Object.fromEntries(flags));
       // These load the services, which the other commands do not need.
       const { restoreBackup } = await import('../../operator/backup/restore/restore.ts');
       const { allTables: tables } = await import('../../operator/tables.ts');
@@ -60,7 +62,8 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
         data,
         tables,
         at,
-        objects,
+        objects: objectBucket ? undefined : objects,
+        objectBucket,
         progress: (bytes) => line.show(`${readableSize(bytes)} read`),
         chosen(time, known) {
           line.end();
@@ -100,10 +103,11 @@ function parseInstant(given: string): number {
 function nextSteps(
   { newestPoint, path, time, seal: generation }: RestoreMark,
   seal: string,
-  { data, config }: Options,
+  options: Options,
 ): readonly string[] {
+  const { data, config } = options;
   const where = `--data ${quoteForShell(data)}`;
-  const serve = `  lockholm serve ${where}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}`;
+  const serve = `  lockholm serve ${where}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   return [
     `Restored into ${data}.`,
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),

@@ -15,6 +15,12 @@ import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './b
 import { type BucketKeyOf, bucketKeyFacts } from './bucket-keys.ts';
 import { type AccountsWithAccess, Callers, type NamedCaller } from './callers.ts';
 import {
+  type ContentProvider,
+  contentProviderFacts,
+  contentProviderNotes,
+  listContentProviders,
+} from './content-providers.ts';
+import {
   arrivedIn,
   copiesOf,
   copyFacts,
@@ -80,6 +86,8 @@ export interface Collected {
   readonly paths: readonly AccessPath[];
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
+  /** What the providers of buckets learn about objects. */
+  readonly contentNotes: readonly string[];
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
   readonly hsmExports: HsmExports;
   /** Clusters whose HSMs could not be asked for their exports. */
@@ -99,6 +107,7 @@ interface Common {
   readonly machine: Machine;
   readonly domainKeys: readonly number[];
   readonly backups: readonly KnownBackup[];
+  readonly contentProviders: readonly ContentProvider[];
   readonly credentials: readonly Credentials[];
   readonly accountNames: ReadonlyMap<string, string>;
   readonly erasurePending: boolean;
@@ -161,6 +170,7 @@ export class Collector {
       accessPeriods,
       history,
       silent,
+      contentProviders: await listContentProviders(rows),
       hasNotices: await hasNotices(rows),
       disks: await Disks.open(rows),
       callers: new Callers({
@@ -258,6 +268,7 @@ export class Collector {
       ...declared,
       ...peopleFacts(people, machine, [...new Set(accounts.map(({ tenant }) => tenant))]),
       ...machineFacts(people, machine),
+      ...contentProviderFacts(this.#common.contentProviders, people),
       ...secretFacts(context, secrets),
       ...accounts.flatMap((account) => credentialFacts(people, machine, account)),
       ...[...others].flatMap((id) => otherAccountFacts(people, machine, this.#otherAccount(id))),
@@ -300,6 +311,7 @@ export class Collector {
     return {
       facts: { at: toIsoTime(now), facts: distinct(all) },
       relatives: question.relatives ?? [],
+      contentNotes: contentProviderNotes(this.#common.contentProviders, this.#sources.viewer !== undefined),
       readNotes: await callers.readNotes(question),
       checkSoleHolders,
       ...found,

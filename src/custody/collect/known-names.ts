@@ -9,6 +9,7 @@ import {
   domainKeyName,
   ENGINE,
   FRONT,
+  OBJECT_BUCKET,
   SEAL,
   SEAL_FILE,
   SESSION_KEY,
@@ -35,7 +36,13 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
     hosts: hsms.hosts,
     users: [user, ...hsms.users],
     processes: [FRONT, ENGINE, ...hsms.processes],
-    places: [DATA_FOLDER, SEAL_FILE, ...backups.map(({ id }) => backupName(id)), ...hsms.places],
+    places: [
+      DATA_FOLDER,
+      SEAL_FILE,
+      OBJECT_BUCKET,
+      ...backups.map(({ id }) => backupName(id)),
+      ...hsms.places,
+    ],
     secrets: [
       SEAL,
       SESSION_KEY,

@@ -27,6 +27,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'bucket' || found.kind === 'object'
     ? [
         `Names, sizes and times are in clear; headers and metadata are under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
+        ...collected.contentNotes,
       ]
     : []),
   ...found.keys.flatMap(({ record }) =>

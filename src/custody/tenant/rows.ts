@@ -27,7 +27,7 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
   ],
   member: ['iam', 'access-key', 'bucket', 'order-notice', 'order-disclosed'],
   bucket: ['object', 'object-version', 'upload', 'upload-part'],
-  server: ['setting', 'custodian-rules', 'backed-up-pool'],
+  server: ['setting', 'custodian-rules', 'backed-up-pool', 'content-provider'],
 };
 
 /** Throws for a table that is not listed. Showing it could leak, and hiding it could turn an answer into "No". */

@@ -107,6 +107,23 @@ export const problemRows = {
       'Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the space, ' +
       'and `lockholm storage limit` limits them.',
   },
+  ObjectBucketFailing: {
+    level: 'critical',
+    minutes: 2,
+    summary: 'The bucket that has the content of objects does not answer, or refuses requests.',
+    advice:
+      'S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and the ' +
+      'file in `--objects-credentials`. The server resumes automatically.',
+  },
+  ObjectBucketDisputed: {
+    level: 'warning',
+    minutes: 5,
+    summary:
+      'A copy of this server has used its bucket, or the marker there is gone, so nothing is deleted from it.',
+    advice:
+      'Stop every other copy of the data folder for good. Run `lockholm storage check`, and then ' +
+      '`lockholm storage claim` on the server that stays.',
+  },
   VolumesFailing: {
     level: 'critical',
     minutes: 1,

@@ -20,6 +20,8 @@ export interface ReadOptions {
   readonly start?: number;
   /** Exclusive. The default is the object's end, which the store decides: the caller then needs a limit of its own. */
   readonly end?: number;
+  /** Whether an object that ends before `end` just yields fewer bytes. */
+  readonly mayEndEarly?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -54,7 +56,10 @@ export class BucketClient {
   }
 
   /** Yields exactly the bytes of the range, and resumes a body that was cut. Throws `missing` or `damaged`. */
-  async *read(key: string, { start = 0, end, signal }: ReadOptions = {}): AsyncGenerator<Buffer> {
+  async *read(
+    key: string,
+    { start = 0, end, mayEndEarly, signal }: ReadOptions = {},
+  ): AsyncGenerator<Buffer> {
     const request = { method: 'GET', key, accept: [404, 416], signal } as const;
     let retry = this.#transport.retrier(request);
     let [at, progress] = [start, start];
@@ -66,10 +71,11 @@ export class BucketClient {
         const headers = isWhole ? {} : { Range: `bytes=${at}-${end === undefined ? '' : end - 1}` };
         reply = await this.#transport.send({ ...request, headers });
         if (reply.statusCode === 404) throw this.#error('missing', key, 'is missing');
+        if (reply.statusCode === 416 && mayEndEarly && first === undefined) return;
         if (reply.statusCode === 416) throw this.#error('damaged', key, 'is too short');
         const range = rangeOf(reply);
         first ??= range;
-        end ??= range.size;
+        if (end === undefined || (mayEndEarly && range.size < end)) end = range.size;
         if (range.etag !== first.etag || range.size !== first.size)
           throw this.#error('damaged', key, 'changed while it was read');
         if (range.size < end) throw this.#error('damaged', key, 'is too short');

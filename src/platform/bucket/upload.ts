@@ -4,7 +4,8 @@ import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import { type BucketRequest, Payload, type Transport } from './transport.ts';
 
-export const PART_BYTES = 8 * 1024 ** 2;
+/** Clients of S3 send parts of 8 MiB. With the overhead of encryption, each still needs only one request. */
+export const PART_BYTES = 8 * 1024 ** 2 + 256 * 1024;
 const MAX_PARTS = 10_000;
 const PARTS_IN_FLIGHT = 3;
 /** An upload buffers this much outside the budget, so that small objects never wait for large ones. */

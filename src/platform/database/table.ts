@@ -63,6 +63,8 @@ export interface FileRef {
   readonly path: string;
   /** In bytes. */
   readonly range: { readonly at: number; readonly size: number } | 'whole';
+  /** For a range of a pack, the name that the content has in a bucket, which has no packs. */
+  readonly generation?: string;
   /** Whether the content names more files, which the service's `content.listedFiles` returns. */
   readonly isList: boolean;
   /** In hexadecimal. A whole file MUST have it if its reader would also accept an older file. A restore checks it. */

@@ -99,6 +99,12 @@ export interface ServiceSettings {
   readonly tlsCert: string | null;
   /** The Regions to serve. An empty list means all. */
   readonly regions: readonly Region[];
+  /** `s3://BUCKET/PREFIX` if the content of objects is in a bucket. See `BucketSettings` for the next four. */
+  readonly objects: string | null;
+  readonly objectsEndpoint: string | null;
+  readonly objectsRegion: string;
+  readonly objectsCa: string | null;
+  readonly objectsCredentials: string | null;
   /** 0: unfinished multipart uploads are kept. */
   readonly abandonedUploadDays: number;
   /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */

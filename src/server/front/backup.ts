@@ -15,6 +15,7 @@ import { freeSpace } from '../../platform/database/disk-space.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';
 import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import { keyTable } from '../../services/kms/index.ts';
+import { ContentBucket, contentBucketOf } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
@@ -42,6 +43,7 @@ export async function bindBackup(
       `the repository ${path} is in the data folder: choose a place on another disk`,
     );
   const stopping = new AbortController();
+  const objects = contentBucketOf(live.current);
   const source: BackupSource = {
     data,
     node,
@@ -53,6 +55,7 @@ export async function bindBackup(
     domain,
     clusters: { take: (known, renew, save) => clusters.take(known, renew, save, commits.hasUnsavedHsmKeys) },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     isContinuous: path !== null,
     tableNamed,
     lockholm: lockholmVersion(),

@@ -97,6 +97,8 @@ function detectorsOf(
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
     DeviceUnusable: (stored) => idsWhere(stored?.devices, ({ state }) => state === 'unusable'),
     UploadsRefused: () => services.s3.disk.problem,
+    ObjectBucketFailing: () => services.s3Upkeep?.failure,
+    ObjectBucketDisputed: () => services.s3Upkeep?.dispute,
     VolumesFailing: (stored) => listed(stored?.volumeHost?.problems ?? []),
     VolumeNotServed: () => listed([...services.ec2.attachments.failures.keys()]),
     VolumeBackupStale: (stored) =>

@@ -125,7 +125,7 @@ export async function startServices(
   // If the start fails, the removals that wait must end before their services can close.
   using _ = { [Symbol.dispose]: () => removals.resolve(async () => false) };
   for (const service of services) await host.use(service);
-  const { s3 } = await host.use(s3Service);
+  const { s3, upkeep: s3Upkeep } = await host.use(s3Service);
   const { questions } = await host.use(lockholmService);
   const backup = await bindBackup(opening, storage, unsealed, {
     host,
@@ -192,6 +192,7 @@ export async function startServices(
     volumeHost,
     ec2: await host.use(ec2Service),
     s3,
+    s3Upkeep,
     questions,
     backups,
     orders,

@@ -10,6 +10,7 @@ import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { consoleProblems, consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
+import { objectProblems, objectRows } from './objects.ts';
 import {
   devices,
   flag,
@@ -177,6 +178,7 @@ export const settingRows: readonly SettingRow[] = [
     parse: integer(0, 3_650),
     reloads: true,
   }),
+  ...objectRows,
   row('abandonedUploadDays', {
     takes: '<days>',
     description: 'age at which incomplete multipart uploads to S3 are removed; 0 keeps them',
@@ -347,6 +349,7 @@ export function loadSettings(sources: SettingSources): Settings {
     problems.push('tls-cert and tls-key must be set together');
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
+  problems.push(...objectProblems(values as unknown as Settings));
   if (problems.length > 0) throw new SettingsError(problems);
   const dev = values.dev === true || values.devOpen === true;
   // SDKs that get the endpoint http://localhost:4566 send requests to http://BUCKET.localhost:4566.

@@ -4,6 +4,8 @@ import { HOME_REGION } from '../../core/ids.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import { model, toOperationRow } from './behaviour.ts';
+import { unusedContentTable } from './content/bucket/bucket-store.ts';
+import { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
 import { s3RootTable } from './envelope/s3-root.ts';
 import { notImplemented } from './errors.ts';
 import { accountBlockTable } from './model/buckets/public-access.ts';
@@ -13,6 +15,7 @@ import { PLACEHOLDER_REGIONS } from './model/names.ts';
 import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
 import { versionTable } from './model/versions/version-rows.ts';
 import { operationTable } from './operation-table.ts';
+import { claimStorage } from './operator/claim-storage.ts';
 import { getStorageUsage } from './operator/get-storage-usage.ts';
 import { setStorageLimit } from './operator/set-storage-limit.ts';
 import { describeStorageCheck, startStorageCheck } from './operator/storage-check.ts';
@@ -39,6 +42,9 @@ export const s3Service = defineService({
     versionTable,
     uploadTable,
     partTable,
+    unusedContentTable,
+    claimTable,
+    contentProviderTable,
   ],
   resources: [bucketResource],
   operations: operationTable.map(toOperationRow),
@@ -50,7 +56,8 @@ export const s3Service = defineService({
   content,
   init: async () => (await import('./init.ts')).sections,
   jobs: () => ({}),
-  operatorOperations: ({ s3: { rows, limits }, check }) => [
+  operatorOperations: ({ s3: { rows, limits }, check, upkeep }) => [
+    claimStorage(upkeep),
     getStorageUsage(rows, limits),
     setStorageLimit(rows),
     startStorageCheck(check),
@@ -60,6 +67,17 @@ export const s3Service = defineService({
 
 // What other folders may use.
 
+export { ContentBucket, contentBucketOf, generationOf } from './content/bucket/content-bucket.ts';
+export {
+  checkUnused,
+  encodeMarker,
+  MARKER_KEY,
+  newMarker,
+  notEmpty,
+  RESTORED_MARKER,
+} from './content/bucket/marker.ts';
+export { contentProviderTable } from './content/bucket/ownership.ts';
+export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
 export {

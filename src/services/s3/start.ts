@@ -1,4 +1,4 @@
-/** Connects S3 with engine, database, journal, KMS and the folder of objects. */
+/** Connects S3 with engine, database, journal, KMS and the content of objects. */
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -8,11 +8,7 @@ import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
 import type { ServiceContent } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
-import { BodyThreads } from './content/body-threads.ts';
-import { DiskReserve } from './content/disk-reserve.ts';
-import { ObjectFiles } from './content/files.ts';
-import { folderStore } from './content/folder-store.ts';
-import { Packs } from './content/packs.ts';
+import { DiskReserve, forRowsOnly } from './content/disk-reserve.ts';
 import { AlteredObject } from './envelope/object-errors.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
@@ -27,15 +23,13 @@ import type { S3 } from './model/s3.ts';
 import type { NamedContent } from './model/storage/content-rows.ts';
 import { StorageCheck } from './model/storage/storage-check.ts';
 import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
-import { sweep } from './model/storage/sweep.ts';
 import { StorageLimits } from './model/storage/usage.ts';
 import { readPartList } from './model/stored-object.ts';
 import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
+import { OBJECTS_PER_LOG_LINE, openContent } from './open-content.ts';
 
 /** The memory that the location of one part takes. */
 const PART_BYTES = 400;
-/** The maximum number of objects listed in one log line. */
-const OBJECTS_PER_LOG_LINE = 100;
 
 /** Opens object storage and starts its background tasks. */
 export async function startS3(platform: Platform) {
@@ -43,16 +37,12 @@ export async function startS3(platform: Platform) {
   const { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
   const folder = join(data, 'objects');
-  const unremoved = warn('a file of an object was not removed');
   const trustedTime = () => guard.trustedTime(clock.now());
   const { mayRemove, isSuspended } = platform.backup;
-  const files = closing.adopt(await ObjectFiles.open(folder, unremoved, mayRemove), (open) => open.close());
-  const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
-  const threads = closing.adopt(new BodyThreads(), (open) => open.close());
-  const store = folderStore(files, packs, threads);
+  const { store, upkeep, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
-    new StorageReclaimer({ rows, files, packs, mayRemove, failed: unreclaimed }),
+    new StorageReclaimer({ rows, files: store, packs: store.packs, mayRemove, failed: unreclaimed }),
     (open) => open.close(),
   );
 
@@ -72,8 +62,6 @@ export async function startS3(platform: Platform) {
       }),
   });
   const keys = new ObjectKeys(roots, platform.dataKeys.through(translateKmsErrors));
-  // List the files before any request can write one. They are compared with the rows later, in the background.
-  const found = { files: await files.list(), packs: await packs.sizes() };
   const partFilesOf = async (content: NamedContent): Promise<readonly string[]> => {
     // Since the row was read, its bucket may have been deleted, and even created again with another key.
     for (const bucket of [
@@ -90,22 +78,7 @@ export async function startS3(platform: Platform) {
     }
     throw new Error('no bucket key opens the part list');
   };
-  const sweeping = sweep(found, rows, reclaimer.content, files, packs, partFilesOf).then(
-    ({ removed, gone, missing }) => {
-      reclaimer.addGarbage(gone);
-      if (removed > 0) log.warn('files that belong to no object were removed', { removed });
-      for (let at = 0; at < missing.length; at += OBJECTS_PER_LOG_LINE)
-        log.error(
-          'objects have no content: put the files of the data folder back (docs/operate/backup.md), or delete them',
-          {
-            missing: missing.length,
-            objects: missing.slice(at, at + OBJECTS_PER_LOG_LINE),
-          },
-        );
-    },
-    warn('object files could not be compared with the index'),
-  );
-  closing.defer(() => sweeping);
+  startCleanup(reclaimer, partFilesOf);
   const isTimeKnown = async (now: number) => (await guard.check(now)) === undefined;
   const stopWatching = startUploadExpiry({
     rows,
@@ -132,6 +105,7 @@ export async function startS3(platform: Platform) {
   closing.defer(stopWatching);
   const scheme = tls === 'auto' || tlsCert !== null ? 'https' : 'http';
   const directory = new Directory(rows);
+  const disk = new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall));
   const s3: S3 = {
     rows,
     authorizer,
@@ -145,7 +119,7 @@ export async function startS3(platform: Platform) {
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     reclaimer,
     limits: new StorageLimits(rows),
-    disk: new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall)),
+    disk: upkeep === undefined ? disk : forRowsOnly(disk),
     clock,
     trustedTime,
     scheme,
@@ -183,7 +157,7 @@ export async function startS3(platform: Platform) {
   const home = regions[0] ?? HOME_REGION;
   const takesSignatureV2 = live.current.s3OldSignatures === 'on';
   const place = { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests };
-  return { s3, place, check, partFilesOf };
+  return { s3, place, check, partFilesOf, upkeep };
 }
 
 export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {

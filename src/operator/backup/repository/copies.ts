@@ -18,11 +18,14 @@ export function ignoreLost(error: NodeJS.ErrnoException): undefined {
 /** The path of a local file, or the content itself. With null, only an existing copy will do. */
 export type CopySource = string | Uint8Array | null;
 
+/** Returns COPY_CHUNK bytes at an offset, fewer at the end, or undefined if the content is lost. */
+export type ReadChunk = (at: number) => Promise<Buffer | undefined>;
+
 /** Copies content, unless the repository has it. Returns false if neither has it. */
 export async function writeCopy(
   repository: Repository,
   name: string,
-  source: CopySource,
+  source: CopySource | ReadChunk,
   progress: () => void,
 ): Promise<boolean> {
   if ((await repository.size(name)) !== undefined) return true;
@@ -36,7 +39,7 @@ export async function writeCopy(
   const digest = createHash('sha256').update(name);
   try {
     for (let at = 0; ; at += COPY_CHUNK) {
-      const chunk = await read(at).catch(ignoreLost);
+      const chunk = await (typeof source === 'function' ? source : read)(at).catch(ignoreLost);
       if (chunk === undefined) return false;
       digest.update(chunk);
       const isLast = chunk.length < COPY_CHUNK;
@@ -55,7 +58,7 @@ export async function writeCopy(
 export async function readCopy(
   repository: Repository,
   name: string,
-  take?: (chunk: Buffer, at: number) => void,
+  take?: (chunk: Buffer, at: number) => unknown,
 ): Promise<void> {
   const size = await repository.size(name);
   if (size === undefined) throw missingFile(name);
@@ -64,7 +67,7 @@ export async function readCopy(
   for (let at = 0; at === 0 || at < end; at += COPY_CHUNK) {
     const chunk = await repository.read(name, at, Math.min(COPY_CHUNK, end - at));
     digest.update(chunk);
-    take?.(chunk, at);
+    await take?.(chunk, at);
   }
   if (!digest.digest().equals(await repository.read(name, end, HASH_SIZE))) throw damagedFile(name);
 }

@@ -4,12 +4,14 @@ import { scanAll } from '../../../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
 import type { openDiskMap } from '../../../platform/database/sqlite/loader.ts';
 import type { FileRef, Table } from '../../../platform/database/table.ts';
+import { generationOf } from '../../../services/s3/index.ts';
 import { storePath } from '../../data-files.ts';
 import { damagedFile, ignoreDamage } from '../errors.ts';
 import { checkArchive, readRecords } from '../repository/archive.ts';
 import { offsetOf } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
-import { listNumbered, pointNumberOf } from '../repository/repository.ts';
+import { copyName, listNumbered, pointNumberOf } from '../repository/repository.ts';
+import type { TargetBucket } from './target-bucket.ts';
 import type { TargetFiles } from './target-files.ts';
 
 export interface WantedRef extends FileRef {
@@ -46,6 +48,7 @@ export async function restoreContent(
   number: number,
   wanted: WantedContent,
   files: TargetFiles,
+  bucket: TargetBucket | undefined,
 ): Promise<void> {
   async function* recordsWhileWanted(folder: string, kind: string) {
     const names = await listNumbered(repository, folder);
@@ -73,8 +76,16 @@ export async function restoreContent(
     const ref = wanted.take(key);
     if (ref === undefined || ref.range === 'whole') continue;
     // A longer range would overwrite its neighbours.
-    if (body.length === ref.range.size) files.write(ref.path, ref.range.at, body);
-    else wanted.set(key, ref);
+    const generation = generationOf(ref);
+    if (body.length !== ref.range.size) wanted.set(key, ref);
+    else if (bucket && generation) await bucket.write(generation, body);
+    else files.write(ref.path, ref.range.at, body);
   }
-  for (const [key, ref] of wanted.entries('file')) if (await files.copy(repository, ref)) wanted.take(key);
+  for (const [key, ref] of wanted.entries('file')) {
+    const generation = generationOf(ref);
+    if (bucket && generation)
+      await bucket.copy(generation, repository, copyName(ref.path), () => wanted.take(key));
+    else if (await files.copy(repository, ref)) wanted.take(key);
+  }
+  await bucket?.flush();
 }

@@ -1,6 +1,7 @@
 /** Restores one point into a new data folder, without a server and without the seal. */
 
 import { randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { canonicalJson } from '../../../core/canonical-json.ts';
@@ -8,6 +9,7 @@ import { HSM_BACKUPS_FOLDER } from '../../../hsm-host/files.ts';
 import { readJournalFiles } from '../../../platform/audit/journal/read-files.ts';
 import type { RetentionStart } from '../../../platform/audit/journal/retention.ts';
 import { SegmentReader } from '../../../platform/audit/journal/segment-reader.ts';
+import type { BucketSettings } from '../../../platform/bucket/settings.ts';
 import type { OutboxRow } from '../../../platform/database/contract.ts';
 import { openDataFolder } from '../../../platform/database/data-folder.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
@@ -43,6 +45,7 @@ import type { RestoreMark } from './mark.ts';
 import { markProof } from './mark.ts';
 import type { RestorePlan } from './plan.ts';
 import { lastCompleteTime, planRestore } from './plan.ts';
+import { TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
 
 export interface RestoreOptions {
@@ -54,6 +57,8 @@ export interface RestoreOptions {
   readonly at?: number | undefined;
   /** For a backup in the earlier format, a copy of the server's folder `objects/`. */
   readonly objects?: string | undefined;
+  /** An unused prefix that takes the content of objects, instead of the data folder. */
+  readonly objectBucket?: BucketSettings | undefined;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
   /** Called with the number of bytes read so far. */
@@ -87,15 +92,24 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
         : 'its parent must exist and be writable';
     throw new BackupError('target', `${partial} cannot be created (${code}): ${advice}`);
   });
+  using bucket = options.objectBucket && new TargetBucket(options.objectBucket, partial);
   try {
     await openDataFolder(partial);
-    const restored = await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint);
+    const restored = await fill(
+      options,
+      partial,
+      isLegacyBackup(backup) ? restoreLegacy : restorePoint,
+      bucket,
+    );
     await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
     await syncTree(partial);
     // This replaces an empty folder, but fails for any other (rename(2)).
     await rename(partial, data);
     await syncFolder(dirname(data));
     return restored;
+  } catch (error) {
+    if (existsSync(partial)) await bucket?.discard();
+    throw error;
   } finally {
     await rm(partial, { recursive: true, force: true });
   }
@@ -105,10 +119,13 @@ async function fill(
   options: RestoreOptions,
   folder: string,
   restore: typeof restorePoint,
+  bucket: TargetBucket | undefined,
 ): Promise<Restored> {
+  if (bucket && restore !== restorePoint)
+    throw new BackupError('target', 'a backup in the earlier format can only be restored into a folder');
   using files = new TargetFiles(folder);
   using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
-  const restored = await restore(options, files, wanted);
+  const restored = await restore(options, files, wanted, bucket);
   const missing = new Set<string>();
   let more = 0;
   for (const [, { row }] of wanted.entries('')) {
@@ -124,10 +141,14 @@ async function restorePoint(
   options: RestoreOptions,
   files: TargetFiles,
   wanted: WantedContent,
+  bucket?: TargetBucket,
 ): Promise<Restored> {
   const { backup: path, at, tables } = options;
   if (options.objects !== undefined)
-    throw new BackupError('target', 'this backup has its content: leave out --objects');
+    throw new BackupError(
+      'target',
+      'this backup has its content: leave out --objects, or name a bucket to fill',
+    );
   const repository = withProgress(folderRepository(path), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
@@ -139,11 +160,12 @@ async function restorePoint(
       'newer',
       `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
     );
+  await bucket?.claim(files);
   await applyPlan(repository, plan, files, store);
   store.finish(point.position);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
   await findWanted(wanted, files.folder, tables);
-  await restoreContent(repository, point.number, wanted, files);
+  await restoreContent(repository, point.number, wanted, files, bucket);
   const volumes = await restoreVolumes(repository, files.folder);
   const clusters: ClusterImage[] = [];
   for (const image of point.clusters) {

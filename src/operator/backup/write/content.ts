@@ -2,10 +2,12 @@
 
 import { open } from 'node:fs/promises';
 import { EngineError } from '../../../engine/protocol/messages.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
 import type { Row } from '../../../platform/database/contract.ts';
 import { StoreError } from '../../../platform/database/contract.ts';
 import { decodeRow } from '../../../platform/database/row-content.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
+import { generationOf } from '../../../services/s3/index.ts';
 import type { RepositoryAccess } from '../repository/access.ts';
 import { ArchiveWriter } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
@@ -14,15 +16,19 @@ import type { ContentSummary } from '../repository/point.ts';
 import { isHole, offsetOf } from '../repository/point.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
+import { BucketContent } from './bucket-content.ts';
 import type { BackupSource } from './source.ts';
 
 /** This many references are sorted together, so that neighbouring ranges share a read. */
 const BATCH = 4096;
 const COPIES_AT_ONCE = 4;
+const READS_AT_ONCE = 16;
 
 interface Named {
   readonly path: string;
   readonly row: string;
+  /** Its name in the bucket, if that is where it is. */
+  readonly generation?: string | undefined;
 }
 
 interface NamedRange extends Named {
@@ -33,6 +39,7 @@ interface NamedRange extends Named {
 export class ContentWriter {
   readonly #repository: RepositoryAccess;
   readonly #source: BackupSource;
+  readonly #bucket: BucketContent | undefined;
   readonly #index: ArchiveWriter;
   readonly #archive: ArchiveWriter;
   readonly #files: Named[] = [];
@@ -40,7 +47,8 @@ export class ContentWriter {
   readonly #captures: Capture[] = [];
   #lost = 0;
 
-  constructor(repository: RepositoryAccess, source: BackupSource) {
+  constructor(repository: RepositoryAccess, source: BackupSource, isLone: boolean) {
+    this.#bucket = source.bucket && new BucketContent(source.bucket, repository, isLone);
     this.#repository = repository;
     this.#source = source;
     this.#index = new ArchiveWriter(repository);
@@ -74,9 +82,11 @@ export class ContentWriter {
     for (const ref of table.files.of(stored.value)) {
       this.#addRef(ref, row);
       if (!ref.isList) continue;
-      const listed = await this.#source.listedFiles(table, stored).catch((error: unknown) => {
+      const list = () => this.#source.listedFiles(table, stored);
+      const listed = await (this.#bucket?.patiently(list) ?? list()).catch((error: unknown) => {
         // These failures are temporary, so the copy is retried.
-        if (error instanceof EngineError || error instanceof StoreError) throw error;
+        if (error instanceof EngineError || error instanceof StoreError || error instanceof BucketError)
+          throw error;
         if ((error as NodeJS.ErrnoException).syscall !== undefined)
           ignoreLost(error as NodeJS.ErrnoException);
       });
@@ -86,9 +96,11 @@ export class ContentWriter {
     }
   }
 
-  #addRef({ path, range }: FileRef, row: string): void {
-    if (range === 'whole') this.#files.push({ path, row });
-    else this.#ranges.push({ path, row, at: range.at, size: range.size });
+  #addRef(ref: FileRef, row: string): void {
+    const { path, range } = ref;
+    const generation = this.#bucket && generationOf(ref);
+    if (range === 'whole') this.#files.push({ path, row, generation });
+    else this.#ranges.push({ path, row, generation, at: range.at, size: range.size });
   }
 
   #addLost({ path, row }: Named): Promise<void> {
@@ -108,7 +120,11 @@ export class ContentWriter {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
       const copied = await Promise.all(
-        files.map(({ path }) => this.#repository.copy(copyName(path), pathWithin(this.#source.data, path))),
+        files.map(({ path, generation }) =>
+          this.#bucket && generation
+            ? this.#bucket.copy(copyName(path), generation)
+            : this.#repository.copy(copyName(path), pathWithin(this.#source.data, path)),
+        ),
       );
       for (const [i, file] of files.entries())
         await (copied[i] ? this.#index.add(['file', file.path]) : this.#addLost(file));
@@ -130,7 +146,20 @@ export class ContentWriter {
     }
   }
 
+  /** The backup has them as ranges of their packs, so that it can be restored into a folder too. */
+  async #copyUnpacked(bucket: BucketContent, ranges: readonly NamedRange[]): Promise<void> {
+    for (let first = 0; first < ranges.length; first += READS_AT_ONCE) {
+      const group = ranges.slice(first, first + READS_AT_ONCE);
+      const read = await Promise.all(group.map(({ generation = '', size }) => bucket.read(generation, size)));
+      for (const [i, range] of group.entries())
+        await (read[i]?.length === range.size
+          ? this.#archive.add(['range', range.path, range.at], read[i])
+          : this.#addLost(range));
+    }
+  }
+
   async #copyRanges(path: string, ranges: readonly NamedRange[]): Promise<void> {
+    if (this.#bucket && ranges[0]?.generation) return this.#copyUnpacked(this.#bucket, ranges);
     await using file = await open(pathWithin(this.#source.data, path), 'r').catch(ignoreLost);
     for (const { start, end, members } of adjacentRuns(ranges)) {
       const run = file && (await readUpTo(file, start, end - start).catch(ignoreLost));

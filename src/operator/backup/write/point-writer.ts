@@ -340,7 +340,8 @@ export class PointWriter {
   }
 
   async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
-    const { lost } = await new ContentWriter(this.#parts.repository, this.#parts.source).write(name, rows);
+    const { repository, source, isLone } = this.#parts;
+    const { lost } = await new ContentWriter(repository, source, isLone).write(name, rows);
     this.#pending.delete(of);
     if (lost > 0) this.#parts.lost?.();
   }

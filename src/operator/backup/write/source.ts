@@ -11,6 +11,7 @@ import { macText } from '../../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import type { FileRef, Table } from '../../../platform/database/table.ts';
 import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
+import type { ContentBucket } from '../../../services/s3/index.ts';
 import { JOURNAL_FOLDER } from '../../data-files.ts';
 import type { Domain } from '../../domain-keys/domain.ts';
 import { BackupError } from '../errors.ts';
@@ -31,6 +32,8 @@ export interface BackupSource {
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take'>;
   readonly captures: Pick<Captures, 'take' | 'drop' | 'readBlock'>;
+  /** Where the content of objects is, unless it is in the data folder. */
+  readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
   /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */
   readonly isContinuous: boolean;
   readonly tableNamed: (name: string) => Table<object>;

@@ -99,6 +99,17 @@ export class DiskReserve {
   }
 }
 
+/** Returns the reserve for uploads whose content goes to a bucket. Only their rows and events need the disk. */
+export const forRowsOnly = (disk: DiskReserve): Pick<DiskReserve, 'problem' | 'reserve'> => ({
+  get problem() {
+    return disk.problem;
+  },
+  async reserve(_, quota) {
+    await disk.reserve(0, quota);
+    return quota;
+  },
+});
+
 const waitBriefly = (work: Promise<void>): Promise<void> =>
   Promise.race([work, sleep(RECLAIM_WAIT_MS, undefined, { ref: false })]);
 

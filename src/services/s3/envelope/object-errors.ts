@@ -4,7 +4,7 @@ export class AlteredObject extends Error {
   readonly code = 'altered';
 }
 
-/** The index refers to content that is not in the data folder. */
+/** The index refers to content that is not in the data folder, or not in the bucket. */
 export class MissingObject extends Error {
   override readonly name = 'MissingObject';
   readonly code = 'missing';
@@ -13,7 +13,7 @@ export class MissingObject extends Error {
 /** Creates a MissingObject error with advice for the operator. */
 export const missing = (generation: Uint8Array, cause?: unknown): MissingObject =>
   new MissingObject(
-    `the content of an object is not in the data folder (generation ${Buffer.from(generation).toString('hex')}): copy the object from a restored backup`,
+    `the content of an object is not in the data folder or bucket (generation ${Buffer.from(generation).toString('hex')}): copy the object from a restored backup`,
     cause === undefined ? undefined : { cause },
   );
 
@@ -21,5 +21,5 @@ export const missing = (generation: Uint8Array, cause?: unknown): MissingObject 
 export const altered = (generation: Uint8Array, what: string): AlteredObject =>
   new AlteredObject(
     `object file ${Buffer.from(generation).toString('hex')}: ${what}. It was changed, replaced or damaged outside of ` +
-      'Lockholm: restore it from a copy of the folder, and find out who can write there',
+      'Lockholm: restore it from a backup, and find out who can write there',
   );

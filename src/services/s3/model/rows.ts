@@ -163,4 +163,5 @@ export const contentFile = ({
   path: place ? `objects/packs/${place.pack}` : `objects/${generation.slice(0, 2)}/${generation}`,
   range: place ?? 'whole',
   isList: parts !== undefined,
+  ...(place && { generation }),
 });

@@ -2,6 +2,8 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import { assertDefined } from '../../../core/ids.ts';
+import { EngineError } from '../../../engine/protocol/messages.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../platform/database/contract.ts';
 import { isMissingFile } from '../../../platform/database/missing-files.ts';
 import type { ObjectHead } from '../envelope/bucket-key.ts';
@@ -267,8 +269,9 @@ export async function contentsOf(
   try {
     const list = await readPartList(bucket, key, row, s3);
     return { ...contents, partFiles: list.parts.map((part) => part.generation) };
-  } catch {
-    // An unreadable part list must not prevent the deletion. The next start removes the orphaned files.
+  } catch (error) {
+    if (error instanceof BucketError || (error instanceof EngineError && !s3.content.packs)) throw error;
+    // A damaged part list must not prevent the deletion. In a folder, the next start removes the orphaned files.
     return contents;
   }
 }

@@ -2,12 +2,14 @@
  * Server faults that persist until the operator or client acts. SDKs retry after 500, 502, 503 and 504, so these faults
  * get other status codes. The cause is logged.
  */
+
 import type { ServiceError } from '../../../core/errors.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
 import { isDiskFull } from '../../../platform/database/disk-space.ts';
 import { AlteredObject, MissingObject } from '../envelope/object-errors.ts';
 
-/** Maps damaged or missing content to status 422 and a full disk to 507. Other errors are returned unchanged. */
+/** Maps damaged or missing content to status 422, a failing bucket to 503 and a full disk to 507. */
 export function clientErrorOf(error: ServiceError): ServiceError {
   const { cause } = error;
   if (cause instanceof AlteredObject)
@@ -21,7 +23,13 @@ export function clientErrorOf(error: ServiceError): ServiceError {
     return new RestXmlError(
       422,
       'ObjectContentMissing',
-      'The object is listed, but its content is not in the data folder. Put the object again, or have the operator restore it.',
+      'The object is listed, but its content is not in the server’s storage. Put the object again, or have the operator restore it.',
+    );
+  if (cause instanceof BucketError)
+    return new RestXmlError(
+      503,
+      'ServiceUnavailable',
+      'The storage of the server is not available now. Retry the request.',
     );
   if (isDiskFull(error))
     return new RestXmlError(

@@ -16,3 +16,6 @@ SELECT 1;
 -- volume-capture
 -- backed-up-pool
 -- snapshot-block
+-- unused-content
+-- content-claim
+-- content-provider

@@ -4,6 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Call } from '../../../../core/call.ts';
 import { messageOf } from '../../../../core/errors.ts';
 import { EngineError } from '../../../../engine/protocol/messages.ts';
+import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { bucketTable, getBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
@@ -110,6 +111,8 @@ export class StorageCheck {
       if (!isRead) state.unread += 1;
     } catch (error) {
       s3.reclaimer.checkOpen();
+      // An outage says nothing about the object.
+      if (error instanceof BucketError) throw error;
       // It may have been overwritten or deleted since its row was read.
       if (!(await isStillReferenced(content, s3.rows))) return;
       state.damaged += 1;

@@ -92,6 +92,9 @@ export async function isStillReferenced({ bucket, key, value }: NamedContent, ro
   return now.some((row) => row !== undefined && isObject(row) && row.value.generation === value.generation);
 }
 
+/** Returns the completed and aborted uploads that still have part rows. */
+export const endedUploads = (rows: Rows): Promise<ReadonlySet<string>> => keepUploads(new Set(), rows);
+
 /** Removes the parts of active uploads from the set `files`. Returns the finished uploads that still have part rows. */
 async function keepUploads(files: Set<string>, rows: Rows): Promise<ReadonlySet<string>> {
   const finished = new Set<string>();

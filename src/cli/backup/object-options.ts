@@ -1,0 +1,70 @@
+/** The options of a restore that say where the content of objects goes. They are named like the server's settings. */
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { messageOf } from '../../core/errors.ts';
+import {
+  type BucketSettings,
+  isBucketUrl,
+  parseBucketUrl,
+  parseEndpoint,
+} from '../../platform/bucket/settings.ts';
+import { Failure } from '../failure.ts';
+import { quoteForShell } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+
+export interface ObjectOptions {
+  readonly objects?: string;
+  readonly objectsEndpoint?: string;
+  readonly objectsRegion?: string;
+  readonly objectsCa?: string;
+  readonly objectsCredentials?: string;
+}
+
+export const addObjectOptions = (command: Command): Command =>
+  command
+    .option(
+      '--objects <place>',
+      'an unused s3://BUCKET/PREFIX to take the content of objects; for a backup with a manifest.json, your copy of objects/',
+      (given) => (isBucketUrl(given) ? given : parsePath(given)),
+    )
+    .option('--objects-endpoint <url>', 'the address of that bucket’s store')
+    .option('--objects-region <name>', 'its Region (default: us-east-1)')
+    .option('--objects-ca <file>', 'the certificates in PEM to trust for it', parsePath)
+    .option('--objects-credentials <file>', 'an AWS credentials file with its access key', parsePath);
+
+/** Returns the bucket to fill, if any. Throws a Failure if its options are incomplete or invalid. */
+export function objectBucketOf(options: ObjectOptions): BucketSettings | undefined {
+  const {
+    objects = '',
+    objectsEndpoint,
+    objectsRegion = 'us-east-1',
+    objectsCa,
+    objectsCredentials,
+  } = options;
+  if (!isBucketUrl(objects) && objectsEndpoint === undefined) return undefined;
+  if (!isBucketUrl(objects) || objectsEndpoint === undefined || objectsCredentials === undefined)
+    throw new Failure(
+      'To fill a bucket, give --objects s3://BUCKET/PREFIX, --objects-endpoint and --objects-credentials.',
+    );
+  try {
+    return {
+      url: parseBucketUrl(objects).url,
+      endpoint: parseEndpoint(objectsEndpoint),
+      region: objectsRegion,
+      ca: objectsCa === undefined ? null : resolve(objectsCa),
+      credentials: resolve(objectsCredentials),
+    };
+  } catch (error) {
+    throw new Failure(`--objects or --objects-endpoint is not valid. Expected: ${messageOf(error)}.`);
+  }
+}
+
+/** Returns the flags with which the restored server finds its bucket, each after a space. */
+export function objectFlags(options: ObjectOptions): string {
+  const { url, ...access } = objectBucketOf(options) ?? {};
+  if (url === undefined) return '';
+  const flags = Object.entries(access).flatMap(([name, value]) =>
+    typeof value === 'string' ? [` --objects-${name} ${quoteForShell(value)}`] : [],
+  );
+  return ` --objects ${url}${flags.join('')}`;
+}

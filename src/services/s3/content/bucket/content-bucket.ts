@@ -1,0 +1,158 @@
+/** Sealed objects in the bucket of another S3 store (docs/formats/content-bucket.md). */
+import { PassThrough } from 'node:stream';
+import { BucketClient } from '../../../../platform/bucket/client.ts';
+import { BucketError } from '../../../../platform/bucket/errors.ts';
+import type { BucketSettings } from '../../../../platform/bucket/settings.ts';
+import type { FileRef } from '../../../../platform/database/table.ts';
+import type { ServiceSettings } from '../../../../platform/service/platform.ts';
+import { altered, missing } from '../../envelope/object-errors.ts';
+import type { SealedBytes, Sink, Source } from '../../envelope/sealed-bytes.ts';
+import { Staging } from './staging.ts';
+
+const MIB = 1024 * 1024;
+const GENERATION = /^[0-9a-f]{32}$/;
+
+export type ObjectSettings = Pick<
+  ServiceSettings,
+  'objects' | 'objectsEndpoint' | 'objectsRegion' | 'objectsCa' | 'objectsCredentials'
+>;
+
+/** Returns the bucket that the settings name for content, if any. */
+export const contentBucketOf = (settings: ObjectSettings): BucketSettings | undefined =>
+  settings.objects === null || settings.objectsEndpoint === null
+    ? undefined
+    : {
+        url: settings.objects,
+        endpoint: settings.objectsEndpoint,
+        region: settings.objectsRegion,
+        ca: settings.objectsCa,
+        credentials: settings.objectsCredentials,
+      };
+
+/** Returns the generation that a reference names, or undefined if it does not refer to the content of an object. */
+export function generationOf({ path, range, generation }: FileRef): string | undefined {
+  const name = range === 'whole' ? path.slice(path.lastIndexOf('/') + 1) : generation;
+  return path.startsWith('objects/') && GENERATION.test(name ?? '') ? name : undefined;
+}
+
+function keyOf(generation: string): string {
+  if (!GENERATION.test(generation)) throw new TypeError('content is named by its generation');
+  return `content/${generation}`;
+}
+
+/** Reading fails with MissingObject or AlteredObject. Any other failure of the store is a BucketError. */
+export class ContentBucket {
+  readonly settings: BucketSettings;
+  readonly client: BucketClient;
+  readonly #staging: Staging;
+
+  /** `folder` takes the incomplete parts that do not fit in memory. */
+  constructor(settings: BucketSettings, folder: string) {
+    this.settings = settings;
+    this.client = new BucketClient(settings, { uploadMemory: 48 * MIB });
+    this.#staging = new Staging(folder, 32 * MIB);
+  }
+
+  locate(generation: string): SealedBytes {
+    const open = () => new RangedSource(this.client, generation);
+    return {
+      readSmall: (maxBytes) => open().fill(Buffer.allocUnsafe(maxBytes), 0),
+      open: async () => open(),
+    };
+  }
+
+  /** The object appears whole when the sink finishes, or not at all. `prepare` runs before the first request. */
+  sinkFor(generation: string, prepare: () => Promise<unknown> = async () => undefined): Sink {
+    const pipe = new PassThrough({ objectMode: true, highWaterMark: 1 }).on('error', () => undefined);
+    let upload: Promise<unknown> | undefined;
+    const start = (): Promise<unknown> => {
+      upload ??= prepare().then(() => this.client.put(keyOf(generation), this.#staging.inWholeParts(pipe)));
+      return upload;
+    };
+    return {
+      async write(bytes) {
+        await Promise.race([start(), new Promise((resolve) => pipe.write(Buffer.from(bytes), resolve))]);
+        if (pipe.destroyed) await start();
+      },
+      async finish() {
+        pipe.end();
+        await start();
+      },
+      async abort() {
+        pipe.destroy(new Error('the upload was aborted'));
+        await upload?.catch(() => undefined);
+      },
+    };
+  }
+
+  remove(generation: string): Promise<void> {
+    return this.client.remove(keyOf(generation));
+  }
+
+  close(): void {
+    this.client.close();
+  }
+}
+
+/** Serves the reads that `willReadTo` announces from one ranged GET, and each other read from its own. */
+class RangedSource implements Source {
+  readonly #client: BucketClient;
+  readonly #generation: string;
+  #announced = 0;
+  #stream: { readonly chunks: AsyncGenerator<Buffer>; readonly end: number; at: number } | undefined;
+  /** Bytes of the stream that have arrived but were not asked for yet. */
+  #rest: Buffer = Buffer.alloc(0);
+
+  constructor(client: BucketClient, generation: string) {
+    this.#client = client;
+    this.#generation = generation;
+  }
+
+  willReadTo(end: number): void {
+    this.#announced = end;
+  }
+
+  async fill(buffer: Buffer, position: number): Promise<Buffer> {
+    const wantedEnd = position + buffer.length;
+    if (this.#stream?.at !== position || this.#stream.end < wantedEnd) await this.close();
+    const end = Math.max(wantedEnd, this.#announced);
+    this.#stream ??= {
+      chunks: this.#client.read(keyOf(this.#generation), { start: position, end, mayEndEarly: true }),
+      end,
+      at: position,
+    };
+    const stream = this.#stream;
+    let size = 0;
+    try {
+      while (size < buffer.length) {
+        const chunk: Buffer | undefined =
+          this.#rest.length > 0 ? this.#rest : (await stream.chunks.next()).value;
+        if (chunk === undefined) break;
+        const copied = chunk.copy(buffer, size);
+        this.#rest = chunk.subarray(copied);
+        size += copied;
+      }
+      stream.at += size;
+      // Reading to the end frees the connection for the next request.
+      if (stream.at === stream.end) await stream.chunks.next();
+    } catch (error) {
+      await this.close();
+      throw this.#translate(error);
+    }
+    return buffer.subarray(0, size);
+  }
+
+  async close(): Promise<void> {
+    const stream = this.#stream;
+    this.#stream = undefined;
+    this.#rest = Buffer.alloc(0);
+    await stream?.chunks.return(undefined);
+  }
+
+  #translate(error: unknown): unknown {
+    if (!(error instanceof BucketError)) return error;
+    const generation = Buffer.from(this.#generation, 'hex');
+    if (error.code === 'missing') return missing(generation, error);
+    return error.code === 'damaged' ? altered(generation, error.message.replace(/\.$/, '')) : error;
+  }
+}

@@ -1,0 +1,117 @@
+/** Decides whether this server may use a prefix, and whether it may delete from it. All of its state is in rows. */
+import { randomUUID } from 'node:crypto';
+import { BucketError } from '../../../../platform/bucket/errors.ts';
+import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
+import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
+import type { ContentBucket } from './content-bucket.ts';
+import { DISPUTED, encodeMarker, MARKER_KEY, type Marker, notEmpty, readMarker } from './marker.ts';
+
+export interface Claim extends Marker {
+  readonly url: string;
+  readonly endpoint: string;
+  /** The lease that the marker has until `lease` is written to it. Null if there was no marker yet. */
+  readonly previous: string | null;
+}
+
+/** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
+export const claimTable = defineTable<Claim>({
+  name: 'content-claim',
+  sinceSchema: 7,
+  secret: 'none',
+  backup: 'never',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
+
+/** The stores that have ever had this server's content, by endpoint. `since` is in milliseconds since the epoch. */
+export const contentProviderTable = defineTable<{ readonly since: number }>({
+  name: 'content-provider',
+  sinceSchema: 7,
+  secret: 'none',
+  backup: 'sync',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
+
+const CLAIM = 'claim';
+
+export const getClaim = (rows: Rows): Promise<Stored<Claim> | undefined> => rows.get(claimTable, CLAIM);
+
+export class Ownership {
+  readonly #bucket: ContentBucket;
+  readonly #rows: Rows;
+
+  constructor(bucket: ContentBucket, rows: Rows) {
+    this.#bucket = bucket;
+    this.#rows = rows;
+  }
+
+  /** Records the claim and its provider. This MUST precede the first content that the server sends there. */
+  async record(marker: Marker, previous: string | null, now: number): Promise<void> {
+    const { url, endpoint } = this.#bucket.settings;
+    const provider = await this.#rows.get(contentProviderTable, endpoint);
+    const claim = { owner: marker.owner, lease: marker.lease, previous, url, endpoint };
+    await this.#rows.commit(
+      joinChanges(
+        claimTable.upsert(CLAIM, await getClaim(this.#rows), claim),
+        provider ? {} : contentProviderTable.insert(endpoint, { since: now }),
+      ),
+    );
+  }
+
+  /** Writes the first marker. If another server was faster, it withdraws the claim and rejects. */
+  async createMarker(): Promise<void> {
+    const { client } = this.#bucket;
+    const claim = await this.#claim();
+    await client.put(MARKER_KEY, encodeMarker(claim.value), { ifAbsent: true });
+    if ((await readMarker(client))?.owner === claim.value.owner)
+      return this.#rows.commit(claimTable.update(claim, { ...claim.value, previous: claim.value.lease }));
+    await this.#rows.commit(claimTable.delete(claim));
+    throw notEmpty(client);
+  }
+
+  /**
+   * Resolves with true if no copy of this server has used the prefix. Otherwise it marks the prefix as disputed, which
+   * stops the copy's deletions too. With `renew`, it replaces the lease, which makes all earlier copies stale.
+   */
+  async verify({ renew }: { readonly renew: boolean }): Promise<boolean> {
+    const { client } = this.#bucket;
+    const claim = await this.#claim();
+    const { owner, lease, previous } = claim.value;
+    const found = await readMarker(client);
+    if (found?.owner !== owner) return false;
+    if (found.lease !== lease && found.lease !== previous) {
+      // Another node of this server may have renewed the lease since the row was read.
+      const isCurrent = (await this.#claim()).mac === claim.mac;
+      if (isCurrent && found.lease !== DISPUTED)
+        await client.put(MARKER_KEY, encodeMarker({ owner, lease: DISPUTED }));
+      return false;
+    }
+    if (renew) await this.#renew(claim, found.lease);
+    return true;
+  }
+
+  /** Ends a dispute in favour of this server. Rejects with BucketError if the marker names another server. */
+  async takeOver(): Promise<void> {
+    const claim = await this.#claim();
+    const found = await readMarker(this.#bucket.client);
+    if (found !== undefined && found.owner !== claim.value.owner)
+      throw new BucketError('refused', `${claim.value.url} belongs to another server.`);
+    await this.#renew(claim, claim.value.lease);
+  }
+
+  /** The row comes first, so that the server recognises the marker after a crash at any point. */
+  async #renew(claim: Stored<Claim>, previous: string): Promise<void> {
+    const value = { ...claim.value, previous, lease: randomUUID() };
+    await this.#rows.commit(claimTable.update(claim, value));
+    await this.#bucket.client.put(MARKER_KEY, encodeMarker(value));
+  }
+
+  async #claim(): Promise<Stored<Claim>> {
+    const claim = await getClaim(this.#rows);
+    if (claim === undefined) throw new Error('the claim to the bucket is missing');
+    return claim;
+  }
+}

@@ -1,0 +1,94 @@
+/** Watches the bucket that has the content, and deletes what is no longer used. */
+import { messageOf } from '../../../../core/errors.ts';
+import { BucketError } from '../../../../platform/bucket/errors.ts';
+import type { Platform } from '../../../../platform/service/platform.ts';
+import { collectUnused } from '../../content/bucket/bucket-store.ts';
+import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
+import { Ownership } from '../../content/bucket/ownership.ts';
+import type { ContentStore } from '../../content/store.ts';
+import { dropParts } from '../multipart/uploads.ts';
+import { endedUploads } from './sweep.ts';
+
+const PROBE_EVERY_MS = 10_000;
+const COLLECT_EVERY_MS = 3_600_000;
+
+export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup'>;
+
+/** Its memory holds only what monitoring shows. Each deletion is decided by rows and by the marker. */
+export class BucketUpkeep {
+  /** Why the last probe or collection failed. */
+  failure: string | undefined;
+  /** The URL, if the marker is missing or shows that a copy of this server has used the prefix. */
+  dispute: string | undefined;
+  readonly #bucket: ContentBucket;
+  readonly #content: ContentStore;
+  readonly #parts: UpkeepParts;
+  readonly #ownership: Ownership;
+  #timer: NodeJS.Timeout | undefined;
+  #work: Promise<void> = Promise.resolve();
+  #nextCollection = 0;
+  #isStopped = false;
+
+  constructor(bucket: ContentBucket, content: ContentStore, parts: UpkeepParts) {
+    this.#bucket = bucket;
+    this.#content = content;
+    this.#parts = parts;
+    this.#ownership = new Ownership(bucket, parts.rows);
+  }
+
+  start(): void {
+    this.#work = this.#work.then(async () => {
+      await this.#round();
+      if (!this.#isStopped) this.#timer = setTimeout(() => this.start(), PROBE_EVERY_MS).unref();
+    });
+  }
+
+  /** The caller MUST close the bucket meanwhile, or this waits for the retries of an outage. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
+    await this.#work;
+  }
+
+  /** See `Ownership.takeOver`. */
+  takeOver(): Promise<void> {
+    const done = this.#work.then(async () => {
+      await this.#ownership.takeOver();
+      this.dispute = undefined;
+    });
+    this.#work = done.catch(() => undefined);
+    return done;
+  }
+
+  async #round(): Promise<void> {
+    const { backup, log } = this.#parts;
+    // After a failure, renewing the lease shows whether the store takes writes again.
+    const isDue = performance.now() >= this.#nextCollection || this.failure !== undefined;
+    try {
+      if (isDue && !backup.isDrill()) await this.#collect();
+      else await this.#verify(false);
+      this.failure = undefined;
+    } catch (error) {
+      if (this.#isStopped) return;
+      if (this.failure === undefined) log.error('the upkeep of the object bucket failed', { error });
+      this.failure = error instanceof BucketError ? error.message : `its upkeep failed: ${messageOf(error)}`;
+    }
+  }
+
+  async #verify(renew: boolean): Promise<boolean> {
+    const isOwn = await this.#ownership.verify({ renew });
+    this.dispute = isOwn ? undefined : this.#bucket.client.url;
+    return isOwn;
+  }
+
+  async #collect(): Promise<void> {
+    const { rows, clock, guard, backup } = this.#parts;
+    if (!(await this.#verify(true))) return;
+    for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
+    const now = clock.now();
+    const mayDelete = async () => (await backup.mayRemove()) && !this.#isStopped && this.#verify(false);
+    if ((await guard.check(now)) === undefined)
+      await collectUnused({ bucket: this.#bucket, rows, now, mayDelete });
+    this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
+  }
+}

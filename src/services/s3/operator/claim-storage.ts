@@ -1,0 +1,24 @@
+import { ServiceError } from '../../../core/errors.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
+import { type OperatorOperation, operatorOperation } from '../../../platform/service/operator/operation.ts';
+import { structure } from '../../../platform/service/operator/shapes.ts';
+import type { BucketUpkeep } from '../model/storage/bucket-upkeep.ts';
+
+/** Lets this server delete unused content again, after a copy of it has used the same prefix. */
+export const claimStorage = (upkeep: BucketUpkeep | undefined): OperatorOperation =>
+  operatorOperation({
+    name: 'ClaimStorage',
+    input: structure({}),
+    output: structure({}),
+    readOnly: false,
+    approval: 'none',
+    audit: [],
+    async run() {
+      if (upkeep === undefined)
+        throw new ServiceError('NotFoundException', 'This server keeps its objects in its data folder.');
+      await upkeep.takeOver().catch((error: unknown) => {
+        throw error instanceof BucketError ? new ServiceError('ConflictException', error.message) : error;
+      });
+      return {};
+    },
+  });
