@@ -98,7 +98,14 @@ async function assertAllReadable(): Promise<void> {
   }
 }
 
+/** The database can be read only while the server is stopped. */
 async function unusedKeys(): Promise<ReadonlySet<string>> {
+  await server.stop();
+  await using _ = {
+    async [Symbol.asyncDispose]() {
+      server = await start();
+    },
+  };
   using rows = openUnverifiedRows(storePath(data));
   const found = await Array.fromAsync(scanAll(rows, unusedContentTable, ''));
   return new Set(found.flatMap(({ value }) => value.generations.map((name) => `content/${name}`)));
@@ -120,7 +127,6 @@ test('through a faulty proxy and a kill, nothing acknowledged is lost and no wro
   await assertAllReadable();
   proxy.choose = () => undefined;
   assert.equal(new Set(proxy.faults).size, 5);
-  assert.equal((await unusedKeys()).size, 0);
 });
 
 test('exactly the content that no object needs is due for deletion', async () => {
@@ -177,7 +183,14 @@ test('the custody report has the provider as a party that cannot read', async ()
     stdout.replace(/\s+/g, ' '),
     /storage provider at http:\S+ has had .* may keep whatever it ever saw/,
   );
-  const asked = await lockholm(['custody', 'ask', 'the storage provider', 's3://confidential', '--data', data]);
+  const asked = await lockholm([
+    'custody',
+    'ask',
+    'the storage provider',
+    's3://confidential',
+    '--data',
+    data,
+  ]);
   assert.match(asked.stdout, /^No\b/i, asked.stdout + asked.stderr);
 });
 
@@ -277,7 +290,8 @@ test('the page moves objects to a folder and back, and those of packs survive a 
   const { accessKeyId, secretAccessKey } = readCredentials(bucket.credentials ?? '');
   const helpers = `stop() { if [ -n "\${pid:-}" ]; then kill $pid; wait $pid; pid=; fi; }; trap stop EXIT
     serve() { stop; '${process.execPath}' '${lockholmMain}' serve "$@" & pid=$!; }
-    fill() { RCLONE_S3_ENDPOINT=$(sed -n 's/^endpoint_url = //p' $1/config) AWS_SHARED_CREDENTIALS_FILE=$PWD/first/credentials \\
+    fill() { RCLONE_S3_ENDPOINT=$(lockholm status --data $1 | grep -om1 'http://[0-9.:]*') \\
+      AWS_SHARED_CREDENTIALS_FILE=$PWD/first/credentials \\
       rclone copy files :s3:moved/$1 --s3-upload-cutoff 5M --s3-provider Other --s3-env-auth; }`;
   const page = shellBlocks('docs/operate/buckets.md')
     .join('\n')

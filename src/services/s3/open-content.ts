@@ -38,7 +38,7 @@ export async function openContent(platform: Platform, folder: string): Promise<O
   const upkeep = new BucketUpkeep(bucket, store, platform);
   closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));
   await claimBucket(bucket, rows, live.current.data, clock.now());
-  return { store, upkeep, startCleanup: () => upkeep.start() };
+  return { store, upkeep, startCleanup: () => void upkeep.start() };
 }
 
 async function openFolder(

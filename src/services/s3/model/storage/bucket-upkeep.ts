@@ -36,11 +36,13 @@ export class BucketUpkeep {
     this.#ownership = new Ownership(bucket, parts.rows);
   }
 
-  start(): void {
+  /** Resolves after the first round. */
+  start(): Promise<void> {
     this.#work = this.#work.then(async () => {
       await this.#round();
-      if (!this.#isStopped) this.#timer = setTimeout(() => this.start(), PROBE_EVERY_MS).unref();
+      if (!this.#isStopped) this.#timer = setTimeout(() => void this.start(), PROBE_EVERY_MS).unref();
     });
+    return this.#work;
   }
 
   /** The caller MUST close the bucket meanwhile, or this waits for the retries of an outage. */

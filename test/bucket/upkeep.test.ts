@@ -1,0 +1,87 @@
+/** When a server deletes from its bucket, and when it does not. The store is a map. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { BodyThreads } from '../../src/services/s3/content/body-threads.ts';
+import { bucketStore } from '../../src/services/s3/content/bucket/bucket-store.ts';
+import type { ContentBucket } from '../../src/services/s3/content/bucket/content-bucket.ts';
+import { encodeMarker, MARKER_KEY, newMarker } from '../../src/services/s3/content/bucket/marker.ts';
+import { Ownership } from '../../src/services/s3/content/bucket/ownership.ts';
+import { BucketUpkeep, type UpkeepParts } from '../../src/services/s3/model/storage/bucket-upkeep.ts';
+import { startKms } from '../support/kms.ts';
+
+/** Returns a server with one piece of content that was released a day ago. */
+async function setUp(t: TestContext) {
+  const { rows, clock, stop } = await startKms();
+  t.after(stop);
+  const marker = newMarker();
+  const objects = new Map([
+    [MARKER_KEY, encodeMarker(marker)],
+    ['unused', Buffer.of()],
+  ]);
+  const client = {
+    url: 's3://bucket',
+    get: async (key: string) => objects.get(key),
+    put: async (key: string, bytes: Buffer) => objects.set(key, bytes),
+  };
+  const settings = { url: client.url, endpoint: 'http://store' };
+  const bucket = {
+    client,
+    settings,
+    remove: async (key: string) => objects.delete(key),
+  } as unknown as ContentBucket;
+  const ownership = new Ownership(bucket, rows);
+  await ownership.record(marker, marker.lease, 0);
+  const content = bucketStore(bucket, rows, { now: () => clock.now() - DAY_MS }, new BodyThreads());
+  await rows.commit(content.release(['unused']));
+  /** Runs one round, as after a start, and returns whether the content is gone. */
+  async function deletes({ isDrill = false, doubt = false, mayRemove = async () => true } = {}) {
+    const backup = { isDrill: () => isDrill, mayRemove };
+    const guard = { check: async () => doubt || undefined };
+    const upkeep = new BucketUpkeep(bucket, content, {
+      rows,
+      clock,
+      guard,
+      backup,
+    } as unknown as UpkeepParts);
+    await upkeep.start();
+    await upkeep.stop();
+    return !objects.has('unused');
+  }
+  return { objects, marker, client, ownership, deletes };
+}
+
+test('nothing is deleted before a promotion, while the clock is in doubt, or while backups need it', async (t) => {
+  const { deletes } = await setUp(t);
+  assert.equal(await deletes({ isDrill: true }), false);
+  assert.equal(await deletes({ doubt: true }), false);
+  assert.equal(await deletes({ mayRemove: async () => false }), false);
+  assert.equal(await deletes(), true);
+});
+
+test('nothing is deleted if the marker is missing or names another server', async (t) => {
+  const { objects, marker, ownership, deletes } = await setUp(t);
+  objects.delete(MARKER_KEY);
+  assert.equal(await deletes(), false);
+  objects.set(MARKER_KEY, encodeMarker({ ...marker, owner: 'another' }));
+  assert.equal(await deletes(), false);
+  await assert.rejects(ownership.takeOver(), /belongs to another server/);
+});
+
+test('a copy that takes the lease during a collection stops it, until the operator claims the prefix', async (t) => {
+  const { objects, marker, ownership, deletes } = await setUp(t);
+  const mayRemove = async () => Boolean(objects.set(MARKER_KEY, encodeMarker({ ...marker, lease: 'copy' })));
+  assert.equal(await deletes({ mayRemove }), false);
+  assert.match(String(objects.get(MARKER_KEY)), /"lease":"disputed"/);
+  assert.equal(await deletes(), false);
+  await ownership.takeOver();
+  assert.equal(await deletes(), true);
+});
+
+test('a renewal that does not reach the store causes no dispute', async (t) => {
+  const { client, ownership, deletes } = await setUp(t);
+  const put = t.mock.method(client, 'put', () => Promise.reject(new Error('outage')));
+  for (let i = 0; i < 2; i++) await assert.rejects(ownership.verify({ renew: true }), /outage/);
+  put.mock.restore();
+  assert.equal(await deletes(), true);
+});
