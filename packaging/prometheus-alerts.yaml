@@ -135,6 +135,24 @@ groups:
           summary: The disk has no space left for S3 uploads.
           description: Enlarge the disk, or have tenants delete objects. `lockholm storage usage` shows which accounts use the
             space, and `lockholm storage limit` limits them.
+      - alert: LockholmObjectBucketFailing
+        expr: lockholm_problem{kind="ObjectBucketFailing"} == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The bucket that has the content of objects does not answer, or refuses requests.
+          description: S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and
+            the file in `--objects-credentials`. The server resumes automatically.
+      - alert: LockholmObjectBucketDisputed
+        expr: lockholm_problem{kind="ObjectBucketDisputed"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A copy of this server has used its bucket, or the marker there is gone, so nothing is deleted from it.
+          description: Stop every other copy of the data folder for good. Run `lockholm storage check`, and then `lockholm storage
+            claim` on the server that stays.
       - alert: LockholmVolumesFailing
         expr: lockholm_problem{kind="VolumesFailing"} == 1
         for: 1m

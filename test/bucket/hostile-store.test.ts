@@ -61,7 +61,7 @@ test('a refusal says what to check, without control characters', async (t) => {
   });
 });
 
-test('a missing bucket is not taken for a missing object', async (t) => {
+test('a missing bucket is not mistaken for a missing object', async (t) => {
   const bucket = await open(t, (_, reply) =>
     reply.writeHead(404).end('<Error><Code>NoSuchBucket</Code></Error>'),
   );

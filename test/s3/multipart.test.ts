@@ -64,10 +64,7 @@ const tagOf = (...bodies: readonly Buffer[]): string => {
 /** The files of objects and parts, without packs. */
 const files = () => new Set(globSync('??/*', { cwd: join(server.data, 'objects') }));
 const untilNewFiles = (count: number, earlier: ReadonlySet<string>) =>
-  waitFor(
-    `${count} new files`,
-    async () => Boolean(folderOnly.skip) || files().difference(earlier).size === count,
-  );
+  folderOnly.skip || waitFor(`${count} new files`, async () => files().difference(earlier).size === count);
 
 const one = pattern(PART);
 const two = Buffer.from(pattern(PART + 70_000)).reverse();

@@ -5,12 +5,12 @@
 import { randomUUID } from 'node:crypto';
 import { type Clock, DAY_MS } from '../../../../core/clock.ts';
 import { takeRandom } from '../../../../core/random-pool.ts';
+import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
 import type { Rows, RowsChange, Stored } from '../../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
 import { GENERATION_SIZE } from '../../envelope/binding.ts';
-import { requestTimeout } from '../../errors.ts';
 import type { BodyThreads } from '../body-threads.ts';
 import type { ContentStore } from '../store.ts';
 import type { ContentBucket } from './content-bucket.ts';
@@ -68,7 +68,7 @@ export function bucketStore(
       if (row !== undefined && !row.value.isDeleting) return unusedContentTable.delete(row);
       // The upload may have ended after the deletion.
       await rows.commit(unused(randomUUID(), [generation]));
-      throw requestTimeout();
+      throw new RestXmlError(400, 'RequestTimeout', 'The upload took more than a day. Retry it.');
     },
     release: (generations) =>
       joinChanges(inGroups(generations, GENERATIONS_PER_ROW).map((group) => unused(randomUUID(), group))),
