@@ -1,12 +1,14 @@
 #!/usr/bin/env node
-/** The entry point of the `lockholm` command. */
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
 import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program.ts';
 import type { ServeFlag } from './cli/serve.ts';
 import { findSettingsFile } from './cli/settings-file.ts';
 import { registerVersion } from './cli/version.ts';
+/** The entry point of the `lockholm` command. */
+import { assertDefined } from './core/ids.ts';
 import { findUntrustedPart } from './core/trusted-path.ts';
+import { backupBucket } from './server/settings/backup.ts';
 import {
   IN_MEMORY,
   loadSettings,
@@ -98,7 +100,13 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   [
     'backup',
     async (program) =>
-      (await import('./cli/backup.ts')).registerBackup(program, (given) => settingsFor(given).seal),
+      (await import('./cli/backup.ts')).registerBackup(program, {
+        flags,
+        seal: (given) => settingsFor(given).seal,
+        bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
+        key: async (given, findShares) =>
+          (await import('./server/seal/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
+      }),
   ],
   ['seal', async (program) => (await import('./cli/seal.ts')).registerSeal(program)],
   ['unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],

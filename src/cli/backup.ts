@@ -1,23 +1,23 @@
 import type { Command } from 'commander';
+import type { BackupSettings } from './backup/bucket.ts';
 import { registerCreate } from './backup/create.ts';
 import { registerDelete } from './backup/delete.ts';
 import { registerInit } from './backup/init.ts';
 import { registerList } from './backup/list.ts';
 import { registerPromote } from './backup/promote.ts';
 import { registerPrune } from './backup/prune.ts';
-import type { FindSeal } from './backup/restore.ts';
 import { registerRestore } from './backup/restore.ts';
 import { registerVerify } from './backup/verify.ts';
 
-export function registerBackup(program: Command, findSeal: FindSeal): void {
+export function registerBackup(program: Command, settings: BackupSettings): void {
   const backup = program
     .command('backup')
     .description('make backups of a running server, check them, restore them, delete them');
-  registerInit(backup);
+  registerInit(backup, settings);
   registerCreate(backup);
   registerList(backup);
-  registerVerify(backup);
-  registerRestore(backup, findSeal);
+  registerVerify(backup, settings);
+  registerRestore(backup, settings);
   registerPromote(backup);
   registerPrune(backup);
   registerDelete(backup);

@@ -1,8 +1,10 @@
 /** `lockholm rekey` (docs/reference/custody.md, "Moving data to another key"). The objects' own keys record its progress. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseKeyId } from '../core/ids.ts';
 import * as kms from '../core/shapes/kms.ts';
 import type { BackupDescription } from '../operator/operations/describe-backup.ts';
+import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { ApiClient, ApiFailure } from './api-client.ts';
 import { addProfileOptions, findServer, type ProfileOptions } from './api-profile.ts';
 import { withTarget } from './command-line.ts';
@@ -164,13 +166,18 @@ async function findBackups(
   return listed?.Backups.filter(({ Status }) => Status !== 'Deleted');
 }
 
-const backupStep = ({ BackupId, Kind }: BackupDescription): readonly string[] =>
-  Kind === 'repository'
+const backupStep = ({ BackupId, Kind, Path }: BackupDescription): readonly string[] =>
+  isBucketUrl(Path)
     ? [
-        `Backup ${BackupId} keeps the objects under their old keys until --backup-days have passed, or`,
-        'lockholm backup prune --now',
+        `The provider of backup ${BackupId} may keep the objects under their old keys. Destroy the earlier seal after`,
+        'lockholm seal rotate',
       ]
-    : [
-        `Backup ${BackupId} may have the objects under their old keys until`,
-        `lockholm backup delete ${BackupId}`,
-      ];
+    : Kind === 'repository'
+      ? [
+          `Backup ${BackupId} keeps the objects under their old keys until --backup-days have passed, or`,
+          'lockholm backup prune --now',
+        ]
+      : [
+          `Backup ${BackupId} may have the objects under their old keys until`,
+          `lockholm backup delete ${BackupId}`,
+        ];

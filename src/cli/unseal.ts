@@ -29,7 +29,7 @@ export function registerUnseal(program: Command): void {
     let state = before;
     for (const Share of identity === undefined
       ? [await readShare()]
-      : await decryptShares(identity, before)) {
+      : await decryptShares(identity, await readText(identity), before)) {
       // The server chooses what the key decrypts, and the key may open other secrets too.
       if (!SHARE_LINE.test(Share.trim())) throw new Failure(NOT_A_SHARE);
       state = await callOperator<SealState>(data, 'Unseal', { Share });
@@ -61,8 +61,12 @@ async function readShare(): Promise<string> {
   throw new Failure(`Name your key with --identity, or run: ${WITH_AGE}`, EXIT_USAGE);
 }
 
-async function decryptShares(path: string, { Slots }: SealState): Promise<readonly string[]> {
-  const identities = await readText(path);
+/** Returns the shares that the keys in the file `path` can decrypt. Rejects with a Failure if there is none. */
+export async function decryptShares(
+  path: string,
+  identities: string,
+  { Slots }: SealState,
+): Promise<readonly string[]> {
   if (!/^AGE-SECRET-KEY-/m.test(identities))
     throw new Failure(
       `${path} has no unencrypted private key from age-keygen. If it has a passphrase or needs a plugin, run: ${WITH_AGE}`,

@@ -10,6 +10,10 @@ const NUMBER_SIZE = 4;
 
 /** The purposes for which keys are derived. Each needs an entry in custody/inventory.ts. */
 export type KdfPurpose =
+  | 'backup-file'
+  | 'backup-key'
+  | 'backup-name'
+  | 'backup-name-iv'
   | 'domain-state'
   | 'hsm-backup'
   | 'hsm-code-proof'

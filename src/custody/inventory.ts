@@ -59,6 +59,10 @@ export type TrackedKind = keyof typeof trackedSecrets;
 type Entry = TrackedKind | 'seal' | 'hsm-storage-key' | 'hsm-unlock-code' | { readonly harmless: string };
 
 const noContent = { harmless: 'It opens headers, metadata and lists of parts, but no content.' };
+const bucketLayer = {
+  harmless:
+    'It opens what a backup in a folder has in clear. The server’s user counts as reading that anyway.',
+};
 const noSecret = { harmless: 'It has no secret.' };
 
 /** Covers every kind of token, and the member `secret` of every table. */
@@ -86,6 +90,10 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
 };
 
 export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
+  'backup-file': bucketLayer,
+  'backup-key': bucketLayer,
+  'backup-name': bucketLayer,
+  'backup-name-iv': bucketLayer,
   'domain-state': 'seal',
   'hsm-backup': 'hsm-storage-key',
   'hsm-code-proof': 'hsm-unlock-code',

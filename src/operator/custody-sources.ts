@@ -92,7 +92,7 @@ export async function knownBackups(rows: Rows, data: string): Promise<readonly K
 export async function copiedHsmBackups(rows: Rows): Promise<ReadonlySet<string>> {
   const existing = (await listBackups(rows))
     .map(({ value }) => value)
-    .filter(({ holds, deleted }) => holds && !deleted);
+    .filter(({ holds, deleted, provider }) => holds && (!deleted || provider !== undefined));
   const copied = new Set<string>();
   for await (const {
     value: { id, created, deletion = Infinity, elsewhere },
@@ -119,6 +119,13 @@ async function toKnownBackup(record: BackupRecord, dataDisk: number | undefined)
     ...(record.days !== undefined && { days: record.days }),
     ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
     deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
-    where: disk === undefined ? 'moved' : disk === dataDisk ? 'data disk' : 'other disk',
+    where:
+      record.provider !== undefined
+        ? 'bucket'
+        : disk === undefined
+          ? 'moved'
+          : disk === dataDisk
+            ? 'data disk'
+            : 'other disk',
   };
 }

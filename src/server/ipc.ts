@@ -3,7 +3,7 @@
 import type { Socket } from 'node:net';
 import type { JsonObject } from '../core/json.ts';
 import { type Lane, lanes } from '../engine/protocol/ipc.ts';
-import type { SealRequest, SealState } from '../operator/seal/state.ts';
+import type { SealReply, SealRequest } from '../operator/seal/state.ts';
 
 export { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 export { exitWithParent } from '../engine/protocol/parent.ts';
@@ -30,7 +30,7 @@ export type ToFront =
   | { readonly type: 'ping' }
   | { readonly type: 'drain' };
 
-export type SealAnswer = { readonly state: SealState } | { readonly problem: string };
+export type SealAnswer = { readonly state: SealReply } | { readonly problem: string };
 
 /** The result of a reload. `changed` and `needRestart` list settings by their names in the settings file. */
 export type Reloaded =

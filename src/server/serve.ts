@@ -11,6 +11,7 @@ import { encodeDocument } from '../engine/seal/document.ts';
 import { createSealFile, SealError } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
+import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { withDiskSpace } from '../platform/database/disk-space.ts';
@@ -18,6 +19,7 @@ import type { Addresses, Reloaded } from './ipc.ts';
 import { checkFirstStart, requireSealFolder, requireWholeFolder } from './preflight.ts';
 import { firstSeal } from './seal/changes.ts';
 import { ServerSeal } from './seal/server-seal.ts';
+import { backupBucket } from './settings/backup.ts';
 import { reloadSettings } from './settings/reload.ts';
 import type { Settings } from './settings/settings.ts';
 import { startSupervisor } from './supervisor.ts';
@@ -32,6 +34,13 @@ const frontEnvironment = {
   // The front fetches keys from OpenID Connect issuers, whose certificates may come from the operator's own CA.
   ...(NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS }),
 };
+
+/** The front gets the variables with AWS credentials only if the backup's bucket has no credentials file. */
+const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEnv =>
+  bucket?.credentials === null
+    ? Object.fromEntries(CREDENTIAL_VARIABLES.map((name) => [name, process.env[name]]))
+    : {};
+
 const FRONT = programFile('server/front');
 
 /**
@@ -62,7 +71,12 @@ export async function serve(
   const { promise: ready, resolve } = Promise.withResolvers<Addresses>();
   let refusal: string | undefined;
   const supervisor = startSupervisor({
-    front: { main: FRONT, argv: [], settings: plainData({ ...settings, data }), env: frontEnvironment },
+    front: {
+      main: FRONT,
+      argv: [],
+      settings: plainData({ ...settings, data }),
+      env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
+    },
     data,
     seal,
     volumeListen: volumeAddress(settings),

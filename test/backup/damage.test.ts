@@ -40,10 +40,10 @@ async function withPoints(t: TestContext, count: number) {
     },
     async forgeArchive(name: string, head: RecordHead, changes = {}) {
       const { summary } = await openArchive<object>(folder, name);
-      const archive = new ArchiveWriter(folder);
+      const archive = new ArchiveWriter(folder, name);
       await archive.add(head, Buffer.from('forged'));
       await folder.remove(name);
-      await archive.publish(name, { ...summary, ...changes }, source.authenticator);
+      await archive.publish({ ...summary, ...changes }, source.authenticator);
     },
     async maintain(now = false) {
       const parts = {
@@ -173,7 +173,7 @@ for (const name of ['partial', 'files/00'])
 test('a symbolic link in place of an upload is not written through', async (t) => {
   const { file, folder, source } = await withPoints(t, 1);
   await symlink(join(source.data, 'notes/1'), file('partial/upload'));
-  await assert.rejects(folder.append('partial/upload', 1, Buffer.from('x')));
+  await assert.rejects(folder.append({ id: 'partial/upload', name: '' }, 1, Buffer.from('x')));
 });
 
 test('a point can write only files of the journal', async (t) => {

@@ -1,4 +1,5 @@
 /** A server with a repository, writers that keep it busy, and a disaster. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync } from 'node:fs';
 import { copyFile, readdir, readFile, rm } from 'node:fs/promises';
@@ -6,10 +7,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { backupKeyOf } from '../../src/engine/seal/backup-key.ts';
+import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
+import { bucketRepository, initBucketRepository } from '../../src/operator/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../src/operator/backup/repository/cipher.ts';
 import { initRepository } from '../../src/operator/backup/repository/folder.ts';
 import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { allTables } from '../../src/operator/tables.ts';
+import { BucketClient } from '../../src/platform/bucket/client.ts';
+import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import {
   type AnyCall,
@@ -19,6 +26,7 @@ import {
   policyOf,
   succeeded,
 } from '../support/any-service.ts';
+import { bucketFlags } from '../support/buckets.ts';
 import { killProcesses } from '../support/processes.ts';
 import { type ServerOptions, startServer } from '../support/server.ts';
 
@@ -37,15 +45,25 @@ export async function filesIn(folder: string): Promise<Map<string, string>> {
   return files;
 }
 
-export async function startSite(common: readonly string[] = []) {
+/** Returns the cipher of a repository in a bucket, from a seal with a file slot. */
+export function cipherOf(path: string): RepositoryCipher {
+  const { seal } = loadSeal(path);
+  return new RepositoryCipher({ generation: seal.generation, key: backupKeyOf(openByFile(seal)) });
+}
+
+/** With `bucket`, the repository `repo` is there and not in a folder. */
+export async function startSite(common: readonly string[] = [], bucket?: BucketSettings) {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-'));
   const path = (name: string): string => join(folder, name);
-  await initRepository(path('repo'), 'repo');
+  const client = bucket && new BucketClient(bucket);
+  await (client ? initBucketRepository(client, 'repo') : initRepository(path('repo'), 'repo'));
+  const place = (name: string) =>
+    bucket && name === 'repo' ? [bucket.url, ...bucketFlags('backup', bucket)] : [path(name)];
   const start = async (name: string, repository = 'repo', options: ServerOptions = {}) => ({
     ...(await startServer({
       ...options,
       data: path(name),
-      args: ['--backup', path(repository), '--seal', path('seal'), ...common, ...(options.args ?? [])],
+      args: ['--backup', ...place(repository), '--seal', path('seal'), ...common, ...(options.args ?? [])],
     })),
     credentialsFile: path('credentials'),
   });
@@ -67,7 +85,13 @@ export async function startSite(common: readonly string[] = []) {
     server: () => server,
     operator: <T>(name: string, input = {}) => callOperator<T>(server.data, name, input),
     restore: (name: string, at?: number, backup = 'repo') =>
-      restoreBackup({ backup: path(backup), data: path(name), tables: allTables, at }),
+      restoreBackup({
+        backup: place(backup)[0] ?? '',
+        repository: client && bucketRepository(client, cipherOf(path('seal'))),
+        data: path(name),
+        tables: allTables,
+        at,
+      }),
     async use(name: string, repository?: string, options?: ServerOptions) {
       await server.stop();
       server = await start(name, repository, options);

@@ -23,9 +23,9 @@ const forgeries: Record<string, (backup: string) => Promise<unknown>> = {
     const repository = folderRepository(backup);
     const { summary, hash } = (await planRestore(repository)).target;
     const point = { ...summary, number: summary.number + 1, previous: hash, hasChanges: true };
-    const archive = new ArchiveWriter(repository);
+    const archive = new ArchiveWriter(repository, pointName(point.number));
     await archive.add(['row', 'object', 'files/small', 0, '']);
-    await archive.publish(pointName(point.number), point, { authenticate: async () => [Buffer.alloc(33)] });
+    await archive.publish(point, { authenticate: async () => [Buffer.alloc(33)] });
   },
 };
 

@@ -4,12 +4,8 @@ import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { temporaryFolder } from '../operator/node.ts';
-import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
-import { lockholmMain, programEnvironment } from '../support/environment.ts';
-
-/** Stops the previous server and starts one. The page has to wait for it. */
-const SERVE = `stop() { if [ -n "\${pid:-}" ]; then kill $pid; wait $pid; pid=; fi; }; trap stop EXIT
-serve() { stop; '${process.execPath}' '${lockholmMain}' serve "$@" & pid=$!; }`;
+import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../support/documents.ts';
+import { programEnvironment } from '../support/environment.ts';
 
 test('set-up, drill, disaster and going back in time work, and keep the certificate authority', async (t) => {
   const { path: cwd, remove } = await temporaryFolder();
@@ -27,7 +23,10 @@ test('set-up, drill, disaster and going back in time work, and keep the certific
     LOCKHOLM_LISTEN: '127.0.0.1:0',
     LOCKHOLM_TLS: 'auto',
   };
-  const { code, stdout, stderr } = await runShell([lockholmFunction, SERVE, page].join('\n'), { cwd, env });
+  const { code, stdout, stderr } = await runShell([lockholmFunction, serveFunction, page].join('\n'), {
+    cwd,
+    env,
+  });
   assert.equal(code, 0, stderr);
   assert.match(stdout, /All accounts are resumed.*is resumed.*now begins at/s);
   assert.match(stdout, /serve --data \S+drill --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);

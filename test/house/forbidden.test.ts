@@ -32,9 +32,15 @@ const rules: readonly Rule[] = [
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
   {
-    name: 'secret keys are wrapped in engine/, hsm/ and the volume host, and for a day of signatures in platform/auth/sigv4/',
+    name: 'secret keys are wrapped in engine/, hsm/ and the volume host, for backups in a bucket, and for a day of signatures in platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
-    allowed: ['engine/', 'hsm/', 'platform/auth/sigv4/', 'volume-host/store/cipher.ts'],
+    allowed: [
+      'engine/',
+      'hsm/',
+      'platform/auth/sigv4/',
+      'volume-host/store/cipher.ts',
+      'operator/backup/repository/cipher.ts',
+    ],
     catches: ['createSecretKey(bytes)'],
   },
   {

@@ -54,7 +54,7 @@ test('a replaced server stops, although its successor has rotated the seal, but 
   const head = await openArchive<Point>(repository, (await listNumbered(repository, 'points')).at(-1) ?? '');
   const name = pointName(head.summary.number + 1);
   const forged = { ...head.summary, seal: 2, rotations: { 1: Buffer.alloc(33).toString('base64') } };
-  await new ArchiveWriter(repository).publish(name, forged, { authenticate: async () => [Buffer.alloc(33)] });
+  await new ArchiveWriter(repository, name).publish(forged, { authenticate: async () => [Buffer.alloc(33)] });
   await site.use('data');
   assert.match((await site.status()).Problem ?? '', /forged/);
   await site.server().stop();

@@ -48,3 +48,7 @@ export async function runShell(
 
 /** `lockholm` in a shell, as docs/operate/operating.md defines it. */
 export const lockholmFunction = `lockholm() { '${process.execPath}' '${lockholmMain}' "$@"; }`;
+
+/** Defines `serve`, which stops the previous server and starts one. The page has to wait for it. */
+export const serveFunction = `stop() { if [ -n "\${pid:-}" ]; then kill $pid; wait $pid; pid=; fi; }; trap stop EXIT
+serve() { stop; '${process.execPath}' '${lockholmMain}' serve "$@" & pid=$!; }`;

@@ -9,8 +9,9 @@ import type { AddressInfo } from 'node:net';
  * - `stall`: half of the answer's body arrives, and then nothing.
  * - `cut`: half of the answer's body arrives, and the connection closes.
  * - `cut-request`: the store gets at most half of the request's body.
+ * - `unconditional`: acts like a store that ignores If-None-Match, by answering 200 instead of 412.
  */
-export type Fault = 'fail' | 'lose' | 'stall' | 'cut' | 'cut-request';
+export type Fault = 'fail' | 'lose' | 'stall' | 'cut' | 'cut-request' | 'unconditional';
 
 export interface FaultyProxy {
   readonly endpoint: string;
@@ -57,10 +58,11 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
   });
   const answer = async (reply: IncomingMessage, outgoing: ServerResponse, fault: Fault | undefined) => {
     reply.on('error', () => outgoing.destroy());
-    if (fault === undefined)
-      return void reply.pipe(outgoing.writeHead(reply.statusCode ?? 502, reply.headers));
+    const status = fault === 'unconditional' && reply.statusCode === 412 ? 200 : (reply.statusCode ?? 502);
+    if (fault === undefined || fault === 'unconditional')
+      return void reply.pipe(outgoing.writeHead(status, reply.headers));
     if (fault !== 'lose' && Number(reply.headers['content-length']) > 1)
-      await passHalf(reply, outgoing.writeHead(reply.statusCode ?? 502, reply.headers));
+      await passHalf(reply, outgoing.writeHead(status, reply.headers));
     setTimeout(() => outgoing.destroy(), fault === 'stall' ? stallMs : 0).unref();
   };
   await once(server.listen(0, '127.0.0.1'), 'listening');

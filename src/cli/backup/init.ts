@@ -1,20 +1,28 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { newBackupId } from '../../operator/backup/record.ts';
+import { initBucketRepository } from '../../operator/backup/repository/bucket.ts';
 import { initRepository } from '../../operator/backup/repository/folder.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { print, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
+import { addBucketOptions, type BackupSettings, openClient, repeatedFlags } from './bucket.ts';
 
-export function registerInit(backup: Command): void {
-  backup
-    .command('init')
-    .argument('<folder>', 'a new or empty folder, best on another machine’s disk', parsePath)
+export function registerInit(backup: Command, settings: BackupSettings): void {
+  addBucketOptions(backup.command('init'), settings)
+    .argument(
+      '<repository>',
+      'a new or empty folder, best on another machine’s disk, or s3://BUCKET/PREFIX',
+      parsePath,
+    )
     .description('create a repository for continuous backup')
-    .action(async (folder: string) => {
-      const path = resolve(folder);
-      await initRepository(path, newBackupId(Date.now()));
+    .action(async (given: string, _: unknown, self: Command) => {
+      const id = newBackupId(Date.now());
+      const client = isBucketUrl(given) ? openClient(given, self, settings) : undefined;
+      const path = client?.url ?? resolve(given);
+      await (client ? initBucketRepository(client, id) : initRepository(path, id));
       print(
-        `Created the repository ${path}. Start the server with --backup ${quoteForShell(path)}, or set \`backup\` in its settings file.\n` +
+        `Created the repository ${path}. Start the server with --backup ${quoteForShell(path)}${repeatedFlags(self)}, or set \`backup\` in its settings file.\n` +
           'No backup holds the seal, and every restore needs it: keep a copy of the seal in a third place.',
       );
     });

@@ -3,14 +3,23 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
 import { printable } from '../../core/printable.ts';
+import { bucketRepository } from '../../operator/backup/repository/bucket.ts';
 import type { RestoreMark } from '../../operator/backup/restore/mark.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { EXIT_INCOMPLETE } from '../failure.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
-import type { Flags } from '../program.ts';
-import { givenFlags } from '../program.ts';
 import { progressLine, readableSize } from '../progress.ts';
+import {
+  addBucketOptions,
+  addSealOptions,
+  type BackupSettings,
+  openCipher,
+  openClient,
+  repeatedFlags,
+  settingFlags,
+} from './bucket.ts';
 import { addObjectOptions, type ObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
 
 interface Options extends ObjectOptions {
@@ -20,15 +29,14 @@ interface Options extends ObjectOptions {
   readonly json?: boolean;
 }
 
-/** Returns the path of the seal according to the flags, the environment and the settings file. */
-export type FindSeal = (flags: Flags) => string;
-
-export function registerRestore(backup: Command, findSeal: FindSeal): void {
-  const command = backup
-    .command('restore')
-    .argument('<folder>', 'a repository or a lone snapshot', parsePath)
+export function registerRestore(backup: Command, settings: BackupSettings): void {
+  const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
+    .argument(
+      '<repository>',
+      'a folder with a repository or a lone snapshot, or s3://BUCKET/PREFIX',
+      parsePath,
+    )
     .requiredOption('--data <folder>', 'the data folder to restore into: new or empty')
-    .option('--config <file>', 'the settings file that the restored server will use (LOCKHOLM_CONFIG)')
     .option(
       '--at <time>',
       'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
@@ -41,8 +49,9 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
     .action(async (folder: string, options: Options, self: Command) => {
       const { data, at, objects, json } = options;
       const objectBucket = objectBucketOf(options);
-      const flags = Object.entries(givenFlags(self)).filter(([name]) => !name.startsWith('objects'));
-      const seal = findSeal(Object.fromEntries(flags));
+      const seal = settings.seal(settingFlags(self));
+      const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
+      const repository = client && bucketRepository(client, await openCipher(self, settings));
       // These load the services, which the other commands do not need.
       const { restoreBackup } = await import('../../operator/backup/restore/restore.ts');
       const { allTables: tables } = await import('../../operator/tables.ts');
@@ -58,7 +67,8 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
         lastComplete,
         volumeTimes = {},
       } = await restoreBackup({
-        backup: resolve(folder),
+        backup: client?.url ?? resolve(folder),
+        repository,
         data,
         tables,
         at,
@@ -89,7 +99,7 @@ export function registerRestore(backup: Command, findSeal: FindSeal): void {
           Losses: losses,
           Volumes,
         });
-      else print(nextSteps(mark, seal, options).join('\n'));
+      else print(nextSteps(mark, seal, options, repeatedFlags(self)).join('\n'));
       if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
     });
 }
@@ -104,10 +114,11 @@ function nextSteps(
   { newestPoint, path, time, seal: generation }: RestoreMark,
   seal: string,
   options: Options,
+  flags: string,
 ): readonly string[] {
   const { data, config } = options;
   const where = `--data ${quoteForShell(data)}`;
-  const serve = `  lockholm serve ${where}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
+  const serve = `  lockholm serve ${where}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   return [
     `Restored into ${data}.`,
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),

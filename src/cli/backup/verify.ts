@@ -4,52 +4,98 @@ import { checkBackup, isLegacyBackup } from '../../operator/backup/legacy/check.
 import { folderRepository } from '../../operator/backup/repository/folder.ts';
 import type { Verified } from '../../operator/backup/verify.ts';
 import { verifyRepository, withProgress } from '../../operator/backup/verify.ts';
+import { verifyBucket, verifyCiphertext } from '../../operator/backup/verify-bucket.ts';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
 import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { printFacts, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { progressLine, readableSize } from '../progress.ts';
+import { addBucketOptions, addSealOptions, type BackupSettings, openCipher, openClient } from './bucket.ts';
 
-export function registerVerify(backup: Command): void {
-  backup
-    .command('verify')
-    .argument('<folder>', 'a repository or a lone snapshot', parsePath)
+export function registerVerify(backup: Command, settings: BackupSettings): void {
+  addSealOptions(addBucketOptions(backup.command('verify'), settings), settings)
+    .argument(
+      '<repository>',
+      'a folder with a repository or a lone snapshot, or s3://BUCKET/PREFIX',
+      parsePath,
+    )
     .description('check every file of a backup; this needs neither its server nor its seal')
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nExit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
+      '\nA bucket is encrypted. Without --seal, its objects are checked, but not that none is missing.\n' +
+        'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
-    .action(async (folder: string, { json }: { readonly json?: boolean }) => {
-      const line = progressLine();
-      const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
-      const checking = isLegacyBackup(folder)
-        ? verifyLegacy(folder, progress)
-        : verifyRepository(withProgress(folderRepository(folder), progress));
-      const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
-      if (json)
-        printJson({
-          Points: points,
-          From: isoTime(from),
-          To: isoTime(to),
-          Damage: damage,
-          Losses: losses,
-          Notices: notices,
-        });
-      for (const notice of [...losses, ...notices]) printNotice(printable(notice));
-      if (damage.length > 0) throw new Failure([`backup ${folder} is damaged:`, ...damage].join('\n  '));
-      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
-      if (!json)
-        printFacts([
-          ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
-          [
-            'whole',
-            'yes: every file matches its hash',
-            'Only the seal can detect a forgery: the first start after a restore checks that.',
-          ],
-        ]);
-    });
+    .action(
+      async (
+        folder: string,
+        { json, seal }: { readonly json?: boolean; readonly seal?: string },
+        self: Command,
+      ) => {
+        const line = progressLine();
+        const progress = (bytes: number) => line.show(`${readableSize(bytes)} read`);
+        const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
+        if (client && seal === undefined)
+          return showCiphertext(
+            folder,
+            await verifyCiphertext(client, progress).finally(() => line.end()),
+            json,
+          );
+        const checking = client
+          ? verifyBucket(client, await openCipher(self, settings), progress)
+          : verifyFolder(folder, progress);
+        const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
+        if (json)
+          printJson({
+            Points: points,
+            From: isoTime(from),
+            To: isoTime(to),
+            Damage: damage,
+            Losses: losses,
+            Notices: notices,
+          });
+        for (const notice of [...losses, ...notices]) printNotice(printable(notice));
+        refuseDamage(folder, damage);
+        if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+        if (!json)
+          printFacts([
+            ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
+            [
+              'whole',
+              'yes: every file matches its hash',
+              client
+                ? 'Every file was decrypted and is authentic.'
+                : 'Only the seal can detect a forgery: the first start after a restore checks that.',
+            ],
+          ]);
+      },
+    );
 }
+
+function refuseDamage(backup: string, damage: readonly string[]): void {
+  if (damage.length > 0) throw new Failure([`backup ${backup} is damaged:`, ...damage].join('\n  '));
+}
+
+function showCiphertext(
+  url: string,
+  { points, damage }: Pick<Verified, 'points' | 'damage'>,
+  json = false,
+): void {
+  const limit = 'Add --seal to find forged objects, and missing ones other than points.';
+  if (json) printJson({ Points: points, Damage: damage, Losses: [], Notices: [limit] });
+  refuseDamage(url, damage);
+  if (!json)
+    printFacts([
+      ['points', String(points)],
+      ['ciphertext', 'every object matches its hash', limit],
+    ]);
+}
+
+const verifyFolder = (folder: string, progress: (bytes: number) => void): Promise<Verified> =>
+  isLegacyBackup(folder)
+    ? verifyLegacy(folder, progress)
+    : verifyRepository(withProgress(folderRepository(folder), progress));
 
 async function verifyLegacy(folder: string, progress: (bytes: number) => void): Promise<Verified> {
   const {

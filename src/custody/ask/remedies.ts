@@ -274,6 +274,11 @@ const ERASE_OBJECTS = [
   'lockholm storage erase',
 ];
 
+const ERASE_BUCKET = [
+  'lockholm seal rotate',
+  'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
+];
+
 /** A new backup comes first, so that the data is never without one. */
 function replaceBackups({ backups: groups }: Collected): readonly string[] {
   const backups = groups.flatMap((group) => group.backups);
@@ -286,6 +291,7 @@ function replaceBackups({ backups: groups }: Collected): readonly string[] {
         ? [`Destroy every copy of backup ${id}.`, sh`lockholm backup delete ${id} --gone`]
         : sh`lockholm backup delete ${id} --yes`,
     ),
+    ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
   ];
 }
 

@@ -53,9 +53,10 @@ const placeNames: Readonly<Record<KnownBackup['where'], string>> = {
   'data disk': 'backups on the disk of the data',
   'other disk': 'backups on another disk',
   moved: 'backups that were moved',
+  bucket: 'backups in a bucket',
 };
 
-/** Whether a backup counts as existing. One that was declared gone still does if it is found at its original path. */
+/** Whether a backup counts as existing. One that was declared gone still does if it is found at its original path, or was in a bucket. */
 export const backupExists = ({ deleted, where }: KnownBackup): boolean =>
   deleted === undefined || (deleted.how === 'declared' && where !== 'moved');
 
@@ -72,7 +73,7 @@ function placeFacts(
   machine: Machine,
 ): readonly Fact[] {
   if (first === undefined) return [];
-  const here = first.where === 'moved' ? {} : { host: machine.host };
+  const here = first.where === 'moved' || first.where === 'bucket' ? {} : { host: machine.host };
   // A declared location replaces the original one only if the backup was moved. Otherwise both count.
   const isElsewhere = first.where === 'moved' && people.each('place').some((known) => known.place === place);
   const reader = (party: string): FactWithoutBasis => ({ fact: 'reader', party, place });
@@ -85,8 +86,20 @@ function placeFacts(
     ...(first.where === 'data disk'
       ? withBasis(assumed('the backup lies on the disk of the data folder'), reader('thief-of-disk'))
       : []),
+    ...(first.where === 'bucket' ? providerFacts(place, people) : []),
   ];
 }
+
+const PROVIDER = 'backup-provider';
+
+const providerFacts = (place: string, people: People): readonly Fact[] =>
+  withBasis(
+    assumed('the provider of a bucket keeps whatever it ever saw'),
+    ...(people.isDeclared(PROVIDER)
+      ? []
+      : [{ fact: 'party', party: PROVIDER, kind: PROVIDER, owner: PROVIDER } as const]),
+    ...people.of(PROVIDER).map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+  );
 
 function contents({ place, backups: [first], secrets }: BackupGroup): readonly Fact[] {
   const ids = first?.domainKeys ?? [];

@@ -15,7 +15,7 @@ import type { Question } from './collector.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import { type KeyHistory, kmsKeyHistory } from './key-history.ts';
 import type { MaterialContext } from './materials.ts';
-import { DATA_FOLDER, FRONT, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
+import { DATA_FOLDER, FRONT, SEAL, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
 import { keyNameOf, type ObjectsUnder, resolveMaterial } from './objects.ts';
 import type { KnownBackup } from './sources.ts';
 
@@ -150,9 +150,9 @@ export function diskFacts(
   if (served.length === 0) return [];
   const materials = own.flatMap((key) => key.materials);
   const clear = materials.find(({ id }) => id === UNENCRYPTED);
-  const places = backups
+  const copies = backups
     .filter(({ secrets }) => secrets.some(({ name }) => name === UNENCRYPTED))
-    .map(({ place }) => place);
+    .map(({ place, backups: [first] }) => ({ place, under: first?.where === 'bucket' ? SEAL : CLEAR }));
   return [
     ...withBasis(
       enforced('the volume host, which serves an attached volume whatever the state of its KMS key', host),
@@ -165,8 +165,8 @@ export function diskFacts(
         { fact: 'extractable', process: FRONT, material: id, answer: 'no' },
       ]),
     ),
-    ...(clear ? [DATA_FOLDER, ...places] : []).flatMap((place) =>
-      withBasis(recorded('store'), { fact: 'stored', secret: UNENCRYPTED, place, under: CLEAR }),
+    ...(clear ? [{ place: DATA_FOLDER, under: CLEAR }, ...copies] : []).flatMap((copy) =>
+      withBasis(recorded('store'), { fact: 'stored', secret: UNENCRYPTED, ...copy }),
     ),
     ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods.map(withReaders)),
   ];

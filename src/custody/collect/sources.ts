@@ -54,8 +54,8 @@ export interface KnownBackup {
   readonly deleted:
     | { readonly time: number; readonly how: 'removed' | 'declared'; readonly entry: string }
     | undefined;
-  /** The disk that the backup is on, or `moved` if it is no longer at its original path. */
-  readonly where: 'data disk' | 'other disk' | 'moved';
+  /** The disk that the backup is on, or `moved` if it is no longer at its original path. If it was ever in a `bucket`, the provider may keep all of it. */
+  readonly where: 'data disk' | 'other disk' | 'moved' | 'bucket';
 }
 
 export interface Credentials {

@@ -150,13 +150,15 @@ function backupNotes(
 ): readonly string[] {
   return groups
     .flatMap(({ backups }) => backups)
-    .flatMap(({ id, kind, created, days }) => {
+    .flatMap(({ id, kind, created, days, where }) => {
       if (kind === 'unknown')
         return [
           `The server was restored to ${toIsoTime(created)}. Later calls and backups are not known, and keys that were destroyed later are back.`,
         ];
       if (kind !== 'repository') return [];
       const until = (deleted: number): string => {
+        if (where === 'bucket')
+          return 'for as long as the bucket’s provider keeps it, which pruning does not decide';
         const due = deleted + ((days ?? 0) + 1) * DAY_MS;
         return days !== undefined && due > Date.parse(facts.at)
           ? `until ${toIsoTime(due)}, if the server keeps pruning it`
@@ -172,6 +174,10 @@ function backupNotes(
                 `Material ${material.id} was deleted, but is in the backup repository ${id}: recoverable with the seal ${until(deleted)}.`,
               ];
         });
+      if (where === 'bucket')
+        notes.push(
+          `The backup repository ${id} is in a bucket. Its provider gets only ciphertext under the seal, learns sizes and times, and may keep whatever it saw since ${toIsoTime(created)}.`,
+        );
       if (subject === 'bucket' || subject === 'object')
         notes.push(
           `The backup repository ${id} has every object as it was since ${toIsoTime(created)}, also deleted ones and under earlier keys. One that is deleted or re-encrypted now is recoverable with the seal, and its key of that time, ${until(Date.parse(facts.at))}.`,

@@ -17,10 +17,10 @@ export interface BackupRecord {
   readonly id: string;
   /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
   readonly kind?: 'repository' | 'unknown';
-  /** Absolute, on the server. Empty if it is not known. */
+  /** Absolute, on the server, or a bucket's URL. Empty if it is not known. */
   readonly path: string;
   readonly status: 'Running' | 'Complete' | 'Failed' | 'Deleted';
-  /** In a repository, the time of the oldest point that has not been pruned. */
+  /** In a repository, the time of the oldest point that has not been pruned; with a provider, of the first. */
   readonly created: number;
   /** Absent while later states may still be added. */
   readonly completed?: number;
@@ -32,6 +32,8 @@ export interface BackupRecord {
   readonly onDataDisk?: boolean;
   /** The repository has had a point of this generation of the seal. It is absent before the first rotation. */
   readonly seal?: number;
+  /** Names the store, if it is or was in a bucket. Its provider may keep whatever it was ever sent. */
+  readonly provider?: string;
   readonly deleted?: Deletion;
   readonly failure?: string;
   /** What a complete lone snapshot lacks. */
@@ -84,6 +86,7 @@ export function withPoint(
 
 /** Returns the record of a repository that was pruned up to a snapshot. */
 export function withoutPointsBefore(record: BackupRecord, kept: Point): BackupRecord {
+  if (record.provider !== undefined) return { ...record, firstPoint: kept.number };
   const domainKeys = (record.holds?.domainKeys ?? []).filter((id) => id >= Math.min(...kept.domainKeys));
   // The image of a cluster that could not be backed up is older than the snapshot, and may have erased keys.
   const stale = kept.clusters.filter((image) =>

@@ -1,6 +1,7 @@
 /** Removes the files of a backup where they were written. */
 
 import { lstat, rm } from 'node:fs/promises';
+import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { BackupError } from './errors.ts';
 import { isLegacyBackup, readBackup } from './legacy/check.ts';
 import type { BackupRecord } from './record.ts';
@@ -9,6 +10,11 @@ import { readIdentity } from './repository/repository.ts';
 
 /** Removes the backup's folder. Rejects with BackupError `target` if the path does not contain this backup. */
 export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path'>): Promise<void> {
+  if (isBucketUrl(path))
+    throw new BackupError(
+      'target',
+      `backup ${id} is in ${path}. Remove that prefix with the store's own tools, and then say so: lockholm backup delete ${id} --gone`,
+    );
   if ((await backupIdAt(path)) !== id)
     throw new BackupError(
       'target',

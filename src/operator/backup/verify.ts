@@ -49,11 +49,11 @@ export function withProgress(repository: Repository, progress?: (bytes: number) 
   };
 }
 
-/** A server may write meanwhile. If it prunes, the check starts again. */
-export async function verifyRepository(repository: Repository): Promise<Verified> {
+/** A server may write meanwhile. If it prunes, the check starts again. Points before `from` are left out. */
+export async function verifyRepository(repository: Repository, from = 1): Promise<Verified> {
   for (;;) {
     const first = await firstRetained(repository);
-    const checking = new Verification(repository).run(first);
+    const checking = new Verification(repository).run(Math.max(first, from));
     await Promise.allSettled([checking]);
     if (first === (await firstRetained(repository))) return checking;
   }

@@ -49,7 +49,8 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
           'The server writes to this repository. To erase its past: lockholm backup prune --now',
         );
       if (!Gone) await removeFiles(stored.value);
-      const how = Gone ? 'declared' : 'removed';
+      // A provider may keep its copy, so the custody report must still count it.
+      const how = Gone || stored.value.provider !== undefined ? 'declared' : 'removed';
       const deleted = { time: call.time, how, eventId: call.eventId } as const;
       const value: BackupRecord = { ...stored.value, status: 'Deleted', deleted };
       call.record.responseElements = { backupId: BackupId, how };

@@ -72,13 +72,23 @@ export type SealChange =
 export type SealRequest =
   | { readonly call: 'describe' }
   | { readonly call: 'check' }
+  | { readonly call: 'backup-key' }
   | { readonly call: 'share'; readonly share: string }
   | ({ readonly call: 'prepare' } & SealChange)
   | { readonly call: 'apply' }
   | { readonly call: 'finish-rotation'; readonly families: readonly string[] };
 
+/** The key of a repository in a bucket, in base64, and the generation of the seal that it is derived from. */
+export interface BackupKey {
+  readonly generation: number;
+  readonly key: string;
+}
+
+/** Only the answer to `backup-key` has the key. */
+export type SealReply = SealState & { readonly BackupKey?: BackupKey };
+
 /** Resolves with the state after the call. Rejects with ServiceError `SealException`, with advice for the operator. */
-export type CallSeal = (request: SealRequest) => Promise<SealState>;
+export type CallSeal = (request: SealRequest) => Promise<SealReply>;
 
 /** Describes a slot, as in "2 of ana, ben, cho". */
 export function slotInWords({ Kind, Threshold, Custodians = [] }: NewSlot): string {

@@ -14,6 +14,8 @@ const MAX_EMPTY_PAGES = 1000;
 export interface BucketOptions extends Partial<RetryLimits> {
   /** The bytes that all uploads together keep in memory, beyond 256 KiB each. The default is 128 MiB. */
   readonly uploadMemory?: number;
+  /** Called repeatedly while a large body is sent or received. */
+  readonly progress?: () => void;
 }
 
 export interface ReadOptions {
@@ -40,8 +42,11 @@ export class BucketClient {
   readonly #transport: Transport;
   readonly #budget: PartBudget;
 
-  constructor(settings: BucketSettings, { uploadMemory = 128 * 1024 ** 2, ...limits }: BucketOptions = {}) {
-    this.#transport = new Transport(settings, { ...defaultLimits, ...limits });
+  constructor(
+    settings: BucketSettings,
+    { uploadMemory = 128 * 1024 ** 2, progress, ...limits }: BucketOptions = {},
+  ) {
+    this.#transport = new Transport(settings, { ...defaultLimits, ...limits }, progress);
     this.#budget = new PartBudget(uploadMemory);
     this.url = this.#transport.url;
   }

@@ -71,13 +71,15 @@ export class Transport {
   readonly #bucket: string;
   readonly #settings: BucketSettings;
   readonly #limits: RetryLimits;
+  readonly #progress: (() => void) | undefined;
   readonly #endpoint: URL;
   readonly #protocol: typeof http | typeof https;
   readonly #agent: http.Agent;
   readonly #closed = new AbortController();
   #access: { readonly until: number; readonly value: Promise<BucketAccess> } | undefined;
 
-  constructor(settings: BucketSettings, limits: RetryLimits) {
+  constructor(settings: BucketSettings, limits: RetryLimits, progress?: () => void) {
+    this.#progress = progress;
     ({ bucket: this.#bucket, prefix: this.prefix, url: this.url } = parseBucketUrl(settings.url));
     this.#settings = settings;
     this.#limits = limits;
@@ -157,7 +159,10 @@ export class Transport {
         if (next.done) return;
         waited += performance.now() - began;
         received += next.value.length;
-        if (received >= PROGRESS_BYTES) [waited, received] = [0, 0];
+        if (received >= PROGRESS_BYTES) {
+          [waited, received] = [0, 0];
+          this.#progress?.();
+        }
         if (waited > this.#limits.stallMs) throw stalled();
         yield next.value;
       }
@@ -225,10 +230,21 @@ export class Transport {
         reply.on('close', () => call.writableFinished || call.destroy());
         resolve(reply);
       });
+      if (this.#progress !== undefined && body.size > PROGRESS_BYTES)
+        return void writeInSteps(call, body, this.#progress);
       for (const chunk of body.chunks) call.write(chunk);
       call.end();
     });
   }
+}
+
+/** Chunks that are written together complete together, so each waits for the one before. */
+async function writeInSteps(call: http.ClientRequest, body: Payload, progress: () => void): Promise<void> {
+  for (const chunk of body.chunks) {
+    if (await new Promise((resolve) => call.write(chunk, resolve))) return;
+    if (chunk.length >= PROGRESS_BYTES) progress();
+  }
+  call.end();
 }
 
 const stalled = (): Error => new Error('the store stalled');

@@ -6,7 +6,7 @@ import { assertDefined } from '../../core/ids.ts';
 
 type Question = readonly [id: number, method: string, args: readonly unknown[]];
 /** An unknown id only reports progress. */
-type Answer = readonly [id: number, value?: unknown, failure?: string];
+type Answer = readonly [id: number, value?: unknown, failure?: string, code?: unknown];
 
 /** A process that has work and is silent for this long is killed. */
 const HUNG_MS = 60_000;
@@ -21,13 +21,17 @@ export class CallProcess {
   #calls = 0;
   #busySince = 0;
 
-  constructor(program: string, args: readonly string[]) {
-    this.#start = () =>
-      fork(program, args, {
+  /** `settings` is the first message to the process. Arguments would be visible to all users of the machine. */
+  constructor(program: string, settings: object) {
+    this.#start = () => {
+      const child = fork(program, [], {
         serialization: 'advanced',
         execArgv: [],
         stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       });
+      child.send(settings);
+      return child;
+    };
   }
 
   /** For how many milliseconds the process has had work without making progress. */
@@ -66,32 +70,33 @@ export class CallProcess {
       .on('exit', ended)
       .on('error', ended)
       .on('message', (message) => {
-        const [id, value, failure] = message as Answer;
+        const [id, value, failure, code] = message as Answer;
         this.lastProgress = performance.now();
         if (failure === undefined) this.#waiting.get(id)?.resolve(value);
-        else this.#waiting.get(id)?.reject(new Error(failure));
+        else this.#waiting.get(id)?.reject(Object.assign(new Error(failure), { code }));
         this.#waiting.delete(id);
       });
   }
 }
 
 /** Serves the parent's calls until the parent ends. Long calls MUST report progress. */
-export function serveCalls(create: (progress: () => void) => object): void {
+export function serveCalls<Settings>(create: (settings: Settings, progress: () => void) => object): void {
   const send = (answer: Answer): void => void process.send?.(answer, () => undefined);
-  const methods = create(() => send([0])) as Record<
-    string,
-    (...args: readonly unknown[]) => Promise<unknown>
-  >;
+  let methods: Record<string, (...args: readonly unknown[]) => Promise<unknown>> | undefined;
   // `process.exit` would wait for threads that hang.
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
   // These signals reach the whole process group, and the parent needs this process while it shuts down.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
   process.on('message', async (message) => {
+    if (methods === undefined) {
+      methods = { ...create(message as Settings, () => send([0])) };
+      return;
+    }
     const [id, method, args] = message as Question;
     try {
       send([id, await assertDefined(methods[method], 'method')(...args)]);
     } catch (error) {
-      send([id, undefined, messageOf(error)]);
+      send([id, undefined, messageOf(error), Object(error).code]);
     }
   });
 }

@@ -2,6 +2,7 @@
 
 import { relative, sep } from 'node:path';
 import { lockholmVersion } from '../../cli/version.ts';
+import { assertDefined } from '../../core/ids.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
 import { dropRemovedFolder } from '../../operator/backup/legacy/removed-folder.ts';
 import type { Suspension } from '../../operator/backup/restore/suspension.ts';
@@ -17,6 +18,7 @@ import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import { keyTable } from '../../services/kms/index.ts';
 import { ContentBucket, contentBucketOf } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
+import { backupBucket } from '../settings/backup.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
@@ -32,12 +34,18 @@ export interface BackupSiblings {
 
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
 export async function bindBackup(
-  { settings: { data, backup: path }, live, log, clock, closing }: StartContext,
+  { settings, live, log, clock, closing, seal }: StartContext,
   { store, commits, node, audit: { journal }, events }: StoreAndJournal,
   { domain, rows, authenticator }: Unsealed,
   { host, clusters, volumeHost, guard, suspension }: BackupSiblings,
 ) {
-  if (path !== null && relative(data, path).split(sep)[0] !== '..')
+  const { data, backup: path } = settings;
+  const place = backupBucket(settings);
+  const bucket = place && {
+    settings: place,
+    key: assertDefined((await seal({ call: 'backup-key' })).BackupKey, 'backup key'),
+  };
+  if (path !== null && !bucket && relative(data, path).split(sep)[0] !== '..')
     throw new BackupError(
       'target',
       `the repository ${path} is in the data folder: choose a place on another disk`,
@@ -81,6 +89,7 @@ export async function bindBackup(
       : new ContinuousBackup({
           source,
           path,
+          bucket,
           guard,
           log,
           isDiskNearlyFull,

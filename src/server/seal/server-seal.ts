@@ -1,9 +1,11 @@
 /** The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
+import { backupKeyOf } from '../../engine/seal/backup-key.ts';
 import {
   encodeDocument,
   hasRootKey,
@@ -22,7 +24,14 @@ import {
 } from '../../engine/seal/file.ts';
 import { dropFormerRoot } from '../../engine/seal/host-secret.ts';
 import { ShareCollector } from '../../engine/seal/quorum.ts';
-import type { SealChange, SealRequest, SealState, SlotState } from '../../operator/seal/state.ts';
+import type {
+  BackupKey,
+  SealChange,
+  SealReply,
+  SealRequest,
+  SealState,
+  SlotState,
+} from '../../operator/seal/state.ts';
 import { changeSeal, closed, formerSlot, type OpenSeal, openByProgram } from './changes.ts';
 import type { SealSettings } from './program.ts';
 
@@ -37,6 +46,8 @@ export class ServerSeal {
   #loaded: LoadedSeal;
   /** The keys of a seal without a file slot. With one, they are read from the file whenever they are needed. */
   #held: SealKeys | undefined;
+  /** It is kept, because the front must be able to restart after the seal's file was taken away. */
+  #backupKey: BackupKey | undefined;
   #openedBy: SealState['OpenedBy'];
   #isRotating = false;
   #prepared: OpenSeal | undefined;
@@ -81,7 +92,9 @@ export class ServerSeal {
   }
 
   /** Rejects with advice for the operator. */
-  async call(request: SealRequest): Promise<SealState> {
+  async call(request: SealRequest): Promise<SealReply> {
+    if (request.call === 'backup-key')
+      return { ...this.describe(), BackupKey: assertDefined(this.#backupKey, 'backup key') };
     if (request.call !== 'describe')
       await this.#calls.run(async () => {
         if (request.call === 'share') return this.#addShare(request.share);
@@ -138,6 +151,7 @@ export class ServerSeal {
 
   #adopt(keys: SealKeys): void {
     this.#held = this.#loaded.seal.slots.some(({ kind }) => kind === 'file') ? undefined : keys;
+    this.#backupKey = { generation: this.#loaded.seal.generation, key: backupKeyOf(keys) };
     this.#isRotating = keys.former !== undefined;
   }
 

@@ -19,3 +19,9 @@ export const optionalFolderOrBucket: Parser<string | null> = (raw, folder) =>
 /** Returns the origin of a store, or null for an empty string. */
 export const optionalEndpoint: Parser<string | null> = (raw) =>
   raw === '' ? null : allowed(() => parseEndpoint(String(raw)));
+
+/** Other stores name their Regions freely, such as `auto` or `garage`. */
+export const storeRegion: Parser<string> = (raw) => {
+  if (typeof raw !== 'string' || !/^[\w-]{1,64}$/.test(raw)) throw new NotAllowed('a name such as us-east-1');
+  return raw;
+};

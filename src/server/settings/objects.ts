@@ -1,6 +1,6 @@
 /** The settings that put the content of objects in the bucket of another S3 store. */
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
-import { optionalEndpoint, optionalFolderOrBucket } from './bucket.ts';
+import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
 import { optionalPath } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
@@ -28,10 +28,7 @@ export const objectRows: readonly SettingRow[] = [
     takes: '<name>',
     description: 'Region of the bucket for --objects',
     default: 'us-east-1',
-    parse(raw) {
-      if (/^[\w-]{1,64}$/.test(String(raw))) return String(raw);
-      throw new NotAllowed('the name of a Region, such as eu-west-1');
-    },
+    parse: storeRegion,
   }),
   row('objectsCa', {
     takes: '<file>',

@@ -8,6 +8,7 @@
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
+import { backupProblems, backupRows } from './backup.ts';
 import { consoleProblems, consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
 import { objectProblems, objectRows } from './objects.ts';
@@ -186,28 +187,7 @@ export const settingRows: readonly SettingRow[] = [
     parse: integer(0, 3_650),
     reloads: true,
   }),
-  row('backup', {
-    takes: '<folder>',
-    description: 'back up continuously to this repository, made by `lockholm backup init`',
-    default: '',
-    defaultText: 'none',
-    parse: optionalPath,
-  }),
-  row('backupDays', {
-    takes: '<days>',
-    description: 'how far back the repository can restore; deleted data stays in it for a day longer',
-    default: '7',
-    parse: integer(0, 3_650),
-    reloads: true,
-    needsApproval: true,
-  }),
-  row('backupOutage', {
-    takes: '<refuse|continue>',
-    description: 'whether new key material is created while the repository cannot be written',
-    default: 'refuse',
-    parse: oneOf(['refuse', 'continue']),
-    reloads: true,
-  }),
+  ...backupRows,
   row('anonymousRequests', {
     takes: '<number>',
     description: 'unsigned requests per second allowed to the public buckets of an account; 0 refuses them',
@@ -350,6 +330,7 @@ export function loadSettings(sources: SettingSources): Settings {
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
   problems.push(...objectProblems(values as unknown as Settings));
+  problems.push(...backupProblems(values as unknown as Settings));
   if (problems.length > 0) throw new SettingsError(problems);
   const dev = values.dev === true || values.devOpen === true;
   // SDKs that get the endpoint http://localhost:4566 send requests to http://BUCKET.localhost:4566.

@@ -22,8 +22,12 @@ export interface Settings extends ServiceSettings {
   readonly devOpen: boolean;
   /** Absolute path of an init file, or of a folder of them. */
   readonly init: string | null;
-  /** Absolute path of the backup repository. */
+  /** Absolute path or `s3://` URL of the backup repository. See BucketSettings for the next four. */
   readonly backup: string | null;
+  readonly backupEndpoint: string | null;
+  readonly backupRegion: string;
+  readonly backupCa: string | null;
+  readonly backupCredentials: string | null;
   readonly backupDays: number;
   /** Absolute path of certificates in PEM; null: AWS's. */
   readonly attestationRoots: string | null;

@@ -1,18 +1,26 @@
 /** A server's access to a repository, through the process in main.ts. */
 
 import { programFile } from '../../../core/program-file.ts';
+import type { BucketSettings } from '../../../platform/bucket/settings.ts';
 import { CallProcess } from '../../../platform/processes/call-process.ts';
+import type { BackupKey } from '../../seal/state.ts';
+import { BackupError } from '../errors.ts';
 import type { CopySource } from './copies.ts';
-import type { Repository } from './repository.ts';
+import type { WritableRepository } from './repository.ts';
 
-export interface RepositoryAccess extends Repository {
+export interface RepositoryAccess extends WritableRepository {
   /** See `writeCopy`. */
   copy(name: string, source: CopySource): Promise<boolean>;
-  isOnDiskOf(path: string): Promise<boolean>;
 }
 
-export const repositoryProcess = (path: string): CallProcess =>
-  new CallProcess(programFile('operator/backup/repository/main'), [path]);
+export interface RepositoryPlace {
+  /** An absolute path, or the bucket's URL. */
+  readonly path: string;
+  readonly bucket?: { readonly settings: BucketSettings; readonly key: BackupKey } | undefined;
+}
+
+export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProcess =>
+  new CallProcess(programFile('operator/backup/repository/main'), { path, bucket });
 
 /** Returns an access whose calls reject once `signal` aborts. */
 export function accessThrough(child: CallProcess, signal: AbortSignal): RepositoryAccess {
@@ -20,7 +28,9 @@ export function accessThrough(child: CallProcess, signal: AbortSignal): Reposito
     (name: keyof RepositoryAccess) =>
     async (...args: readonly unknown[]): Promise<never> => {
       signal.throwIfAborted();
-      return (await child.call(name, args)) as never;
+      return (await child.call(name, args).catch((error: Error & { code?: string }) => {
+        throw error.code === 'damaged' ? new BackupError('damaged', error.message) : error;
+      })) as never;
     };
   return {
     list: method('list'),
@@ -29,6 +39,9 @@ export function accessThrough(child: CallProcess, signal: AbortSignal): Reposito
     append: method('append'),
     publish: method('publish'),
     remove: method('remove'),
+    outline: method('outline'),
+    probe: method('probe'),
+    removeEarlierCopies: method('removeEarlierCopies'),
     copy: method('copy'),
     isOnDiskOf: method('isOnDiskOf'),
   };

@@ -5,11 +5,12 @@ import { canonicalJson } from '../../../core/canonical-json.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import type { Row } from '../../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../../platform/database/rows-contract.ts';
-import { BackupError, damagedFile, missingFile } from '../errors.ts';
+import { BackupError, damagedFile, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
-import type { RecordHead } from './point.ts';
-import type { Repository } from './repository.ts';
-import { newUploadName } from './repository.ts';
+import type { Outline, Point, RecordHead } from './point.ts';
+import { pointOfOutline } from './point.ts';
+import type { Repository, Upload } from './repository.ts';
+import { newUpload } from './repository.ts';
 
 const MAC_SIZE = 33;
 /** The MAC, a checksum and the length of the summary. */
@@ -45,14 +46,15 @@ const checksumOf = (name: string, summary: Buffer, mac: Uint8Array): Buffer =>
 /** Streams records into a repository. Calls MUST NOT overlap. */
 export class ArchiveWriter {
   readonly #repository: Repository;
-  readonly #upload = newUploadName();
+  readonly #upload: Upload;
   readonly #digest = createHash('sha256');
   #parts: Uint8Array[] = [];
   #size = 0;
   #written = 0;
 
-  constructor(repository: Repository) {
+  constructor(repository: Repository, name: string) {
     this.#repository = repository;
+    this.#upload = newUpload(name);
   }
 
   async add(head: RecordHead, body: Uint8Array = NO_BODY): Promise<void> {
@@ -67,12 +69,13 @@ export class ArchiveWriter {
     this.#written = this.#size;
   }
 
-  /** Resolves when the archive is durable. Rejects if the name is taken. */
+  /** Resolves when the archive is durable. Rejects if the name is taken. Only a point has an outline. */
   async publish<Summary extends object>(
-    name: string,
     facts: Summary,
     authenticator: Pick<RowAuthenticator, 'authenticate'>,
+    outline?: Outline,
   ): Promise<Archive<Summary>> {
+    const { name } = this.#upload;
     const rest = this.#takeBuffered();
     const summary = { ...facts, records: { size: this.#size, sha256: this.#digest.digest('hex') } };
     const bytes = Buffer.from(canonicalJson(summary));
@@ -81,7 +84,12 @@ export class ArchiveWriter {
     const end = Buffer.concat([rest, bytes, mac, checksumOf(name, bytes, mac), Buffer.alloc(4)]);
     end.writeUInt32BE(bytes.length, end.length - 4);
     await this.#repository.append(this.#upload, this.#written, end);
-    if (!(await this.#repository.publish(this.#upload, name)))
+    if (
+      !(await this.#repository.publish(
+        this.#upload,
+        outline && JSON.stringify({ ...outline, hash: proof.hash }),
+      ))
+    )
       throw new BackupError('unavailable', `${name} was written by another process`);
     return { ...proof, mac: Buffer.from(mac).toString('hex'), summary };
   }
@@ -110,6 +118,25 @@ export async function openArchive<Summary>(repository: Repository, name: string)
   if (summary?.records?.size !== at) throw damagedFile(name);
   return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
 }
+
+/** Returns undefined unless the point is encrypted for another seal. Such a point has an empty MAC, and names no files. */
+export async function openOutline(repository: Repository, name: string): Promise<Archive<Point> | undefined> {
+  const found = await repository.outline(name);
+  if (found === undefined) return undefined;
+  const outline = parse<Outline & { hash: string }>(Buffer.from(found.text), name);
+  if (typeof outline?.hash !== 'string') throw damagedFile(name);
+  const summary = { ...pointOfOutline(outline, found.seal), records: { size: 0, sha256: '' } };
+  return { name, hash: outline.hash, mac: '', summary };
+}
+
+export const isOutline = ({ mac }: ArchiveProof): boolean => mac === '';
+
+/** Like `openArchive`, but falls back on `openOutline`. */
+export const openPoint = (repository: Repository, name: string): Promise<Archive<Point>> =>
+  openArchive<Point>(repository, name).catch(async (error: unknown) => {
+    ignoreDamage(error);
+    return (await openOutline(repository, name)) ?? Promise.reject(error);
+  });
 
 function parse<T>(bytes: Buffer, name: string): T {
   try {

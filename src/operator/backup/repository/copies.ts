@@ -5,7 +5,7 @@ import { open } from 'node:fs/promises';
 import { damagedFile, missingFile } from '../errors.ts';
 import { readUpTo } from './folder.ts';
 import type { Repository } from './repository.ts';
-import { newUploadName } from './repository.ts';
+import { newUpload } from './repository.ts';
 
 export const COPY_CHUNK = 1024 * 1024;
 const HASH_SIZE = 32;
@@ -35,7 +35,7 @@ export async function writeCopy(
     source instanceof Uint8Array
       ? Buffer.from(source.subarray(at, at + COPY_CHUNK))
       : file && readUpTo(file, at, COPY_CHUNK);
-  const upload = newUploadName();
+  const upload = newUpload(name);
   const digest = createHash('sha256').update(name);
   try {
     for (let at = 0; ; at += COPY_CHUNK) {
@@ -47,10 +47,10 @@ export async function writeCopy(
       progress();
       if (isLast) break;
     }
-    await repository.publish(upload, name);
+    await repository.publish(upload);
     return true;
   } finally {
-    await repository.remove(upload);
+    await repository.remove(upload.id);
   }
 }
 

@@ -8,8 +8,8 @@ import { TaskQueue } from '../../../core/task-queue.ts';
 import { syncFile, syncFolder, writeWhole } from '../../../platform/database/durable-file.ts';
 import { ignoreMissing, listIfExists } from '../../../platform/database/missing-files.ts';
 import { BackupError, damagedFile } from '../errors.ts';
-import type { Repository } from './repository.ts';
-import { IDENTITY_FILE, putFile } from './repository.ts';
+import type { WritableRepository } from './repository.ts';
+import { IDENTITY_FILE, identityText, newUpload, putFile } from './repository.ts';
 
 /** Uploads are flushed at this interval, so that the final flush is not mistaken for a hung disk. */
 const FLUSH_BYTES = 16 * 1024 * 1024;
@@ -36,7 +36,7 @@ const asDamage =
     throw ['EIO', 'EBADMSG', 'ELOOP', 'ENOTDIR'].includes(error.code ?? '') ? damagedFile(name) : error;
   };
 
-export function folderRepository(root: string): Repository {
+export function folderRepository(root: string): WritableRepository {
   const pathOf = (name: string): string => pathWithin(root, name);
   const remove = (name: string): Promise<void> => unlink(pathOf(name)).catch(ignoreMissing);
 
@@ -51,8 +51,17 @@ export function folderRepository(root: string): Repository {
   }
   const folders = new TaskQueue();
 
-  return {
+  const repository: WritableRepository = {
     remove,
+    // A folder is not encrypted.
+    outline: async () => undefined,
+    removeEarlierCopies: async () => undefined,
+    isOnDiskOf: async (path) => (await stat(root)).dev === (await stat(path)).dev,
+    async probe() {
+      const upload = newUpload('');
+      await repository.append(upload, 0, Buffer.alloc(4096));
+      await remove(upload.id);
+    },
     list: async (folder) => (await listIfExists(pathOf(folder))).map((name) => `${folder}/${name}`).sort(),
     async size(name) {
       const found = await stat(pathOf(name)).catch(ignoreMissing).catch(asDamage(name));
@@ -64,13 +73,13 @@ export function folderRepository(root: string): Repository {
       await using file = await open(pathOf(name), 'r').catch(asDamage(name));
       return await readUpTo(file, at, size).catch(asDamage(name));
     },
-    async append(upload, at, bytes) {
+    async append({ id: upload }, at, bytes) {
       if (at === 0) await ensureFolder(dirname(upload));
       await using file = await open(pathOf(upload), at === 0 ? 'wx' : APPEND, 0o600);
       await writeWhole(file, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), at);
       if ((at % FLUSH_BYTES) + bytes.length >= FLUSH_BYTES) await file.datasync();
     },
-    async publish(upload, name) {
+    async publish({ id: upload, name }) {
       await syncFile(pathOf(upload));
       await folders.run(() => ensureFolder(dirname(name)));
       const isNew = await link(pathOf(upload), pathOf(name)).then(() => true, ignoreExisting);
@@ -79,6 +88,7 @@ export function folderRepository(root: string): Repository {
       return isNew;
     },
   };
+  return repository;
 }
 
 /** Reads `size` bytes, or fewer at the end of the file. */
@@ -99,7 +109,7 @@ export async function initRepository(root: string, id: string): Promise<void> {
     await mkdir(root, { mode: 0o700 }).catch(ignoreExisting);
     if ((await readdir(root)).some((name) => name !== 'lost+found')) throw new Error('it is not empty');
     await mkdir(join(root, 'partial'), { mode: 0o700 });
-    await putFile(folderRepository(root), IDENTITY_FILE, `${JSON.stringify({ format: 1, id })}\n`);
+    await putFile(folderRepository(root), IDENTITY_FILE, identityText(id));
     await syncFolder(dirname(root));
   } catch (error) {
     const advice = 'Name a new or empty folder that this user can write, on a file system with hard links';

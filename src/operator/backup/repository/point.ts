@@ -5,6 +5,7 @@ import type { Row } from '../../../platform/database/contract.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import type { ClusterImage, StaleCluster } from '../../../services/cloudhsm/index.ts';
 import type { RotationProofs } from '../../seal/rotation-record.ts';
+import { BackupError } from '../errors.ts';
 
 /** The summary of a point or a snapshot. */
 export interface Point {
@@ -42,6 +43,46 @@ export interface Point {
   /** The points and snapshots whose content was still being copied. */
   readonly pending: readonly string[];
 }
+
+/** What a bucket shows of a point without its seal: enough to continue after it, and nothing that names anything. */
+export type Outline = Pick<
+  Point,
+  'number' | 'time' | 'previous' | 'timeline' | 'position' | 'journal' | 'rotations'
+>;
+
+/** An outline has a fixed size, so it has the proofs of only this many rotations. */
+const OUTLINE_ROTATIONS = 16;
+
+export function outlineOf({
+  number,
+  time,
+  previous,
+  timeline,
+  position,
+  journal,
+  rotations = {},
+}: Outline): Outline {
+  const proofs = Object.fromEntries(Object.entries(rotations).slice(-OUTLINE_ROTATIONS));
+  return { number, time, previous, timeline, position, journal, rotations: proofs };
+}
+
+export const pointOfOutline = (outline: Outline, seal: number): Point => ({
+  ...outlineOf(outline),
+  ...{ seal, id: '', repository: '', lockholm: '', node: '', schema: 0, hasChanges: false, isLone: false },
+  ...{ domainKeys: [], segments: [], clusters: [], staleClusters: [], content: null, pending: [] },
+});
+
+export const needsOtherSeal = (
+  { name, summary }: { name: string; summary: Point },
+  damage: readonly string[] = [],
+): BackupError =>
+  new BackupError(
+    'seal',
+    [
+      ...damage,
+      `${name} is encrypted for another seal: use generation ${summary.seal} of the seal of its server`,
+    ].join('; '),
+  );
 
 export interface CopiedCluster extends ClusterImage {
   /** The name of the copy in the repository. */

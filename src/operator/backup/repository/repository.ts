@@ -7,19 +7,38 @@ import type { Point } from './point.ts';
 
 /** A store of files that never change. It MUST NOT recreate a repository that is missing. */
 export interface Repository {
-  /** Returns the full names of a folder's files, in order. */
+  /** Returns the full names of a folder's files, in order. A store may put a copy in any folder that `files` lists. */
   list(folder: string): Promise<readonly string[]>;
   /** Returns the size in bytes, or undefined if there is no such file. */
   size(name: string): Promise<number | undefined>;
   /** Returns fewer bytes only at the end of the file. */
   read(name: string, at: number, size: number): Promise<Buffer>;
-  /** Appends to an upload in `partial/`, which has `at` bytes so far. */
-  append(upload: string, at: number, bytes: Uint8Array): Promise<void>;
+  /** If a point is encrypted for another seal, returns that seal's generation and the outline given to `publish`. */
+  outline(name: string): Promise<{ readonly seal: number; readonly text: string } | undefined>;
+  /** Appends to an upload, which has `at` bytes so far. */
+  append(upload: Upload, at: number, bytes: Uint8Array): Promise<void>;
   /** Durably and atomically gives an upload its name. Returns false, and drops the upload, if the name is taken. */
-  publish(upload: string, name: string): Promise<boolean>;
+  publish(upload: Upload, outline?: string): Promise<boolean>;
   /** Ignores a missing file. */
   remove(name: string): Promise<void>;
 }
+
+/** What only a server needs. */
+export interface WritableRepository extends Repository {
+  /** Rejects unless the repository is in place and takes a write. */
+  probe(): Promise<void>;
+  /** Removes the copies that only an earlier seal can open. */
+  removeEarlierCopies(): Promise<void>;
+  isOnDiskOf(path: string): Promise<boolean>;
+}
+
+/** A file that is being written. Until it is published as `name`, it is listed and removed as `id`, in `partial/`. */
+export interface Upload {
+  readonly id: string;
+  readonly name: string;
+}
+
+type Listing = Pick<Repository, 'list'>;
 
 export const IDENTITY_FILE = 'repository.json';
 
@@ -28,9 +47,11 @@ export interface RepositoryIdentity {
   readonly id: string;
 }
 
+export const identityText = (id: string): string => `${JSON.stringify({ format: 1, id })}\n`;
+
 const digits = (number: number): string => String(number).padStart(12, '0');
 
-export const newUploadName = (): string => `partial/${randomUUID()}`;
+export const newUpload = (name: string): Upload => ({ id: `partial/${randomUUID()}`, name });
 export const endName = (number: number): string => `end/${digits(number)}`;
 export const pointName = (number: number): string => `points/${digits(number)}`;
 export const startName = (number: number): string => `start/${digits(number)}`;
@@ -49,7 +70,7 @@ export const rangesName = (index: string): string => index.replace('content/', '
 export const pointNumberOf = (name: string): number => Number.parseInt(basename(name), 10);
 
 /** Lists the numbered files of a folder, and ignores files of other programs. */
-export const listNumbered = async (repository: Repository, folder: string): Promise<readonly string[]> =>
+export const listNumbered = async (repository: Listing, folder: string): Promise<readonly string[]> =>
   (await repository.list(folder)).filter((name) => /^\d{12}(?:-[\w-]+)?$/.test(basename(name)));
 
 /** Lists unfinished uploads. Like all lists for removal it checks the names, because a folder may be a symbolic link. */
@@ -70,11 +91,11 @@ export const copyName = (path: string): string =>
   `files/${hash('sha256', path, 'hex').slice(0, 2)}/${path.replaceAll('/', '+')}`;
 
 /** Returns the number of the oldest retained point. Files of earlier points are left over from pruning. */
-export const firstRetained = async (repository: Repository): Promise<number> =>
+export const firstRetained = async (repository: Listing): Promise<number> =>
   pointNumberOf((await listNumbered(repository, 'start')).at(-1) ?? startName(1));
 
 /** Lists the retained points, oldest first. The newest one that was written is listed even if its file is missing. */
-export async function listPoints(repository: Repository, first: number): Promise<readonly string[]> {
+export async function listPoints(repository: Listing, first: number): Promise<readonly string[]> {
   const ends = (await listNumbered(repository, 'end')).map((name) => pointName(pointNumberOf(name)));
   const names = new Set([...(await listNumbered(repository, 'points')), ...ends]);
   return [...names].filter((name) => pointNumberOf(name) >= first).sort();
@@ -82,9 +103,9 @@ export async function listPoints(repository: Repository, first: number): Promise
 
 /** Writes a small file. */
 export async function putFile(repository: Repository, name: string, content: string): Promise<void> {
-  const upload = newUploadName();
+  const upload = newUpload(name);
   await repository.append(upload, 0, Buffer.from(content));
-  await repository.publish(upload, name);
+  await repository.publish(upload);
 }
 
 /** Rejects with BackupError unless this is a repository of a known format. */
@@ -92,7 +113,7 @@ export async function readIdentity(repository: Repository): Promise<RepositoryId
   if ((await repository.size(IDENTITY_FILE)) === undefined)
     throw new BackupError(
       'unavailable',
-      `${IDENTITY_FILE} is missing: mount the repository's disk, or create one with lockholm backup init`,
+      `${IDENTITY_FILE} is missing: mount the repository's disk, check its address, or create one with lockholm backup init`,
     );
   const content = (await repository.read(IDENTITY_FILE, 0, 1024)).toString();
   const [, format, id] = /^\{"format":(\d+),"id":"([0-9A-Za-z-]{1,64})"/.exec(content) ?? [];

@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { rootArn } from '../../../core/ids.ts';
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
+import { isBucketUrl } from '../../../platform/bucket/settings.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
@@ -95,6 +96,7 @@ async function backupRecords(
   const held = { domainKeys, clusters: mark.clusters };
   const base = { created: mark.time, status: 'Complete' } as const;
   const unknown = unknownBackupsId(mark.id);
+  const provider = isBucketUrl(mark.path) && { provider: mark.path };
   return [
     ...known
       .filter(({ value }) => value.status === 'Running')
@@ -105,7 +107,7 @@ async function backupRecords(
       ? {}
       : backupTable.insert(
           mark.backup,
-          withPoint({ ...base, id: mark.backup, kind: 'repository', path: mark.path }, held),
+          withPoint({ ...base, id: mark.backup, kind: 'repository', path: mark.path, ...provider }, held),
         ),
     backupTable.insert(
       unknown,

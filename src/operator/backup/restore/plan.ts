@@ -3,9 +3,10 @@
 import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import { BackupError, collectDamage, ignoreDamage } from '../errors.ts';
 import type { Archive, ArchiveProof } from '../repository/archive.ts';
-import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
+import { checkArchive, isOutline, openArchive, openPoint, readRecords } from '../repository/archive.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { ContentSummary, Point } from '../repository/point.ts';
+import { needsOtherSeal } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
@@ -39,7 +40,7 @@ export async function planRestore(
   let chain: { target: Archive<Point>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
   let later: Point | undefined;
   for (const name of (await listPoints(repository, first)).toReversed()) {
-    const point = await openArchive<Point>(repository, name).catch(collectDamage(damage));
+    const point = await openPoint(repository, name).catch(collectDamage(damage));
     if (point === undefined) continue;
     const { summary } = point;
     const isNeeded = chain !== undefined || summary.time <= at;
@@ -49,6 +50,7 @@ export async function planRestore(
     }
     later = summary;
     if (chain === undefined && summary.time > at) continue;
+    if (isOutline(point)) throw needsOtherSeal(point, damage);
     chain ??= { target: point, changes: [] };
     // A damaged snapshot costs nothing if an earlier one leads to the same point.
     const needsSnapshot = !summary.hasChanges || summary.number === first;

@@ -1,4 +1,4 @@
-/** Restores one point into a new data folder, without a server and without the seal. */
+/** Restores one point into a new data folder, without a server. Only a repository in a bucket needs the seal. */
 
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -50,6 +50,8 @@ import { syncTree, TargetFiles } from './target-files.ts';
 
 export interface RestoreOptions {
   readonly backup: string;
+  /** Default: the folder `backup`. */
+  readonly repository?: Repository | undefined;
   /** It must be empty or not exist. */
   readonly data: string;
   readonly tables: readonly Table<object>[];
@@ -149,7 +151,7 @@ async function restorePoint(
       'target',
       'this backup has its content: leave out --objects, or name a bucket to fill',
     );
-  const repository = withProgress(folderRepository(path), options.progress);
+  const repository = withProgress(options.repository ?? folderRepository(path), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
   const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
@@ -246,8 +248,10 @@ async function saveLaterCalls(
   const point = target.summary;
   const restored = new Set<string>();
   for await (const [head] of readRecords(repository, target)) if (head[0] === 'outbox') restored.add(head[1]);
-  const plan = await planRestore(repository);
-  if (plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
+  const plan = await planRestore(repository).catch((error: unknown) => {
+    if (!(error instanceof BackupError && error.code === 'seal')) throw error;
+  });
+  if (!plan || plan.damage.length > 0 || plan.target.summary.journal.first > point.journal.size) return [];
   // The seal of the restored point cannot authenticate the points after a rotation.
   if (plan.target.summary.seal !== point.seal) return [];
   using files = new TargetFiles(join(data, 'later'));

@@ -45,18 +45,20 @@ export class ContentWriter {
   readonly #files: Named[] = [];
   readonly #ranges: NamedRange[] = [];
   readonly #captures: Capture[] = [];
+  readonly #name: string;
   #lost = 0;
 
-  constructor(repository: RepositoryAccess, source: BackupSource, isLone: boolean) {
+  constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean) {
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, isLone);
+    this.#name = name;
     this.#repository = repository;
     this.#source = source;
-    this.#index = new ArchiveWriter(repository);
-    this.#archive = new ArchiveWriter(repository);
+    this.#index = new ArchiveWriter(repository, name);
+    this.#archive = new ArchiveWriter(repository, rangesName(name));
   }
 
-  /** Publishes the index `name` last, so that it proves that the rest is durable. */
-  async write(name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<ContentSummary> {
+  /** Publishes the index last, so that it proves that the rest is durable. */
+  async write(rows: Iterable<Row> | AsyncIterable<Row>): Promise<ContentSummary> {
     for await (const row of rows) {
       await this.#addRow(row);
       if (this.#ranges.length >= BATCH) await this.#flushRanges();
@@ -65,12 +67,13 @@ export class ContentWriter {
     await this.#flushRanges();
     const { authenticator } = this.#source;
     // An interrupted attempt may have published the ranges already.
-    await this.#repository.remove(rangesName(name));
-    await this.#archive.publish(rangesName(name), {}, authenticator);
+    const ranges = rangesName(this.#name);
+    if ((await this.#repository.size(ranges)) !== undefined) await this.#repository.remove(ranges);
+    await this.#archive.publish({}, authenticator);
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
     for (const capture of this.#captures) await this.#copyBlocks(capture);
-    return (await this.#index.publish(name, { lost: this.#lost }, authenticator)).summary;
+    return (await this.#index.publish({ lost: this.#lost }, authenticator)).summary;
   }
 
   async #addRow(raw: Row): Promise<void> {

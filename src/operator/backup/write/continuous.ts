@@ -52,7 +52,7 @@ export class ContinuousBackup {
 
   constructor(parts: ContinuousParts) {
     this.#parts = parts;
-    this.#child = repositoryProcess(parts.path);
+    this.#child = repositoryProcess(parts);
   }
 
   /** The last session that was opened. */

@@ -67,7 +67,7 @@ export class LoneSnapshots {
         status: 'Running',
       };
       await commit(record);
-      const child = repositoryProcess(partialPath(record));
+      const child = repositoryProcess({ path: partialPath(record) });
       this.#files = 0;
       this.#running = { id, child, ended: this.#run(record, child) };
       return record;

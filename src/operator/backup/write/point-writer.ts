@@ -12,9 +12,16 @@ import { getRotationRecord, provesRotation } from '../../seal/rotation-record.ts
 import { BackupError, damagedFile } from '../errors.ts';
 import type { RepositoryAccess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
-import { ArchiveWriter, openArchive, proofRow, readRecords } from '../repository/archive.ts';
+import {
+  ArchiveWriter,
+  isOutline,
+  openArchive,
+  openPoint,
+  proofRow,
+  readRecords,
+} from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
-import { rowOfRecord } from '../repository/point.ts';
+import { outlineOf, rowOfRecord } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
@@ -56,8 +63,11 @@ export async function openAuthentic<Summary>(
   name: string,
   { authenticator, domain }: BackupSource,
 ): Promise<Archive<Summary>> {
-  const archive = await openArchive<Summary & Pick<Point, 'rotations'>>(repository, name);
-  const [isValid] = await authenticator.verify([proofRow(archive)]);
+  const open: (repository: Repository, name: string) => Promise<Archive> = name.startsWith('points/')
+    ? openPoint
+    : openArchive;
+  const archive = (await open(repository, name)) as Archive<Summary & Pick<Point, 'rotations'>>;
+  const [isValid] = isOutline(archive) ? [false] : await authenticator.verify([proofRow(archive)]);
   if (isValid) return archive;
   if (await provesRotation(archive.summary.rotations, domain.inForce.sealGeneration, authenticator))
     throw new BackupError(
@@ -116,6 +126,12 @@ export class PointWriter {
     await Promise.all(this.#work);
   }
 
+  /** Rejects if another server has continued the repository. An idle server writes no point that would show it. */
+  checkNotReplaced(): Promise<void> {
+    const number = (this.head?.summary.number ?? 0) + 1;
+    return this.#checkNotReplaced({ number, timeline: this.#parts.source.timeline() });
+  }
+
   /** Ends all reads of the database, which would delay erasures. Work that still needs them fails. */
   releaseDatabase(): void {
     for (const cut of this.#cuts) void this.#release(cut);
@@ -145,7 +161,7 @@ export class PointWriter {
     }
     await this.#parts.announce(point);
     await this.#removeStaleSegments(instant);
-    const archive = new ArchiveWriter(repository);
+    const archive = new ArchiveWriter(repository, pointName(point.number));
     if (before === undefined || !point.hasChanges) {
       const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
       await (isLone ? copying : waitBriefly(copying));
@@ -275,7 +291,7 @@ export class PointWriter {
   }
 
   /** If a promotion were mistaken for an outage, this server would continue to acknowledge changes. */
-  async #checkNotReplaced({ number, timeline }: Point): Promise<void> {
+  async #checkNotReplaced({ number, timeline }: Pick<Point, 'number' | 'timeline'>): Promise<void> {
     const { repository, source } = this.#parts;
     const name = pointName(number);
     if ((await repository.size(name)) === undefined) return;
@@ -289,13 +305,13 @@ export class PointWriter {
   async #publish(archive: ArchiveWriter, point: Point): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
     // The disk may have been exchanged, or another server may have continued and pruned the repository.
-    if (this.head && (await openArchive(repository, this.head.name)).hash !== this.head.hash)
+    if (this.head && (await openPoint(repository, this.head.name)).hash !== this.head.hash)
       throw damagedFile(this.head.name);
     await this.#checkNotReplaced(point);
     this.head = await archive.publish(
-      pointName(point.number),
       { ...point, pending: [...this.#pending] },
       source.authenticator,
+      outlineOf(point),
     );
     // No later point names the newest one, so only this file shows its loss.
     const earlier = (await listNumbered(repository, 'end')).filter((name) => name !== endName(point.number));
@@ -306,7 +322,7 @@ export class PointWriter {
 
   async #writeSnapshot(point: Point, { cut, extent }: Instant): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
-    const archive = new ArchiveWriter(repository);
+    const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
     await writeRows(archive, source, cut, undefined);
     await this.#release(cut);
@@ -316,7 +332,7 @@ export class PointWriter {
       if (!(await repository.copy(copyName(path), join(source.data, path))))
         throw new BackupError('unavailable', `${path} of the server has expired or cannot be read`);
     const content = numberedName('content', point.number, `${point.id}-all`);
-    return archive.publish(snapshotName(point), { ...point, segments, content }, source.authenticator);
+    return archive.publish({ ...point, segments, content }, source.authenticator);
   }
 
   async #copyContentOf(archive: Archive<Point>): Promise<void> {
@@ -341,7 +357,7 @@ export class PointWriter {
 
   async #copyContent(of: string, name: string, rows: Iterable<Row> | AsyncIterable<Row>): Promise<void> {
     const { repository, source, isLone } = this.#parts;
-    const { lost } = await new ContentWriter(repository, source, isLone).write(name, rows);
+    const { lost } = await new ContentWriter(repository, source, name, isLone).write(rows);
     this.#pending.delete(of);
     if (lost > 0) this.#parts.lost?.();
   }

@@ -136,5 +136,6 @@ export class Pruner {
       this.#removal = removal.catch(() => undefined);
       await removal;
     }
+    await repository.removeEarlierCopies();
   }
 }

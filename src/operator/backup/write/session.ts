@@ -6,15 +6,14 @@ import type { ClockGuard } from '../../../platform/database/clock-guard.ts';
 import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import { BackupError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
-import { type Archive, openArchive } from '../repository/archive.ts';
+import type { RepositoryAccess, RepositoryPlace } from '../repository/access.ts';
+import { type Archive, openPoint } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   firstRetained,
   listNumbered,
   listUploads,
-  newUploadName,
   pointName,
   pointNumberOf,
   readIdentity,
@@ -23,9 +22,8 @@ import { isOfEarlierSeal, openAuthentic, PointWriter } from './point-writer.ts';
 import { listSnapshots, Pruner } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
-export interface SessionParts {
+export interface SessionParts extends RepositoryPlace {
   readonly source: BackupSource;
-  readonly path: string;
   readonly days: () => number;
   readonly guard: Pick<ClockGuard, 'check'>;
   /** Returns the hash of the point that this server was restored from, if it was promoted as up to date. */
@@ -42,7 +40,7 @@ export async function readHead(repository: Repository, source: BackupSource) {
   if (pointNumberOf(name ?? pointName(1)) < (await firstRetained(repository)))
     throw new BackupError('damaged', 'its points were removed: use a new repository');
   if (name === undefined) return { id, head: undefined };
-  const head = await openArchive<Point>(repository, name);
+  const head = await openPoint(repository, name);
   // The key of its MAC is gone. The next point is a snapshot, which takes only its number and its hash.
   if (isOfEarlierSeal(head.summary, source)) return { id, head };
   return {
@@ -104,6 +102,7 @@ export async function openSession(
   }
   for (const name of await listUploads(repository)) await repository.remove(name);
   const onDataDisk = await repository.isOnDiskOf(source.data);
+  const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
   let snapshots = await listSnapshots(repository, source);
   let hasLostContent = false;
   const announce = (point: Point): Promise<void> =>
@@ -118,6 +117,7 @@ export async function openSession(
           path,
           onDataDisk,
           days: days(),
+          ...provider,
           ...(seal > 1 && { seal }),
         },
         point,
@@ -145,6 +145,7 @@ export async function openSession(
   }
 
   async function prune(kept: Point): Promise<void> {
+    await writer.checkNotReplaced();
     await pruner.prune(kept, writer);
     // The record changes last, so that it never claims less than the repository holds.
     await updateBackup(source.rows, id, (known) => withoutPointsBefore(assertDefined(known, 'record'), kept));
@@ -155,12 +156,7 @@ export async function openSession(
     writer,
     snapshots: () => snapshots,
 
-    /** Rejects unless the repository is in place and takes a write. */
-    async probe(): Promise<void> {
-      const upload = newUploadName();
-      await repository.append(upload, 0, Buffer.alloc(4096));
-      await repository.remove(upload);
-    },
+    probe: () => repository.probe(),
 
     /** Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. */
     async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {

@@ -1,0 +1,72 @@
+/** The options with which commands reach a repository in a bucket, and open its encryption. */
+import type { Command } from 'commander';
+import { RepositoryCipher } from '../../operator/backup/repository/cipher.ts';
+import type { BackupKey, SealState } from '../../operator/seal/state.ts';
+import { BucketClient } from '../../platform/bucket/client.ts';
+import type { BucketSettings } from '../../platform/bucket/settings.ts';
+import { readText } from '../custodians/files.ts';
+import { quoteForShell } from '../output.ts';
+import { type Flags, givenFlags } from '../program.ts';
+import type { ServeFlag } from '../serve.ts';
+import { decryptShares } from '../unseal.ts';
+
+/** What the commands take from the server's settings. Each function merges flags, environment and settings file. */
+export interface BackupSettings {
+  readonly flags: readonly ServeFlag[];
+  seal(flags: Flags): string;
+  bucket(flags: Flags, url: string): BucketSettings;
+  key(flags: Flags, findShares: (state: SealState) => Promise<readonly string[]>): Promise<BackupKey>;
+}
+
+const BUCKET_FLAGS = ['backup-endpoint', 'backup-region', 'backup-ca', 'backup-credentials'];
+const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11'];
+
+function addFlags(command: Command, { flags }: BackupSettings, keys: readonly string[]): Command {
+  for (const { key, takes, description, env } of flags)
+    if (keys.includes(key)) command.option(`--${key} ${takes}`, `${description} (${env})`);
+  return command;
+}
+
+export const addBucketOptions = (command: Command, settings: BackupSettings): Command =>
+  addFlags(command, settings, BUCKET_FLAGS).option(
+    '--config <file>',
+    'the server’s settings file (LOCKHOLM_CONFIG)',
+  );
+
+export const addSealOptions = (command: Command, settings: BackupSettings): Command =>
+  addFlags(command, settings, SEAL_FLAGS).option(
+    '--share <file>',
+    'for a seal with a quorum, once per custodian: a decrypted share, or a key from age-keygen',
+    (file: string, files: readonly string[] = []) => [...files, file],
+  );
+
+/** Returns the given flags that mean the same as for the server. A restore's `--objects` may also be a folder. */
+export const settingFlags = (command: Command): Flags =>
+  Object.fromEntries(Object.entries(givenFlags(command)).filter(([name]) => !name.startsWith('objects')));
+
+/** Returns the flags of this command that `lockholm serve` needs too, each after a space. */
+export function repeatedFlags(command: Command): string {
+  const given = givenFlags(command);
+  return command.options
+    .filter(
+      (option) => [...SEAL_FLAGS, ...BUCKET_FLAGS].includes(option.name()) && option.attributeName() in given,
+    )
+    .map((option) => ` ${option.long} ${quoteForShell(given[option.attributeName()] ?? '')}`)
+    .join('');
+}
+
+export const openClient = (url: string, command: Command, settings: BackupSettings): BucketClient =>
+  new BucketClient(settings.bucket(settingFlags(command), url));
+
+export async function openCipher(command: Command, settings: BackupSettings): Promise<RepositoryCipher> {
+  const files = command.opts<{ share?: readonly string[] }>().share ?? [];
+  async function findShares(state: SealState): Promise<readonly string[]> {
+    const shares: string[] = [];
+    for (const file of files) {
+      const text = await readText(file);
+      shares.push(...(text.startsWith('lockholm-share-') ? [text] : await decryptShares(file, text, state)));
+    }
+    return shares;
+  }
+  return new RepositoryCipher(await settings.key(settingFlags(command), findShares));
+}
