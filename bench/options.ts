@@ -71,8 +71,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   device     the same through a key store on SoftHSM, beside one on virtual HSMs
   hsm        AES-GCM in an HSM over TLS, beside SoftHSM in the caller's process (Debian package softhsm2)
   s3         PutObject and GetObject of 4 KiB, 1 MiB and 256 MiB, 1 GiB in 8 parallel parts, read and copied, and lists of
-             100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO if there are
-             programs weed and minio
+             100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO (with and
+             without SSE-S3) if the programs weed and minio are on the PATH (conda-forge: seaweedfs, minio-server)
   volumes    fio over NBD with TLS and durable writes, beside nbdkit with its LUKS filter (Debian packages fio, nbdkit and
              qemu-utils); the aims are its speed, and 300 MiB of memory with 50 volumes
   policy     decisions by policies of different sizes, in the benchmark's own process

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { runToEnd } from '../child.ts';
 import type { Contender } from './contender.ts';
 
@@ -21,4 +22,16 @@ export const minio: Contender = {
   }),
   readyPath: '/minio/health/live',
   credentials: () => credentials,
+};
+
+/** The closest peer to Lockholm's SSE-S3. Its root key is in its own process, so it makes no call to a key service. */
+export const minioWithSseS3: Contender = {
+  ...minio,
+  name: 'minio-sse-s3',
+  about: 'MinIO (`minio` in PATH): checks signatures, encrypts every object with SSE-S3 under a built-in key',
+  command(port, folder, checkout) {
+    const command = minio.command(port, folder, checkout);
+    const key = `bench:${randomBytes(32).toString('base64')}`;
+    return { ...command, env: { ...command.env, MINIO_KMS_SECRET_KEY: key } };
+  },
 };

@@ -4,7 +4,7 @@ import { assertDefined } from '../../src/core/ids.ts';
 import { runToEnd } from '../child.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
-import { minio } from '../contenders/minio.ts';
+import { minio, minioWithSseS3 } from '../contenders/minio.ts';
 import { plainFiles, plainSynced } from '../contenders/plain-files.ts';
 import { seaweedFs } from '../contenders/seaweedfs.ts';
 import { measureTurn, spanOf } from '../measure.ts';
@@ -18,6 +18,8 @@ import { listTrial } from './s3-lists.ts';
 const SYNCED = plainSynced.name;
 const SSE_S3 = 'sse-s3';
 const SSE_KMS = 'sse-kms';
+const ENCRYPTION = 'x-amz-server-side-encryption';
+const SSE_S3_HEADERS = { [ENCRYPTION]: 'AES256' };
 
 /** A bucket on one of the servers, with the headers that select the encryption of its objects. */
 export interface Bucket {
@@ -72,7 +74,10 @@ const fill = async (bucket: Bucket, size: Size): Promise<void> => {
   }
   const [expected, found] = [createHash('sha256'), createHash('sha256')];
   for (let index = 0; index < size.pieces; index += 1) expected.update(piece);
-  for await (const chunk of await send(target, s3Message('GET', paths[0] ?? ''))) found.update(chunk);
+  const answer = await send(target, s3Message('GET', paths[0] ?? ''));
+  for await (const chunk of answer) found.update(chunk);
+  if (ENCRYPTION in headers && answer.headers[ENCRYPTION] !== headers[ENCRYPTION])
+    throw new Error(`${bucket.name} did not encrypt the object as requested`);
   if (!expected.digest().equals(found.digest())) throw new Error(`${bucket.name} returned the wrong content`);
 };
 
@@ -141,7 +146,7 @@ const trialsOf = (buckets: readonly Bucket[], size: Size, { options }: Workbench
       })),
     );
 
-const others: readonly Contender[] = [lockholmWithBackup, seaweedFs, minio];
+const others: readonly Contender[] = [lockholmWithBackup, seaweedFs, minio, minioWithSseS3];
 
 /** How long to retry the first upload. Some servers respond before they can store anything. */
 const START_MS = 20_000;
@@ -155,7 +160,8 @@ const otherBucket = async (contender: Contender, bench: Workbench): Promise<Buck
       try {
         (await send(target, s3Message('PUT', '/probe'))).resume();
         (await send(target, s3Message('PUT', '/probe/key'), Buffer.from('x'))).resume();
-        return { name: contender.name, pid, target, headers: {}, isS3: true };
+        const headers = contender === minioWithSseS3 ? SSE_S3_HEADERS : {};
+        return { name: contender.name, pid, target, headers, isS3: true };
       } catch (error) {
         if (Date.now() > deadline) throw error;
         await sleep(200);
@@ -171,10 +177,9 @@ const plainBucket = async (contender: Contender, bench: Workbench): Promise<Buck
 const lockholmBuckets = async (bench: Workbench): Promise<readonly Bucket[]> => {
   const { port, pid, folder } = await bench.start(lockholm);
   const target = { port, credentials: credentialsIn(folder) };
-  const encryption = 'x-amz-server-side-encryption';
-  const underKey = { [encryption]: 'aws:kms', [`${encryption}-aws-kms-key-id`]: await makeKey(target) };
+  const underKey = { [ENCRYPTION]: 'aws:kms', [`${ENCRYPTION}-aws-kms-key-id`]: await makeKey(target) };
   const buckets = [
-    { name: SSE_S3, pid, target, headers: { [encryption]: 'AES256' }, isS3: true },
+    { name: SSE_S3, pid, target, headers: SSE_S3_HEADERS, isS3: true },
     { name: SSE_KMS, pid, target, headers: underKey, isS3: true },
   ];
   return buckets.filter(({ name }) => bench.wants(name));
