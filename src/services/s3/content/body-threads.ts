@@ -147,7 +147,7 @@ class ThreadBodyWriter implements BodyWriter {
   readonly #thread: BodyThread;
   readonly #id: number;
   readonly #memory: SharedArrayBuffer;
-  readonly #bytes: Uint8Array;
+  readonly #bytes: Buffer;
   /** For each slot, the reply after which it can be reused. */
   readonly #slots: Promise<unknown>[] = Array.from({ length: SLOTS }, () => Promise.resolve());
   readonly #sink: Sink | undefined;
@@ -161,7 +161,7 @@ class ThreadBodyWriter implements BodyWriter {
     this.#thread = thread;
     this.#id = id;
     this.#memory = memory;
-    this.#bytes = new Uint8Array(memory);
+    this.#bytes = Buffer.from(memory);
     this.#sink = typeof to === 'string' ? undefined : to;
     this.#send({ do: 'create', options, path: typeof to === 'string' ? to : undefined, memory, id });
     // The thread has a copy of the key.
@@ -198,14 +198,14 @@ class ThreadBodyWriter implements BodyWriter {
   }
 
   /** Copies as much as fits into the current slot, and returns the number of bytes. */
-  #copy(piece: Uint8Array): number {
-    const part = piece.subarray(0, SLOT_SIZE - this.#size);
-    this.#bytes.set(part, this.#slot * SLOT_SIZE + this.#size);
-    this.#size += part.length;
-    return part.length;
+  #copy(piece: Buffer): number {
+    // `set` would copy into shared memory byte by byte if the offsets are not aligned.
+    const copied = piece.copy(this.#bytes, this.#slot * SLOT_SIZE + this.#size, 0, SLOT_SIZE - this.#size);
+    this.#size += copied;
+    return copied;
   }
 
-  async #flushAndWrite(rest: Uint8Array): Promise<void> {
+  async #flushAndWrite(rest: Buffer): Promise<void> {
     let left = rest;
     do {
       this.#flush();

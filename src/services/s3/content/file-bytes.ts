@@ -41,7 +41,9 @@ export const inFile = (path: string): SealedBytes => ({
   async open() {
     const file = await open(path, READ_ONLY);
     try {
-      if ((await file.stat()).isFile()) return sourceOf(file);
+      // The inode of an open file is in memory, so this does not wait for the disk.
+      const stats = fstatSync(file.fd);
+      if (stats.isFile()) return sourceOf(file, stats.size);
       throw altered(Buffer.from(basename(path), 'hex'), 'it is not a regular file');
     } catch (error) {
       await file.close();
@@ -70,11 +72,12 @@ export function inPack(path: string, { at, size }: PackLocation, generation: str
   };
 }
 
-const sourceOf = (file: FileHandle): Source => ({
+/** Object files never grow, so `fileSize` saves the read that would find the end. */
+const sourceOf = (file: FileHandle, fileSize: number): Source => ({
   close: () => file.close(),
   async fill(buffer, position) {
     let size = 0;
-    while (size < buffer.length) {
+    while (size < buffer.length && position + size < fileSize) {
       const { bytesRead } = await file.read(buffer, size, buffer.length - size, position + size);
       if (bytesRead === 0) break;
       size += bytesRead;

@@ -1,3 +1,5 @@
+import { release } from './release.ts';
+
 const SMALL = 8 * 1024;
 
 /** A reusable buffer that collects bytes for a single write. */
@@ -31,6 +33,11 @@ export class Batch {
 
   clear(): void {
     this.#size = 0;
+  }
+
+  /** Frees the memory. The batch and its views MUST NOT be used afterwards. */
+  release(): void {
+    release(this.#memory);
   }
 
   #grow(size: number): void {

@@ -3,6 +3,7 @@
  * the downloads of this process exceed a budget, further ones read a single chunk at a time.
  */
 import { HEADER_SIZE, MANIFEST_MAX, SEALED_CHUNK_SIZE } from './layout.ts';
+import { release } from './release.ts';
 
 /** The number of chunks per read at full speed. */
 const FULL_BATCH = 16;
@@ -39,7 +40,8 @@ const bufferSize = (chunks: number): number => HEADER_SIZE + chunks * SEALED_CHU
 export const takeBuffer = (chunks: number): Buffer =>
   (chunks === FULL_BATCH ? idle.pop() : undefined) ?? Buffer.allocUnsafeSlow(bufferSize(chunks));
 
-/** Allows a buffer to be reused; the caller MUST NOT use it afterwards. Other buffers are garbage-collected. */
+/** Keeps a buffer for reuse, or frees it. The caller MUST NOT use it afterwards. */
 export function returnBuffer(buffer: Buffer): void {
   if (buffer.length === bufferSize(FULL_BATCH) && idle.length < MAX_IDLE_BUFFERS) idle.push(buffer);
+  else release(buffer);
 }

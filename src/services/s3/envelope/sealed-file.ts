@@ -78,6 +78,8 @@ export class SealedFile {
     if (isSmall && !this.#ownFile) return this.#ready.bytes;
     await this.#flush();
     await this.#writing;
+    this.#ready.release();
+    this.#written?.release();
     await this.#sink.finish();
     return undefined;
   }
