@@ -12,6 +12,7 @@ import {
   matchesHash,
   RepositoryCipher,
 } from '../../src/operator/backup/repository/cipher.ts';
+import { loadSettings } from '../../src/server/settings/settings.ts';
 
 const vectors = JSON.parse(readFileSync(new URL('../vectors/backup-bucket.json', import.meta.url), 'utf8'));
 const key = backupKeyOf({ root: createSecretKey(vectors.rootKey, 'hex'), hostSecrets: new Map() });
@@ -58,4 +59,17 @@ test('an object that is renamed, reordered or cut at a chunk does not decrypt', 
   assert.equal(decrypt('ranges/2', object), undefined);
   assert.equal(decrypt('ranges/1', withChunks(1, 0, 2)), undefined);
   assert.equal(decrypt('ranges/1', withChunks(0, 1)), undefined);
+});
+
+test('a repository in a bucket needs an endpoint, and a prefix apart from the objects', () => {
+  const load = (flags: Record<string, string>) => () => loadSettings({ flags, env: {}, cwd: '/' });
+  assert.throws(load({ backup: 's3://bucket' }), /backup-endpoint must name the store/);
+  const both = {
+    backupEndpoint: 'https://a',
+    objectsEndpoint: 'https://a',
+    objectsCredentials: '/c',
+    objects: 's3://bucket/a',
+  };
+  assert.throws(load({ ...both, backup: 's3://bucket/a/b' }), /separate prefixes/);
+  assert.equal(load({ ...both, backup: 's3://bucket/ab/' })().backup, 's3://bucket/ab');
 });

@@ -9,12 +9,15 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { encodeDocument } from '../../src/engine/seal/document.ts';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { newQuorumSlot } from '../../src/engine/seal/quorum.ts';
+import { readRestoreMark } from '../../src/operator/backup/restore/mark.ts';
 import { verifyBucket, verifyCiphertext } from '../../src/operator/backup/verify-bucket.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
+import type { BucketSettings } from '../../src/platform/bucket/settings.ts';
 import { closed } from '../../src/server/seal/changes.ts';
 import { sealWhen } from '../seal/commands.ts';
 import { succeeded } from '../support/any-service.ts';
 import { bucketFlags, searchBucket, startSeaweedFs } from '../support/buckets.ts';
+import { HsmUser } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../support/documents.ts';
 import { blockOf, ebsClient } from '../support/ebs.ts';
@@ -236,4 +239,32 @@ test('the commands of docs/operate/backup-bucket.md work, with the credentials i
   assert.equal(code, 0, stderr);
   assert.match(stdout, /every object matches its hash.*is authentic.*All accounts are resumed/s);
   assert.ok(!(stdout + stderr).includes(secretAccessKey));
+});
+
+test('an HSM cluster, and objects that are in a bucket themselves, are backed up and restored', async () => {
+  const [repository, before, moved] = [store.newPrefix(), store.newPrefix(), store.newPrefix()];
+  const objectsIn = (place: BucketSettings) => ['--objects', place.url, ...bucketFlags('objects', place)];
+  await using other = await startSite(objectsIn(before), repository);
+  const { id } = await new HsmUser(other.server()).active({
+    TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }],
+  });
+  const body = 'plain secret'.repeat(200_000);
+  succeeded(await other.s3('PUT', '/files/large', { body }));
+  await other.saved();
+  await other.lose();
+  assert.deepEqual(await searchBucket(store, repository, [id, 'plain secret']), []);
+  const from = [repository.url, ...bucketFlags('backup', repository), '--seal', other.path('seal')];
+  const restored = await lockholm([
+    'backup',
+    'restore',
+    ...from,
+    '--data',
+    other.path('new'),
+    ...objectsIn(moved),
+  ]);
+  assert.equal(restored.code, 0, restored.stderr);
+  assert.equal((await readRestoreMark(other.path('new')))?.clusters[0]?.clusterId, id);
+  await other.use('new', 'repo', { args: objectsIn(moved) });
+  await other.operator('PromoteServer', { UpToDate: true });
+  assert.ok((await other.s3('GET', '/files/large')).text === body);
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { ListMultipartUploadsCommand } from '@aws-sdk/client-s3';
@@ -8,6 +9,7 @@ import { PART_BYTES } from '../../src/platform/bucket/upload.ts';
 import { searchBucket, startLockholmStore, startSeaweedFs, type TestStore } from '../support/buckets.ts';
 import { type Fault, type FaultyProxy, startFaultyProxy, usualFaults } from '../support/faulty-proxy.ts';
 import { skipWithout } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
 
 const stores = [
   { name: 'Lockholm', start: startLockholmStore, skip: false },
@@ -100,3 +102,17 @@ for (const { name, start, skip } of stores) {
     });
   });
 }
+
+test('a store with its own certificate authority is reached only with that', async (t) => {
+  const server = await startServer({ args: ['--tls', 'auto'] });
+  t.after(() => server.stop());
+  const settings = {
+    url: 's3://absent',
+    endpoint: server.endpoint,
+    region: 'us-east-1',
+    credentials: server.credentialsFile,
+  };
+  const get = (ca: string | null) => new BucketClient({ ...settings, ca }, { attempts: 1 }).get('a', 1);
+  await assert.rejects(get(null), { code: 'unavailable', message: /certificate/ });
+  await assert.rejects(get(join(server.data, 'tls/ca.pem')), { code: 'refused', message: /NoSuchBucket/ });
+});
