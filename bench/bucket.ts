@@ -49,7 +49,7 @@ async function download(s3: S3Client, target: { Bucket: string; Key: string }): 
 }
 
 /** Returns the rates up and down, in MiB/s. */
-async function measure(endpoint: string, credentialsFile: string): Promise<readonly number[]> {
+async function measure(endpoint: string, credentialsFile: string, pid?: number): Promise<readonly number[]> {
   const s3 = new S3Client({
     endpoint,
     region: 'us-east-1',
@@ -65,6 +65,7 @@ async function measure(endpoint: string, credentialsFile: string): Promise<reado
     const began = performance.now();
     await work(s3, { Bucket: 'bench', Key: 'large' });
     rates.push((parts * PART_MIB * 1000) / (performance.now() - began));
+    if (pid) console.log(`Peak memory of the front after the ${work.name}: ${peakMib(pid)} MiB`);
   }
   s3.destroy();
   return rates;
@@ -77,7 +78,8 @@ const bucket = store.newPrefix();
 const direct = await measure(store.endpoint, bucket.credentials ?? '');
 const args = ['--objects', bucket.url, ...bucketFlags('objects', bucket)];
 const server = closing.adopt(await startServer({ args }), async (started) => void (await started.stop()));
-const through = await measure(server.endpoint, server.credentialsFile);
+console.log(`Peak memory of the front after its start: ${peakMib(server.pid)} MiB`);
+const through = await measure(server.endpoint, server.credentialsFile, server.pid);
 console.log(
   `| ${parts * PART_MIB} MiB | SeaweedFS, MiB/s | through Lockholm, MiB/s | share |\n|---|---|---|---|`,
 );
@@ -85,5 +87,4 @@ for (const [i, name] of ['up', 'down'].entries()) {
   const [theirs = 0, ours = 0] = [direct[i], through[i]];
   console.log(`| ${name} | ${theirs.toFixed(0)} | ${ours.toFixed(0)} | ${(ours / theirs).toFixed(2)} |`);
 }
-console.log(`Peak memory of the front: ${peakMib(server.pid)} MiB`);
 if (peakMib(server.pid) >= LIMIT_MIB) process.exitCode = 1;

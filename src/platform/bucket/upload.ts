@@ -20,6 +20,8 @@ export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 export interface WriteOptions {
   /** Leaves an existing object as it is (`If-None-Match: *`). */
   readonly ifAbsent?: boolean;
+  /** Receives the chunks that the store has acknowledged. They may then be reused, but only for other ciphertext. */
+  readonly onSent?: (chunks: readonly Uint8Array[]) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -66,9 +68,11 @@ export class Upload {
   readonly #condition: Readonly<Record<string, string>>;
   readonly #metadata = { 'Content-Type': 'application/octet-stream', [WRITE_ID]: randomUUID() };
   readonly #etags: Promise<string>[] = [];
+  readonly #onSent: WriteOptions['onSent'];
   #uploadId: string | undefined;
 
-  constructor(transport: Transport, key: string, { ifAbsent, signal }: WriteOptions) {
+  constructor(transport: Transport, key: string, { ifAbsent, signal, onSent }: WriteOptions) {
+    this.#onSent = onSent;
     this.#transport = transport;
     this.#target = { key, signal };
     this.#condition = ifAbsent ? { 'If-None-Match': '*' } : {};
@@ -106,7 +110,9 @@ export class Upload {
   async #put(body: Payload): Promise<boolean> {
     const headers = { ...this.#metadata, ...this.#condition };
     const request = { ...this.#target, method: 'PUT', headers, body, accept: [412] } as const;
-    return (await this.#transport.call(request, (reply) => reply.statusCode !== 412)) || this.#isOwn();
+    const isStored = await this.#transport.call(request, (reply) => reply.statusCode !== 412);
+    this.#onSent?.(body.chunks);
+    return isStored || this.#isOwn();
   }
 
   /** Resolves once the part is on its way. `release` is called when it has arrived, unless this rejects. */
@@ -121,7 +127,12 @@ export class Upload {
       return headers.etag;
     });
     // The rejection is reported when the ETag is awaited.
-    etag.catch(() => {}).then(release);
+    etag
+      .then(
+        () => this.#onSent?.(body.chunks),
+        () => {},
+      )
+      .then(release);
     this.#etags.push(etag);
   }
 

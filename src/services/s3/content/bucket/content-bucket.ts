@@ -3,13 +3,16 @@ import { PassThrough } from 'node:stream';
 import { BucketClient } from '../../../../platform/bucket/client.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import type { BucketSettings } from '../../../../platform/bucket/settings.ts';
+import { PART_BYTES } from '../../../../platform/bucket/upload.ts';
 import type { FileRef } from '../../../../platform/database/table.ts';
 import type { ServiceSettings } from '../../../../platform/service/platform.ts';
 import { altered, missing } from '../../envelope/object-errors.ts';
+import { release } from '../../envelope/release.ts';
 import type { SealedBytes, Sink, Source } from '../../envelope/sealed-bytes.ts';
 import { Staging } from './staging.ts';
 
 const MIB = 1024 * 1024;
+const NOTHING = Buffer.alloc(0);
 const GENERATION = /^[0-9a-f]{32}$/;
 
 export type ObjectSettings = Pick<
@@ -49,8 +52,8 @@ export class ContentBucket {
   /** `folder` takes the incomplete parts that do not fit in memory. */
   constructor(settings: BucketSettings, folder: string) {
     this.settings = settings;
-    this.client = new BucketClient(settings, { uploadMemory: 48 * MIB });
-    this.#staging = new Staging(folder, 32 * MIB);
+    this.client = new BucketClient(settings, { uploadMemory: 4 * PART_BYTES });
+    this.#staging = new Staging(folder, 16 * MIB);
   }
 
   locate(generation: string): SealedBytes {
@@ -64,15 +67,25 @@ export class ContentBucket {
   /** The object appears whole when the sink finishes, or not at all. `prepare` runs before the first request. */
   sinkFor(generation: string, prepare: () => Promise<unknown> = async () => undefined): Sink {
     const pipe = new PassThrough({ objectMode: true, highWaterMark: 1 }).on('error', () => undefined);
+    async function* chunks(): AsyncGenerator<Uint8Array> {
+      for await (const { bytes, taken } of pipe) {
+        yield bytes;
+        taken();
+      }
+    }
+    const staging = this.#staging;
+    const put = () =>
+      this.client.put(keyOf(generation), staging.inWholeParts(chunks()), {
+        onSent: (sent) => staging.recycle(sent),
+      });
     let upload: Promise<unknown> | undefined;
     const start = (): Promise<unknown> => {
-      upload ??= prepare().then(() => this.client.put(keyOf(generation), this.#staging.inWholeParts(pipe)));
+      upload ??= prepare().then(put);
       return upload;
     };
     return {
       async write(bytes) {
-        await Promise.race([start(), new Promise((resolve) => pipe.write(Buffer.from(bytes), resolve))]);
-        if (pipe.destroyed) await start();
+        await Promise.race([start(), new Promise((taken) => pipe.write({ bytes, taken }))]);
       },
       async finish() {
         pipe.end();
@@ -101,7 +114,7 @@ class RangedSource implements Source {
   #announced = 0;
   #stream: { readonly chunks: AsyncGenerator<Buffer>; readonly end: number; at: number } | undefined;
   /** Bytes of the stream that have arrived but were not asked for yet. */
-  #rest: Buffer = Buffer.alloc(0);
+  #rest: Buffer = NOTHING;
 
   constructor(client: BucketClient, generation: string) {
     this.#client = client;
@@ -129,7 +142,8 @@ class RangedSource implements Source {
           this.#rest.length > 0 ? this.#rest : (await stream.chunks.next()).value;
         if (chunk === undefined) break;
         const copied = chunk.copy(buffer, size);
-        this.#rest = chunk.subarray(copied);
+        this.#rest = copied < chunk.length ? chunk.subarray(copied) : NOTHING;
+        if (copied === chunk.length) release(chunk);
         size += copied;
       }
       stream.at += size;
@@ -145,7 +159,7 @@ class RangedSource implements Source {
   async close(): Promise<void> {
     const stream = this.#stream;
     this.#stream = undefined;
-    this.#rest = Buffer.alloc(0);
+    this.#rest = NOTHING;
     await stream?.chunks.return(undefined);
   }
 
