@@ -1,7 +1,7 @@
 /** A server whose objects are in SeaweedFS, behind a proxy that can fail. The tests build on each other. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -68,6 +68,9 @@ const kms = (name: string, input: object) =>
 const status = async (folder = data) => (await lockholm(['status', '--data', folder])).stdout;
 const contentKeys = async () => new Set(await Array.fromAsync(upstream.list('content/'), ({ key }) => key));
 const bodyOf = (size: number) => Buffer.alloc(size, `${PLAINTEXT}${randomBytes(5).toString('hex')}`);
+mkdirSync(join(cwd, 'files'));
+for (const size of [1000, 6 * MIB])
+  writeFileSync(join(cwd, 'files', `${NAME}-${size}`), Buffer.concat([bodyOf(size), randomBytes(size)]));
 const written = new Map<string, Buffer>();
 
 async function put(path: string, body: Buffer, encryption = 'AES256'): Promise<void> {
@@ -160,12 +163,9 @@ test('restic and rclone work, and the store has no plaintext, names or metadata'
     RCLONE_S3_ENV_AUTH: 'true',
     RCLONE_S3_ENDPOINT: server.endpoint,
   };
-  const script = `mkdir files; mv ${NAME}-* files
-    restic init; restic backup files; restic check --read-data; restic restore latest --target restored
+  const script = `restic init; restic backup files; restic check --read-data; restic restore latest --target restored
     diff -r files restored/files
     rclone copy files :s3:confidential/rclone --s3-upload-cutoff 5M; rclone check --download files :s3:confidential/rclone`;
-  for (const size of [1000, 6 * MIB])
-    writeFileSync(join(cwd, `${NAME}-${size}`), Buffer.concat([bodyOf(size), randomBytes(size)]));
   const { code, stdout, stderr } = await runShell(script, { cwd, env });
   assert.equal(code, 0, stderr);
   assert.match(stdout, /no errors were found/);
