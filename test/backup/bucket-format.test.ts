@@ -41,7 +41,7 @@ test('keys, names and objects match the vectors', async () => {
       cipher.encrypt(objectKey, parts, () => outline, Buffer.from(vectors.salt, 'hex')),
     );
     assert.equal(hash('sha256', object), sha256);
-    assert.deepEqual(decrypt(objectKey, object), file);
+    assert.ok(decrypt(objectKey, object)?.equals(file));
     assert.ok(await matchesHash(objectKey, Readable.from([object.subarray(0, -5), object.subarray(-5)])));
   }
 });
@@ -56,9 +56,9 @@ test('an object that is renamed, reordered or cut at a chunk does not decrypt', 
       object.subarray(layout.hashAt),
     ]);
   assert.ok(decrypt('ranges/1', withChunks(0, 1, 2)));
-  assert.equal(decrypt('ranges/2', object), undefined);
-  assert.equal(decrypt('ranges/1', withChunks(1, 0, 2)), undefined);
-  assert.equal(decrypt('ranges/1', withChunks(0, 1)), undefined);
+  assert.ok(!decrypt('ranges/2', object));
+  assert.ok(!decrypt('ranges/1', withChunks(1, 0, 2)));
+  assert.ok(!decrypt('ranges/1', withChunks(0, 1)));
 });
 
 test('a repository in a bucket needs an endpoint, and a prefix apart from the objects', () => {
