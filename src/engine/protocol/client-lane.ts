@@ -55,7 +55,7 @@ const SWEEP_MS = 100;
 export class ClientLane {
   readonly #hooks: LaneHooks;
   readonly #limits: LaneLimits;
-  readonly #pending = new Map<number, Pending>();
+  #pending = new Map<number, Pending>();
   readonly #measure = new Writer();
   #pendingBytes = 0;
   #lastId = HELLO_ID;
@@ -230,6 +230,8 @@ export class ClientLane {
     const call = this.#pending.get(id);
     if (call === undefined) return undefined;
     this.#pending.delete(id);
+    // Once a Map is in V8's old generation, its discarded tables keep finished calls alive until a full collection.
+    if (this.#pending.size === 0) this.#pending = new Map();
     this.#pendingBytes -= call.size;
     return call;
   }

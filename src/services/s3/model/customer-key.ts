@@ -49,8 +49,8 @@ export const hasCustomerKey = (head: HttpHead): boolean =>
  * `writes` is true if the request stores data under the key.
  */
 export function customerKeysOf(head: HttpHead, writes: boolean, isSecure: boolean): CustomerKeys {
-  const customerKey = parseKey(head, CUSTOMER, writes);
-  const sourceCustomerKey = parseKey(head, SOURCE, false);
+  const customerKey = parseKey(head, customerKeyHeaders, writes);
+  const sourceCustomerKey = parseKey(head, sourceCustomerKeyHeaders, false);
   if (customerKey === undefined && sourceCustomerKey === undefined) return {};
   if (!isSecure) throw refused(SECURE);
   return { ...(customerKey && { customerKey }), ...(sourceCustomerKey && { sourceCustomerKey }) };
@@ -63,8 +63,8 @@ const missing = (what: string): RestXmlError =>
   refused(`Requests specifying Server Side Encryption with Customer provided keys must provide ${what}.`);
 
 /** S3 requires no MD5 for reads, and answers any wrong key in the same way, whatever its size. */
-function parseKey(head: HttpHead, prefix: string, writes: boolean): CustomerKey | undefined {
-  const [algorithm, key, given] = Object.keys(supported(prefix)).map((name) => head.get(name));
+function parseKey(head: HttpHead, headers: SupportedHeaders, writes: boolean): CustomerKey | undefined {
+  const [algorithm, key, given] = Object.keys(headers).map((name) => head.get(name));
   if (algorithm === undefined && key === undefined && given === undefined) return undefined;
   if (algorithm === undefined) throw missing('a valid encryption algorithm');
   if (algorithm !== 'AES256') throw invalidEncryptionAlgorithm(SSE, algorithm);
