@@ -38,5 +38,9 @@ export const quoteForShell = (word: string): string =>
     ? word
     : `'${word.replace(/['\\]/g, "'\\$&'").replace(UNPRINTABLE, inOctal)}'`;
 
+/** Like `quoteForShell`, but keeps line feeds. */
+export const quoteLinesForShell = (word: string): string =>
+  quoteForShell(word).replaceAll(inOctal('\n'), '\n');
+
 const inOctal = (character: string): string =>
-  `'$'${Array.from(Buffer.from(character), (byte) => `\\${byte.toString(8)}`).join('')}''`;
+  `'$'${Array.from(new TextEncoder().encode(character), (byte) => `\\${byte.toString(8)}`).join('')}''`;

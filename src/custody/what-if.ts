@@ -16,7 +16,8 @@ export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as co
 type NewCluster = (typeof newClusters)[keyof typeof newClusters];
 
 export const NEW_KEY = 'the new key';
-const NEW_MATERIAL = hsmKeyName('new');
+export const NEW_STORE = 'NEW_STORE';
+export const NEW_MATERIAL = hsmKeyName('new');
 
 /** Returns the real clusters and the new ones, with all key stores disconnected if that is supposed. */
 export const supposeHsms = (real: HsmFacts, whatIf: readonly WhatIf[], now: () => number): HsmFacts => ({
@@ -44,7 +45,7 @@ function newCluster(id: NewCluster, now: number): HsmCluster {
     open: undefined,
     extractable: false,
     store: {
-      id: 'NEW_STORE',
+      id: NEW_STORE,
       isConnected: true,
       canConnect: true,
       passwordDiscarded: false,

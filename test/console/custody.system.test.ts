@@ -183,3 +183,17 @@ test('a restricted user sees what is allowed, and what is denied', async (t) => 
   await goTo(page, '/custody/ways');
   await page.getByRole('alert').getByText('lockholm:CompareEncryption').waitFor();
 });
+
+test('an earlier answer is not shown when the question now fails', async (t) => {
+  const subject = await createKey('asked-twice');
+  const path = `/custody?${new URLSearchParams({ subject })}`;
+  const page = await open(t, path, await createUser('asker', ['lockholm:*']));
+  await page.locator('.headline').waitFor();
+  await goTo(page, '/nothing');
+  await heading(page, 'Page not found');
+  const PolicyDocument = policyOf({ Effect: 'Deny', Action: '*', Resource: '*' });
+  await query('iam', 'PutUserPolicy', { UserName: 'asker', PolicyName: 'none', PolicyDocument });
+  await goTo(page, path);
+  await page.getByText('Access denied').or(page.locator('.headline')).first().waitFor();
+  assert.equal(await page.locator('.headline, .readers').count(), 0);
+});

@@ -190,6 +190,32 @@ test('a session obtains no other credential, and ends at sign-out or revocation'
   await assert.rejects(whoAmI(other), UNKNOWN);
 });
 
+test('a session reaches no plaintext, no key to a volume, and no way to a root access key', async () => {
+  const { json } = inConsole(await redeem(await createLink(root)));
+  for (const name of ['Decrypt', 'ReEncrypt', 'GenerateDataKey', 'Sign', 'CreateCustomKeyStore'])
+    await assert.rejects(json('kms', `TrentService.${name}`), NOT_SERVED, name);
+  for (const name of ['PutRootRecipient', 'GetVolumeConnection'])
+    await assert.rejects(json('lockholm', `Lockholm.${name}`), NOT_SERVED, name);
+});
+
+test('a Deny by address applies to each call of a session, but cannot prevent its sign-out', async () => {
+  const key = await api.createUser('cat', ['lockholm:CreateSignInLink', 'iam:ListUsers']);
+  const [session, link] = [await redeem(await createLink(key)), await createLink(key)];
+  const Condition = { IpAddress: { 'aws:SourceIp': '127.0.0.0/8' } };
+  await api.query('iam', 'PutUserPolicy', {
+    UserName: 'cat',
+    PolicyName: 'elsewhere',
+    PolicyDocument: JSON.stringify({
+      Version: '2012-10-17',
+      Statement: [{ Effect: 'Deny', Action: '*', Resource: '*', Condition }],
+    }),
+  });
+  await assert.rejects(inConsole(session).query('iam', 'ListUsers'), /explicit deny/);
+  await assert.rejects(redeem(link), /explicit deny/);
+  await inConsole(session).json('lockholm', 'Lockholm.EndConsoleSession');
+  await assert.rejects(whoAmI(session), UNKNOWN);
+});
+
 test('no link or session is in the log or the data folder, or survives a restart', async () => {
   const link = await createLink(root);
   const stored = globSync(join(server.data, '**')).filter((path) => statSync(path).isFile());

@@ -53,14 +53,22 @@ for (const [name, kind, caller, minutes] of [
     assert.equal(await sessions.find(id), undefined);
   });
 
-test('a credential has 16 links, and an account 1,000 until they expire', async () => {
-  const { state, sessions } = setUp();
-  const [first, second] = Array.from({ length: 17 }, () => sessions.create('link', root).id);
-  assert.equal(await sessions.find(first ?? ''), undefined);
-  assert.ok(await sessions.find(second ?? ''));
-  for (let i = 16; i < 1000; i++) sessions.create('link', { ...root, accessKeyId: `key${i}` });
-  const another = () => sessions.create('link', { ...root, accessKeyId: 'another' });
-  assert.throws(another, { code: 'ThrottlingException' });
-  state.now = 5 * MINUTE;
-  another();
+test('a credential has 16 links', async () => {
+  const { sessions } = setUp();
+  const [first = '', second = ''] = Array.from({ length: 17 }, () => sessions.create('link', root).id);
+  assert.equal(await sessions.find(first), undefined);
+  assert.ok(await sessions.find(second));
+});
+
+test('an account has 1,000 sessions, and the role with the most cannot keep out the others', async () => {
+  const { sessions } = setUp();
+  const earlier = sessions.create('session', root).id;
+  const flood = Array.from({ length: 1100 }, (_, i) => {
+    const session = { ...temporary, source: 'AROAFLOOD' };
+    return sessions.create('session', { ...root, accessKeyId: `key${i}`, principalId: `name${i}`, session })
+      .id;
+  });
+  assert.ok(await sessions.find(sessions.create('link', root).id));
+  assert.ok(await sessions.find(earlier));
+  assert.equal(flood.filter((consoleKey) => sessions.end('session', { ...root, consoleKey })).length, 998);
 });

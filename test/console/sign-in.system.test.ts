@@ -104,6 +104,22 @@ test('an HTML object in a bucket can neither frame nor read the console', async 
   await assert.rejects(hostile.evaluate(`fetch('${url}/console.json')`), /Failed to fetch/);
 });
 
+test('a page cannot sign its visitor in with a link, but the visitor can paste the link', async (t) => {
+  const link = await createLink();
+  const body = `<a href="${link}" rel="noreferrer">Open</a>`;
+  await request('s3', '/lure', { method: 'PUT' });
+  await request('s3', '/lure/page', { method: 'PUT', headers: { 'content-type': 'text/html' }, body });
+  const client = new AwsClient({ ...root, service: 's3', region: REGION });
+  const page = await newPage(t, [server.endpoint]);
+  await page.goto((await client.sign(`${server.endpoint}/lure/page`, { aws: { signQuery: true } })).url);
+  await page.getByRole('link').click();
+  const refusal = page.getByText('Another web page opened this sign-in link');
+  await refusal.or(signedInAs(page, 'root')).waitFor();
+  assert.ok(await refusal.isVisible());
+  await page.goto(link);
+  await signedInAs(page, 'root').waitFor();
+});
+
 test('an access key is not stored, and a Region has its own addresses', async (t) => {
   const page = await open(t, '/access/users/someone');
   assert.ok(!(await stored(page)).includes(root.secretAccessKey));

@@ -95,14 +95,15 @@ test('editing the default encryption keeps the settings that the form does not s
   await request('s3', '/shared', { method: 'PUT' });
   const rule =
     '{"ApplyServerSideEncryptionByDefault":{"SSEAlgorithm":"AES256"},"BlockedEncryptionTypes":{"EncryptionType":["NONE"]}}';
-  await run(
-    `aws s3api put-bucket-encryption --bucket shared --server-side-encryption-configuration '{"Rules":[${rule}]}'`,
-  );
   const page = await open(t, '/buckets/shared');
   const dialog = await openDialog(page, 'Edit encryption');
   await dialog.getByRole('checkbox', { name: 'Encrypt with a KMS key' }).check();
   await choose(page, 'KMS key', 'payroll');
   await checkPage(page, 'bucket-encryption');
+  // Another user changes them while the form is open.
+  await run(
+    `aws s3api put-bucket-encryption --bucket shared --server-side-encryption-configuration '{"Rules":[${rule}]}'`,
+  );
   await submit(dialog, 'Save');
   await link(page, 'payroll').waitFor();
   assert.match(await encryptionOf('shared'), /aws:kms.*<EncryptionType>NONE/);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { printable, printableJson, printableLines } from '../../src/core/printable.ts';
+import { printable, printableJson, printableLines, quoteLinesForShell } from '../../src/core/printable.ts';
 
 /** Each as a caller might send it: escape, CSI in one character, delete, overrides, isolates, zero widths, tags. */
 const steering = [
@@ -45,4 +45,8 @@ test('commands print only through the escaping functions', () => {
   );
   const printing = files.filter((name) => readFileSync(join(folder, name), 'utf8').includes('console.'));
   assert.deepEqual(printing.sort(), ['failure.ts', 'output.ts']);
+});
+
+test('a quoted word keeps its lines, and has no backslash that fish could take for an escape', () => {
+  assert.equal(quoteLinesForShell("a\\'; b\n\u001b"), "'a'\\\\''\\''; b\n'$'\\33'''");
 });

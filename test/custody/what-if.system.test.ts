@@ -202,3 +202,34 @@ test('a key’s dependents are the account’s own buckets and volumes', async (
   );
   await assert.rejects(refusal('lockholm:DescribeCustody', { Subject: KeyArn }), /there is no key/);
 });
+
+test('what the account cannot judge is listed as omitted', async () => {
+  const page = succeeded(
+    await anyCaller(server)('lockholm:ListCustodyFindings', { After: 'bucket:' }, rival),
+  );
+  assert.match(JSON.stringify(JSON.parse(page).Omitted), /s3:\/\/rivals.*a key of another account/);
+  const moved = { Subject: 's3://rivals', WhatIf: ['own-hsms'] };
+  await assert.rejects(
+    anyCaller(server)('lockholm:DescribeCustody', moved, rival).then(succeeded),
+    /a key of another account/,
+  );
+});
+
+test('own HSMs are not advised against an authority that can order their administrator', async (t) => {
+  const PROMISE = /^To stop it, .*HSMs on a machine of your own/;
+  const { Stops, Steps } = await custody('AskCustody', { Who: 'authority:US', Subject: plain });
+  assert.match(Stops, PROMISE);
+  assert.match(Steps.join(), /administrator and users who are under no other law than you/);
+
+  const abroad = [
+    { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner: 'tenant' },
+    { fact: 'law', party: 'Contractor', law: 'US' },
+  ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
+  const other = await startRunning([...commandOnly, ...declared, ...abroad]);
+  t.after(() => other.stop());
+  const key = JSON.parse(succeeded(await anyCaller(other)('kms:CreateKey', {}))).KeyMetadata.Arn;
+  const stops = async (who: string): Promise<string> =>
+    JSON.parse((await other.custody('ask', who, key, '--json')).stdout).Stops;
+  assert.match(await stops('operator'), PROMISE);
+  assert.doesNotMatch(await stops('authority:US'), PROMISE);
+});

@@ -27,6 +27,7 @@ import { hasDerivedSamples, samplesFor, taggedArns } from './samples.ts';
 
 /** The operations that are not tried with a user without policies, and why. */
 const NOT_REFUSED: Readonly<Record<string, string>> = {
+  'lockholm:EndConsoleSession': 'no policy may keep a session alive',
   'sts:GetCallerIdentity': 'AWS requires no permission',
   'sts:GetSessionToken': 'AWS requires no permission, and the session has only that of the user',
   'sts:AssumeRoleWithWebIdentity': 'the caller is the bearer of a token, not a user',

@@ -68,7 +68,7 @@ export function LogPage() {
       const page = await lockholm.call('ListEvents', input, { signal });
       return { items: page.Events, next: page.NextToken };
     },
-    PAGE,
+    { limit: PAGE },
   );
   const name: Column<LogEvent> = {
     header: 'Event',

@@ -1,16 +1,10 @@
 /** Writes the `aws` command that makes the same call as a form. */
-import type { StructureShape } from '../../../src/core/shape.ts';
-import { isSensitive } from '../../../src/core/shape.ts';
+import { quoteLinesForShell as quote } from '../../../src/core/printable.ts';
+import { isSensitive, type StructureShape } from '../../../src/core/shape.ts';
 import { membersOf, toJson } from './codecs.ts';
 import { region } from './session.ts';
 
-/** Quotes a word for a POSIX shell, if it needs that. Control characters are escaped, because a terminal would obey them. */
-export function quote(word: string): string {
-  if (/^[\w@%+=:,./-]+$/.test(word)) return word;
-  const inHex = (byte: number) => `\\x${byte.toString(16).padStart(2, '0')}`;
-  const escaped = (text: string) => `'$'${Array.from(new TextEncoder().encode(text), inHex).join('')}''`;
-  return `'${word.replaceAll("'", "'\\''").replace(/(?!\n)[\p{Cc}\p{Cf}]/gu, escaped)}'`;
-}
+export { quote };
 
 /** An object is written as JSON, and a boolean as `--name` or `--no-name`. */
 export type CommandOptions = Readonly<Record<string, string | number | boolean | object | undefined>>;

@@ -40,13 +40,14 @@ export interface List<Item> {
 export function useList<Item>(
   queryKey: readonly unknown[],
   loadPage: (marker: string | undefined, signal: AbortSignal) => Promise<ListPage<Item>>,
-  limit = 20_000,
+  { limit = 20_000, ...options }: { readonly limit?: number; readonly gcTime?: number } = {},
 ): List<Item> {
   const { data, error, isPending, isFetching, hasNextPage, fetchNextPage, refetch } = useInfiniteQuery({
     queryKey: ['list', ...queryKey],
     queryFn: ({ pageParam, signal }) => loadPage(pageParam, signal),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: ({ next }) => next || undefined,
+    ...options,
   });
   const items = useMemo(() => data?.pages.flatMap((page) => page.items ?? []) ?? [], [data]);
   const shouldContinue = hasNextPage && !isFetching && error === null && items.length < limit;

@@ -14,6 +14,7 @@ import {
   EncryptionFields,
   EncryptionKey,
   encryptionCommand,
+  getEncryption,
   isComplete,
   putEncryption,
   useEncryption,
@@ -75,13 +76,19 @@ function EditEncryption({
   onClose,
 }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
   const [draft, change] = useDraft(stored);
+  async function save(): Promise<void> {
+    // The form does not show these, so it must not undo a change to them.
+    const { blockedTypes } = await getEncryption(bucket);
+    await putEncryption(bucket, { ...draft, blockedTypes });
+    notify('The default encryption was saved.');
+  }
   return (
     <ActionModal
       title="Edit default encryption"
       submitText="Save"
       disabled={!isComplete(draft)}
       command={encryptionCommand(bucket, draft)}
-      onSubmit={() => putEncryption(bucket, draft).then(() => notify('The default encryption was saved.'))}
+      onSubmit={save}
       onClose={onClose}
     >
       <div>{SCOPE}</div>

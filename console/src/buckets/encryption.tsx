@@ -29,21 +29,21 @@ export const kmsEncryption: Encryption = {
 export const usesKms = ({ algorithm }: Pick<Encryption, 'algorithm'>): boolean => algorithm !== SSE_S3;
 export const isComplete = (encryption: Encryption): boolean => !usesKms(encryption) || encryption.key !== '';
 
+export async function getEncryption(bucket: string, signal?: AbortSignal): Promise<Encryption> {
+  const { xml } = await s3({ method: 'GET', bucket, query: { encryption: '' } }, { signal });
+  const [rule] = children(xml, 'Rule');
+  return {
+    algorithm: childText(rule, 'ApplyServerSideEncryptionByDefault', 'SSEAlgorithm') ?? SSE_S3,
+    key: childText(rule, 'ApplyServerSideEncryptionByDefault', 'KMSMasterKeyID'),
+    hasBucketKey: childText(rule, 'BucketKeyEnabled') === 'true',
+    blockedTypes: children(rule, 'BlockedEncryptionTypes', 'EncryptionType').map((type) => type.textContent),
+  };
+}
+
 export const useEncryption = (bucket: string) =>
   useQuery({
     queryKey: ['s3', 'GetBucketEncryption', bucket],
-    async queryFn({ signal }): Promise<Encryption> {
-      const { xml } = await s3({ method: 'GET', bucket, query: { encryption: '' } }, { signal });
-      const [rule] = children(xml, 'Rule');
-      return {
-        algorithm: childText(rule, 'ApplyServerSideEncryptionByDefault', 'SSEAlgorithm') ?? SSE_S3,
-        key: childText(rule, 'ApplyServerSideEncryptionByDefault', 'KMSMasterKeyID'),
-        hasBucketKey: childText(rule, 'BucketKeyEnabled') === 'true',
-        blockedTypes: children(rule, 'BlockedEncryptionTypes', 'EncryptionType').map(
-          (type) => type.textContent,
-        ),
-      };
-    },
+    queryFn: ({ signal }) => getEncryption(bucket, signal),
   });
 
 const ruleOf = ({ algorithm, key, hasBucketKey, blockedTypes }: Encryption) => ({

@@ -89,7 +89,7 @@ export function Objects({ bucket }: { readonly bucket: string }) {
   const list = useList(
     ['s3', 'ListObjectsV2', bucket, prefix],
     (token, signal) => listObjects(bucket, prefix, token, signal),
-    PAGE_SIZE,
+    { limit: PAGE_SIZE },
   );
   const pathTo = (key: string) => `/buckets/${bucket}?${new URLSearchParams({ prefix: key })}`;
   const nameOf = ({ key }: Entry) => key.slice(folder.length) || '/';

@@ -1,11 +1,10 @@
 /** Links to the page "Who could read it". A subject is named as in `lockholm custody report`. */
+import { custodyPath } from '../custody/question.ts';
 import { Link, LinkButton } from './link.tsx';
 import type { Column } from './resource-table.tsx';
 
-const custodyPath = (subject: string): string => `/custody?${new URLSearchParams({ subject })}`;
-
 export const CustodyButton = ({ subject }: { readonly subject: string }) => (
-  <LinkButton variant="primary" to={custodyPath(subject)}>
+  <LinkButton variant="primary" to={custodyPath({ subject })}>
     Who could read it?
   </LinkButton>
 );
@@ -18,7 +17,7 @@ export const custodyColumn = <Item,>(subjectOf: (item: Item) => string | undefin
     return subject === undefined ? (
       '-'
     ) : (
-      <Link to={custodyPath(subject)} ariaLabel={`Who could read it? ${subject}`}>
+      <Link to={custodyPath({ subject })} ariaLabel={`Who could read it? ${subject}`}>
         <span className="no-wrap">Who could read it?</span>
       </Link>
     );

@@ -19,15 +19,23 @@ function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, 
   return result;
 }
 
+/** An answer is dropped with its page. It would otherwise be shown again while a new one loads, or fails to. */
+const gcTime = 0;
+
 export const useCustody = <N extends NameIn<Model>>(name: N, input: InputOf<Model, N>) =>
   useQuery({
     queryKey: [lockholm.name, name, input],
     queryFn: ({ signal }) => callInTurn(name, input, signal),
+    gcTime,
   });
 
 /** Loads all pages of the account's subjects and findings. */
 export const useFindingPages = (): List<model.ListCustodyFindingsResponse> =>
-  useList(['custody-findings'], async (After, signal) => {
-    const page = await callInTurn('ListCustodyFindings', { After }, signal);
-    return { items: [page], next: page.Next };
-  });
+  useList(
+    ['custody-findings'],
+    async (After, signal) => {
+      const page = await callInTurn('ListCustodyFindings', { After }, signal);
+      return { items: [page], next: page.Next };
+    },
+    { gcTime },
+  );

@@ -129,7 +129,13 @@ export const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>
 function commandOf(question: Question): string {
   const { Subject, WhatIf, Stopped } = inputOf(question);
   const options = [...(Stopped ? ['--stopped'] : []), ...(WhatIf.length > 0 ? ['--what-if', ...WhatIf] : [])];
-  return ['lockholm', 'custody', 'ask', question.who, Subject, '--profile', 'PROFILE', ...options]
-    .map(quote)
-    .join(' ');
+  // These two come from the address, and must not be read as options.
+  const [operands, named] = [
+    [question.who, Subject],
+    ['--profile', 'PROFILE', ...options],
+  ];
+  const words = operands.some((word) => word.startsWith('-'))
+    ? [...named, '--', ...operands]
+    : [...operands, ...named];
+  return ['lockholm', 'custody', 'ask', ...words].map(quote).join(' ');
 }

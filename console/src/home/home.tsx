@@ -76,7 +76,9 @@ function Overview({ pages }: { readonly pages: List<ListCustodyFindingsResponse>
             <Sentences all={omitted.slice(0, MAX_OMITTED)} />
           </Alert>
         )}
-        {subjects.length > 0 && <Summary subjects={subjects} />}
+        {subjects.length > 0 && (
+          <Summary subjects={subjects} isComplete={isComplete && omitted.length === 0} />
+        )}
         <div className="home-columns">
           <Container
             fitHeight
@@ -105,15 +107,24 @@ function Overview({ pages }: { readonly pages: List<ListCustodyFindingsResponse>
 }
 
 /** The share of subjects for each answer about the operator. */
-function Summary({ subjects }: { readonly subjects: readonly CustodySubject[] }) {
+function Summary({
+  subjects,
+  isComplete,
+}: {
+  readonly subjects: readonly CustodySubject[];
+  readonly isComplete: boolean;
+}) {
   const groups = Map.groupBy(subjects, ({ Ability }) => Ability);
   const countOf = (ability: Ability) => groups.get(ability)?.length ?? 0;
   const shares = (Object.keys(verdicts) as Ability[]).filter(countOf);
-  const [open, all] = [countOf('yes'), subjects.length].map((count) => count.toLocaleString('en'));
+  const [open, all] = [countOf('yes') + countOf('after restart'), subjects.length].map((count) =>
+    count.toLocaleString('en'),
+  );
+  const bound = isComplete && countOf('not known') === 0 ? '' : 'at least ';
   return (
     <Container
       header={
-        <Header>{`Whoever runs this server can read ${open} of your ${all} keys and stores of data without help.`}</Header>
+        <Header>{`Whoever runs this server can read ${bound}${open} of your ${all} keys and stores of data without help.`}</Header>
       }
     >
       <div className="shares" aria-hidden="true">

@@ -28,7 +28,7 @@ export function Backups({ clusterId }: { readonly clusterId?: string }) {
       const page = await cloudhsm.call('DescribeBackups', { Filters, NextToken }, { signal });
       return { items: page.Backups, next: page.NextToken };
     },
-    500,
+    { limit: 500 },
   );
   usePolling(
     list.items.some(({ BackupState }) => isChanging(BackupState)),

@@ -97,7 +97,7 @@ const notesOf = ({
     OtherAccounts.length > 0 &&
       `Other accounts have used it, and their data is not listed: ${OtherAccounts.join(', ')}.`,
     Ciphertexts > 0 && `The log records ${count(Ciphertexts, 'ciphertext')} under this key.`,
-    'Data that applications have encrypted and stored themselves cannot be listed.',
+    'Data that applications have encrypted and stored themselves cannot be listed, nor can that of other accounts.',
   ].filter((note) => note !== false);
 
 function LastUse({ metadata: { KeyId } }: KeyProps) {

@@ -33,7 +33,7 @@ export function Grants({ metadata }: KeyProps) {
       const { Grants, NextMarker } = await kms.call('ListGrants', { KeyId, Marker, Limit: 100 }, { signal });
       return { items: Grants, next: NextMarker };
     },
-    2000,
+    { limit: 2000 },
   );
   const actions = ([grant]: readonly GrantListEntry[]) => (
     <Actions>

@@ -43,7 +43,7 @@ export const useAliases = (KeyId?: string): List<AliasListEntry> =>
       );
       return { items: Aliases, next: NextMarker };
     },
-    Number.POSITIVE_INFINITY,
+    { limit: Number.POSITIVE_INFINITY },
   );
 
 export interface ListedKey {

@@ -3,6 +3,8 @@ import { keySpecs } from '../../../src/core/key-specs.ts';
 import type { KeySpec } from '../../../src/core/shapes/kms.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
+/** CryptoKey, by a name that Node's types also have. */
+type AesKey = Parameters<typeof crypto.subtle.encrypt>[1];
 export type Wrapping = 'RSAES_OAEP_SHA_256' | 'RSA_AES_KEY_WRAP_SHA_256';
 
 /** Only an RSA private key is too long for one block of RSA-OAEP. */
@@ -28,10 +30,10 @@ export async function wrapMaterial(
 }
 
 /**
- * AES key wrap with padding (RFC 5649, section 4.1; RFC 3394, section 2.2.1), for material longer than 8 bytes. WebCrypto
- * has neither this mode nor ECB, but the first block of CBC with a zero IV is the block cipher.
+ * AES key wrap with padding (RFC 5649, section 4.1; RFC 3394, section 2.2.1). WebCrypto has
+ * neither this mode nor ECB, but the first block of CBC with a zero IV is the block cipher.
  */
-async function wrapWithPadding(aes: CryptoKey, material: Bytes): Promise<Bytes> {
+export async function wrapWithPadding(aes: AesKey, material: Bytes): Promise<Bytes> {
   const n = Math.ceil(material.length / 8);
   const wrapped = new Uint8Array(8 * (n + 1));
   const view = new DataView(wrapped.buffer);
@@ -39,6 +41,7 @@ async function wrapWithPadding(aes: CryptoKey, material: Bytes): Promise<Bytes> 
   view.setUint32(4, material.length);
   wrapped.set(material, 8);
   const cbc = { name: 'AES-CBC', iv: new Uint8Array(16) };
+  if (n === 1) return new Uint8Array(await crypto.subtle.encrypt(cbc, aes, wrapped), 0, 16);
   const block = new Uint8Array(16);
   for (let t = 1; t <= 6 * n; t++) {
     const offset = 8 * (((t - 1) % n) + 1);

@@ -19,6 +19,7 @@ import type { Credentials, Machine } from '../collect/sources.ts';
 import { CLEAR, type Fact, type FactOf, factsOfKind, TENANT } from '../facts.ts';
 import { trackedSecrets } from '../inventory.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
+import { NEW_KEY, NEW_MATERIAL, NEW_STORE, newClusters, newMaterial } from '../what-if.ts';
 
 export interface Remedy {
   readonly what: string;
@@ -229,18 +230,24 @@ function detachVolumes({ found: { disk }, collected }: Situation): readonly Reme
   ];
 }
 
+/** Removes what a connected key store accepts for its keys. A backup can still be restored. */
+const withoutStore = (id: string, keys: readonly string[]) =>
+  without(
+    (fact) =>
+      fact.fact === 'accepts' &&
+      (fact.credential === kmsUserName(id) ||
+        (fact.process === FRONT && keys.includes(fact.key) && !fact.credential.startsWith(unlockName('')))),
+  );
+
 function disconnectStores({ collected: { holdings } }: Situation): readonly Remedy[] {
   const connected = holdings.filter(({ cluster }) => cluster.store?.isConnected);
   return [...Map.groupBy(connected, ({ cluster }) => cluster.store?.id ?? '')].map(([id, held]) => {
     const keys = held.map(({ key }) => key.nameInFacts);
     const region = held[0]?.key.name?.region ?? '';
-    const isEnded = ({ credential, process, key }: FactOf<'accepts'>) =>
-      credential === kmsUserName(id) ||
-      (process === FRONT && keys.includes(key) && !credential.startsWith(unlockName('')));
     return {
       what: trackedSecrets['store-credential'].endedBy,
       steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
-      changeFacts: without((fact) => fact.fact === 'accepts' && isEnded(fact)),
+      changeFacts: withoutStore(id, keys),
     };
   });
 }
@@ -325,17 +332,14 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
   ];
 }
 
-const NEW_MATERIAL = 'new material';
-
 /** Replaces the subject's keys by one that is created now. Its bucket, the parties and their past stay as they are. */
 const underNewKey =
-  (backend: 'engine' | 'hsm', at: string) =>
+  (at: string, cluster?: typeof newClusters.own) =>
   (found: FoundSubject): FoundSubject => {
-    const storagePeriods = backend === 'engine' ? [{ begin: { time: Date.parse(at), entry: '' } }] : [];
     const key: KeyHistory = {
-      nameInFacts: 'new key',
+      nameInFacts: NEW_KEY,
       account: found.account,
-      materials: [{ id: NEW_MATERIAL, backend, storagePeriods, lineage: [], leftHsms: [] }],
+      materials: [newMaterial(found.account, Date.parse(at), cluster)],
     };
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
     const disk = found.disk && { ...found.disk, supposed: 'replaced' as const };
@@ -360,19 +364,30 @@ const moveData = ({ found: { kind, name, disk }, collected }: Situation): readon
 export const newKeyHere = (situation: Situation): Remedy => ({
   what: trackedSecrets['key-material'].endedBy,
   steps: ['lockholm key create NEW_KEY', ...moveData(situation)],
-  changeSubject: underNewKey('engine', situation.collected.facts.at),
+  changeSubject: underNewKey(situation.collected.facts.at),
 });
+
+/** Puts the HSMs' administrator and users under the tenant's laws, unless theirs are declared. */
+function withHsmUsersAtHome(facts: readonly Fact[]): readonly Fact[] {
+  const laws = factsOfKind(facts, 'law');
+  const home = laws.filter(({ party }) => tenantsIn(facts).includes(party));
+  const added = factsOfKind(facts, 'party')
+    .filter(({ kind }) => kind === 'hsm-administrator' || kind === 'crypto-user')
+    .filter(({ party }) => !laws.some((declared) => declared.party === party))
+    .flatMap(({ party }) => home.flatMap(({ law }) => withBasis(supposed, { fact: 'law', party, law })));
+  return [...facts, ...added];
+}
 
 export const newKeyInOwnHsms = (situation: Situation): Remedy => ({
   what: 'encrypt under a new key in HSMs on a machine of your own, and disconnect them when nobody needs the data',
   steps: [
-    'Run lockholm hsm-host on your machine, and declare that it is yours: docs/use/hsms-on-your-machine.md. Create the key store from there. Declare the jurisdiction of its HSM administrator and users too.',
+    'Run lockholm hsm-host on your machine, and declare that it is yours: docs/use/hsms-on-your-machine.md. Create the key store from there. Choose an HSM administrator and users who are under no other law than you, and declare their jurisdiction.',
     'lockholm key-store create NEW_STORE',
     'Move its secrets off that machine, and record that with the command that it prints.',
     'lockholm key create NEW_KEY --key-store NEW_STORE',
     ...moveData(situation),
     'lockholm key-store disconnect NEW_STORE',
   ],
-  changeSubject: underNewKey('hsm', situation.collected.facts.at),
-  changeFacts: heldByTenant([NEW_MATERIAL]),
+  changeSubject: underNewKey(situation.collected.facts.at, newClusters.own),
+  changeFacts: (facts) => withHsmUsersAtHome(withoutStore(NEW_STORE, [NEW_KEY])(facts)),
 });

@@ -151,8 +151,9 @@ export class Reporter {
   }
 
   #openSupposing(): Promise<Collector> {
-    const { hsm, whatIf, now } = this.#parts;
-    return Collector.open(whatIf ? { ...this.#parts, hsm: supposeHsms(hsm, whatIf, now) } : this.#parts);
+    const { hsm, whatIf = [], now } = this.#parts;
+    // Advice also supposes new clusters.
+    return Collector.open({ ...this.#parts, hsm: supposeHsms(hsm, whatIf, now) });
   }
 
   #suppose(found: FoundSubject): FoundSubject {

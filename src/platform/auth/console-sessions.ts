@@ -5,7 +5,6 @@
  */
 import type { Caller } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
-import { ServiceError } from '../../core/errors.ts';
 import { takeRandom } from '../../core/random-pool.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { accessKeyTable, newAccessKeyId } from './access-keys.ts';
@@ -17,6 +16,7 @@ type Kind = 'link' | 'session';
 const LIFETIME_MS: Readonly<Record<Kind, number>> = { link: 5 * 60_000, session: 12 * 3_600_000 };
 /** Beyond this, a credential's oldest link or session ends. */
 const MAX_PER_CREDENTIAL = 16;
+/** Beyond this, the user or role that has the most loses its oldest. A refusal would let one of them keep out the rest. */
 const MAX_PER_ACCOUNT = 1000;
 const SECRET_BYTES = 30;
 
@@ -51,7 +51,7 @@ export class ConsoleSessions {
     this.#parts = parts;
   }
 
-  /** The caller MUST have been authorised. Throws ThrottlingException if its account has too many. */
+  /** The caller MUST have been authorised. */
   create(kind: Kind, caller: Caller): ConsoleKey {
     const now = this.#parts.clock.now();
     this.#evictFor(caller, now);
@@ -100,12 +100,15 @@ export class ConsoleSessions {
   #evictFor({ account, accessKeyId }: Caller, now: number): void {
     for (const { id, expires } of this.#keys.values()) if (now >= expires) this.#keys.delete(id);
     const ofAccount = [...this.#keys.values()].filter(({ caller }) => caller.account === account);
-    const [oldest, ...others] = ofAccount.filter(({ caller }) => caller.accessKeyId === accessKeyId);
-    if (oldest !== undefined && others.length + 1 >= MAX_PER_CREDENTIAL) this.#keys.delete(oldest.id);
-    else if (ofAccount.length >= MAX_PER_ACCOUNT)
-      throw new ServiceError(
-        'ThrottlingException',
-        `The account has ${MAX_PER_ACCOUNT} sign-in links and console sessions. Try again later.`,
-      );
+    const ofCredential = ofAccount.filter(({ caller }) => caller.accessKeyId === accessKeyId);
+    const isFull = ofAccount.length >= MAX_PER_ACCOUNT;
+    const [oldest] =
+      ofCredential.length >= MAX_PER_CREDENTIAL ? ofCredential : isFull ? largestShare(ofAccount) : [];
+    if (oldest !== undefined) this.#keys.delete(oldest.id);
   }
 }
+
+const largestShare = (keys: readonly ConsoleKey[]): readonly ConsoleKey[] =>
+  Map.groupBy(keys, ({ caller }) => caller.session?.source ?? caller.principalId)
+    .values()
+    .reduce((most, share) => (share.length > most.length ? share : most));

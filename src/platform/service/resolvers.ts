@@ -54,6 +54,12 @@ export const noResource: Resolver<unknown, null, unknown> = (input, { account },
   targets: [{ action, resource: '*', account, conditions: tagConditions(input) }],
 });
 
+/** For an operation that any authenticated caller may use, regardless of policies. */
+export const anyCaller: Resolver<unknown, null, unknown> = (_input, { account }, _deps, action) => ({
+  resolved: () => null,
+  targets: [{ action, resource: '*', account, needsNoPermission: true }],
+});
+
 /**
  * For an operation on the resource whose name or ARN is in `member`. `run` receives its row. A resource of another
  * account is found only by its ARN, and only if its type has policies.

@@ -71,6 +71,9 @@ const notBuilt: Reply = {
   contentType: 'text/html; charset=utf-8',
 };
 
+/** A script can read no other header of its own page than Server-Timing, and the other page can hide its Referer. */
+const isFromOtherPage = (head: HttpHead): boolean => head.get('sec-fetch-site')?.endsWith('-site') === true;
+
 export class ConsoleSite {
   readonly #config: () => ConsoleConfig;
   #files = new Map<string, BuiltFile>();
@@ -100,6 +103,7 @@ export class ConsoleSite {
       headers: [
         // The name of an asset contains a hash of its content.
         ...['Cache-Control', isAsset ? 'max-age=31536000, immutable' : 'no-store', 'Vary', 'Accept-Encoding'],
+        ...(!isAsset && isFromOtherPage(head) ? ['Server-Timing', 'other-page'] : []),
         ...(isCompressed ? ['Content-Encoding', 'gzip'] : []),
       ],
       body: '',

@@ -31,8 +31,8 @@ export const cloudHsmService = defineService({
   resources: [clusterResource, backupResource],
   operations: Object.values(operations),
   effects,
-  // The file of a backup names no others, and a reset keeps it.
   inConsole: 'all',
+  // The file of a backup names no others, and a reset keeps it.
   content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
   jobs: (started) => cloudHsmJobs(started),

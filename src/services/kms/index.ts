@@ -52,7 +52,21 @@ export const kmsService = defineService({
   resources: [keyResource],
   operations: Object.values(operations),
   effects,
-  inConsole: 'all',
+  // The console manages keys. It never uses one, and never carries the password of a key store.
+  inConsole: [
+    ...Object.keys(model.operations).filter((name) => /^(?:Describe|Get|List|Enable|Disable)/.test(name)),
+    ...[
+      'CreateKey',
+      'UpdateKeyDescription',
+      'PutKeyPolicy',
+      'TagResource',
+      'UntagResource',
+      'RotateKeyOnDemand',
+    ],
+    ...['CreateAlias', 'UpdateAlias', 'DeleteAlias', 'CreateGrant', 'RevokeGrant', 'ReplicateKey'],
+    ...['ImportKeyMaterial', 'DeleteImportedKeyMaterial', 'ScheduleKeyDeletion', 'CancelKeyDeletion'],
+    ...['ConnectCustomKeyStore', 'DisconnectCustomKeyStore', 'DeleteCustomKeyStore'],
+  ],
   content: 'none',
   init: async () => (await import('./init.ts')).sections,
   jobs: (kms) => ({ ...kmsJobs(kms), ...keyStoreJobs(kms.stores, kms) }),

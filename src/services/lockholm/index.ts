@@ -93,10 +93,20 @@ export const lockholmService = defineService({
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
-  // A session must not prolong itself by a new link, and a volume's connection gives its content.
-  inConsole: Object.keys(model.operations).filter(
-    (name) => !['CreateSignInLink', 'GetVolumeConnection'].includes(name),
-  ),
+  // The others would give a session a new link, a volume's content, or the next root access key.
+  inConsole: [
+    ...['RedeemSignInLink', 'EndConsoleSession'],
+    ...[
+      'CountEvents',
+      'ListEvents',
+      'GetCustodianRules',
+      'GetRootRecipient',
+      'ListOperatorActions',
+      'ListOrders',
+    ],
+    ...['AskCustody', 'CompareEncryption', 'DescribeCustody', 'ExplainCustody', 'ListCustodyFindings'],
+    ...['ListKeyDependents', 'ReportCustody'],
+  ],
   content: 'none',
   init: 'none',
   jobs: () => ({}),

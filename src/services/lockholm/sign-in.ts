@@ -2,13 +2,13 @@
 import { ServiceError } from '../../core/errors.ts';
 import { CONSOLE_TOKEN } from '../../platform/auth/sigv4/console-keys.ts';
 import type { Resolver } from '../../platform/service/operation.ts';
-import { noResource } from '../../platform/service/resolvers.ts';
+import { anyCaller, noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 const ACTION = 'lockholm:CreateSignInLink';
 const row = { accepts: 'all', readOnly: true, audit: [] } as const;
 
-/** One permission covers a link from its creation to the end of its session. */
+/** One permission covers a link from its creation to its use. */
 const onLink: Resolver<unknown, null, unknown> = (input, call, deps) => noResource(input, call, deps, ACTION);
 
 export const createSignInLink = operation('CreateSignInLink', {
@@ -43,10 +43,9 @@ export const redeemSignInLink = operation('RedeemSignInLink', {
   },
 });
 
-/** Ends the session that signs the request. For any other credential it changes nothing. */
+/** Ends the session that signs the request, whatever its policies say. For any other credential it changes nothing. */
 export const endConsoleSession = operation('EndConsoleSession', {
   ...row,
-  on: onLink,
-  actions: [ACTION],
+  on: anyCaller,
   run: (_input, { caller }, _, { consoleSessions }) => void consoleSessions.end('session', caller),
 });

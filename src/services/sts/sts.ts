@@ -7,7 +7,6 @@ import type { Refusals } from '../../platform/audit/views/refusals.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import type { SessionKeys } from '../../platform/auth/session.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
-import type { Resolver } from '../../platform/service/operation.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 
 export type StsCall = Call<RowsChange>;
@@ -23,9 +22,3 @@ export interface Sts {
 }
 
 export const operation = operationsOf<typeof model, Sts>();
-
-/** For an operation that every authenticated caller may use, regardless of policies. */
-export const anyCaller: Resolver<unknown, null, Sts> = (_input, { account }, _sts, action) => ({
-  resolved: () => null,
-  targets: [{ action, resource: '*', account, needsNoPermission: true }],
-});

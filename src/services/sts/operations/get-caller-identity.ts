@@ -1,4 +1,5 @@
-import { anyCaller, operation } from '../sts.ts';
+import { anyCaller } from '../../../platform/service/resolvers.ts';
+import { operation } from '../sts.ts';
 
 /** STS API reference, "GetCallerIdentity". Any authenticated caller may use it, regardless of policies. */
 export const getCallerIdentity = operation('GetCallerIdentity', {

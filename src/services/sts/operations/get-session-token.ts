@@ -1,6 +1,7 @@
+import { anyCaller } from '../../../platform/service/resolvers.ts';
 import { cannotCall, refuseMfa } from '../errors.ts';
 import { createSession } from '../new-session.ts';
-import { anyCaller, operation } from '../sts.ts';
+import { operation } from '../sts.ts';
 
 /** Seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;
