@@ -10,8 +10,11 @@ import { notify } from '../components/notifications.tsx';
 import { SignInDialog, SignInPage } from '../sign-in/pages.tsx';
 import { Layout } from './layout.tsx';
 
-// The browser's Back button can lead to another Region.
-addEventListener('popstate', () => region.set(location.pathname.split('/')[1] ?? ''));
+// The browser's Back button leaves the page that a notification concerns, and can lead to another Region.
+addEventListener('popstate', () => {
+  notify(undefined);
+  region.set(location.pathname.split('/')[1] ?? '');
+});
 
 export function App() {
   const current = useStore(session);

@@ -9,6 +9,7 @@ import { NotFound } from '../components/not-found.tsx';
 import { Notifications } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
 import { areas, linkAbove } from '../routes.ts';
+import { Content, SkipButton } from './content.tsx';
 import { TopBar } from './top-bar.tsx';
 
 const links = areas.flatMap((area) => area.links);
@@ -17,6 +18,7 @@ export function Layout() {
   const { pathname } = useLocation();
   return (
     <>
+      <SkipButton />
       <TopBar />
       <AppLayout
         headerSelector=".top-bar"
@@ -26,16 +28,18 @@ export function Layout() {
         notifications={<Notifications />}
         stickyNotifications
         content={
-          <PageBoundary path={pathname}>
-            <Suspense fallback={<Loading />}>
-              <Routes>
-                {areas.map(({ path, component: Area }) => (
-                  <Route key={path} path={path} element={<Area />} />
-                ))}
-                <Route path="*" element={<NotFound />} />
-              </Routes>
-            </Suspense>
-          </PageBoundary>
+          <Content>
+            <PageBoundary path={pathname}>
+              <Suspense fallback={<Loading />}>
+                <Routes>
+                  {areas.map(({ path, component: Area }) => (
+                    <Route key={path} path={path} element={<Area />} />
+                  ))}
+                  <Route path="*" element={<NotFound />} />
+                </Routes>
+              </Suspense>
+            </PageBoundary>
+          </Content>
         }
       />
     </>

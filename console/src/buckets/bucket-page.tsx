@@ -1,5 +1,6 @@
 import { useParams } from 'react-router';
 import { awsCommand } from '../api/command.ts';
+import { hasCode } from '../api/error.ts';
 import { s3 } from '../api/s3.ts';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details } from '../components/details.tsx';
@@ -26,26 +27,30 @@ const SCOPE = 'It applies to new objects whose upload names no other key. Existi
 
 export function BucketPage() {
   const { bucket = '' } = useParams();
+  const stored = useEncryption(bucket);
+  const isMissing = hasCode(stored.error, 'NoSuchBucket');
   const remove = () => s3({ method: 'DELETE', bucket }).then(() => notify('The bucket was deleted.'));
   return (
     <Page
       title={bucket}
       parents={[{ text: 'Buckets', path: '/buckets' }]}
       actions={
-        <Actions>
-          <DeleteButton
-            name={bucket}
-            thenGoTo="/buckets"
-            command={awsCommand('s3api', 'delete-bucket', { bucket })}
-            onSubmit={remove}
-          >
-            Only an empty bucket can be deleted. Any account can then take its name.
-          </DeleteButton>
-          <CustodyButton subject={`s3://${bucket}`} />
-        </Actions>
+        !isMissing && (
+          <Actions>
+            <DeleteButton
+              name={bucket}
+              thenGoTo="/buckets"
+              command={awsCommand('s3api', 'delete-bucket', { bucket })}
+              onSubmit={remove}
+            >
+              Only an empty bucket can be deleted. Any account can then take its name.
+            </DeleteButton>
+            <CustodyButton subject={`s3://${bucket}`} />
+          </Actions>
+        )
       }
     >
-      <Loaded query={useEncryption(bucket)}>
+      <Loaded query={stored}>
         {(encryption) => (
           <Details
             title="Default encryption"
@@ -65,7 +70,7 @@ export function BucketPage() {
           />
         )}
       </Loaded>
-      <Objects bucket={bucket} />
+      {!isMissing && <Objects bucket={bucket} />}
     </Page>
   );
 }

@@ -33,6 +33,9 @@ export function CreateBucketPage() {
   const region = useRegion();
   const [bucket, setBucket] = useState('');
   const [encryption, change] = useDraft(kmsEncryption);
+  const problem = /[^a-z0-9.-]/.test(bucket)
+    ? 'A name cannot have capitals, spaces or other signs.'
+    : undefined;
   const location = region === 'us-east-1' ? undefined : { LocationConstraint: region };
 
   async function create(): Promise<void> {
@@ -44,7 +47,7 @@ export function CreateBucketPage() {
     } catch (error) {
       warn(`The bucket was created, but it does not use your KMS key. ${(error as Error).message}`);
     }
-    await navigate(`/buckets/${bucket}`);
+    await navigate(`/buckets/${bucket}`, { replace: true });
   }
 
   const command = [
@@ -58,12 +61,13 @@ export function CreateBucketPage() {
         command={command}
         onSubmit={create}
         onCancel={() => void navigate('/buckets')}
-        disabled={bucket === '' || !isComplete(encryption)}
+        disabled={bucket === '' || problem !== undefined || !isComplete(encryption)}
       >
         <Fields title="Bucket">
           <TextField
             label="Bucket name"
             constraintText="3 to 63 lowercase letters, digits, dots and hyphens. It must be unique on this server."
+            errorText={problem}
             value={bucket}
             onChange={setBucket}
           />

@@ -92,7 +92,7 @@ export function DeleteButton({
       {...dialog}
       text="Delete"
       title={`Delete ${name}`}
-      onSubmit={() => onSubmit().then(() => navigate(thenGoTo))}
+      onSubmit={() => onSubmit().then(() => navigate(thenGoTo, { replace: true }))}
     />
   );
 }

@@ -7,6 +7,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import Toggle from '@cloudscape-design/components/toggle';
 import { useRef } from 'react';
 import { quote } from '../api/command.ts';
+import { hasCode } from '../api/error.ts';
 import type { DescribeCustodyResponse } from '../api/lockholm.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { ErrorAlert } from '../components/error-alert.tsx';
@@ -25,6 +26,7 @@ import {
   useQuestion,
 } from './question.ts';
 import { Readers } from './readers.tsx';
+import { AskForm } from './subjects.tsx';
 import { capitalize, Palette, Sentences, Warnings } from './verdict.tsx';
 
 export function SubjectPage() {
@@ -45,6 +47,7 @@ export function SubjectPage() {
       }
     >
       <Loaded query={today}>{(described) => <Explorer today={described} />}</Loaded>
+      {hasCode(today.error, 'ValidationException') && <AskForm key={question.subject} />}
     </Page>
   );
 }

@@ -44,9 +44,28 @@ export function SubjectTable({ pages }: { readonly pages: List<ListCustodyFindin
   );
 }
 
+export function AskForm() {
+  const [{ subject }, change] = useQuestion();
+  const [name, setName] = useState(subject);
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (name.trim() !== '') change({ subject: name.trim() });
+      }}
+    >
+      <FormField
+        label="Ask by name"
+        description="An alias, an ARN, a bucket, an object as s3://BUCKET/KEY, a volume or a snapshot."
+        secondaryControl={<Button formAction="submit">Ask</Button>}
+      >
+        <Input value={name} onChange={({ detail }) => setName(detail.value)} spellcheck={false} />
+      </FormField>
+    </form>
+  );
+}
+
 export function SubjectsPage() {
-  const [, change] = useQuestion();
-  const [name, setName] = useState('');
   return (
     <Page
       title="Who could read it"
@@ -54,20 +73,7 @@ export function SubjectsPage() {
       actions={<LinkButton to="/custody/ways">Compare the ways to encrypt</LinkButton>}
     >
       <Palette>
-        <form
-          onSubmit={(event) => {
-            event.preventDefault();
-            if (name.trim() !== '') change({ subject: name.trim() });
-          }}
-        >
-          <FormField
-            label="Ask by name"
-            description="An alias, an ARN, a bucket, an object as s3://BUCKET/KEY, a volume or a snapshot."
-            secondaryControl={<Button formAction="submit">Ask</Button>}
-          >
-            <Input value={name} onChange={({ detail }) => setName(detail.value)} spellcheck={false} />
-          </FormField>
-        </form>
+        <AskForm />
         <SubjectTable pages={useFindingPages()} />
       </Palette>
     </Page>

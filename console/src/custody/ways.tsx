@@ -1,6 +1,7 @@
 /** The ways to encrypt, side by side. */
 import Box from '@cloudscape-design/components/box';
 import type { EncryptionWay } from '../api/lockholm.ts';
+import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { useCustody } from './queries.ts';
@@ -13,6 +14,14 @@ const dollars = new Intl.NumberFormat('en', {
   currency: 'USD',
   trailingZeroDisplay: 'stripIfInteger',
 });
+
+/** The page on which a way begins, by its id. The others begin with a command. */
+const starts: Readonly<Record<string, string>> = {
+  'default-key': '/buckets/_create',
+  'customer-key': '/keys/create',
+  'imported-key': '/keys/create?origin=EXTERNAL',
+  'key-store': '/keys/stores',
+};
 
 export const WAYS = 'Each is judged with the facts of this server, as if you created such a key now.';
 
@@ -42,7 +51,7 @@ function WayTable({ ways }: { readonly ways: readonly EncryptionWay[] }) {
     <table className="ways" aria-label="The ways to encrypt">
       <thead>
         <tr>
-          <th scope="col">Way, and its effort</th>
+          <th scope="col">Way</th>
           {columns.map(({ Actor, Name }) => (
             <th key={Actor} scope="col">
               {Name}
@@ -55,8 +64,16 @@ function WayTable({ ways }: { readonly ways: readonly EncryptionWay[] }) {
         {ways.map(({ Id, Name, Effort, Commands, Readers, MonthlyCents, Price }) => (
           <tr key={Id}>
             <th scope="row">
-              <strong>{Name}</strong>
-              <span>{Effort}</span>
+              <strong>
+                {starts[Id] ? (
+                  <Link to={starts[Id]} variant="primary" fontSize="inherit">
+                    {Name}
+                  </Link>
+                ) : (
+                  Name
+                )}
+              </strong>
+              <span>Effort: {Effort}</span>
               {Commands.map((command) => (
                 <code key={command}>{command}</code>
               ))}

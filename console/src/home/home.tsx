@@ -5,6 +5,7 @@ import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { useMemo } from 'react';
+import { isAccessDenied } from '../api/error.ts';
 import type { Ability, CustodySubject, ListCustodyFindingsResponse } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
@@ -18,6 +19,8 @@ import { FindingItem, FirstStep, mergeFindings } from './findings.tsx';
 import './home.css';
 
 const MAX_OMITTED = 20;
+const NOT_ALLOWED =
+  'You are signed in, but may not see who could read this account’s data. Other pages need other permissions.';
 
 export default function HomePage() {
   const pages = useFindingPages();
@@ -25,7 +28,7 @@ export default function HomePage() {
   if (!isEmpty) return <Overview pages={pages} />;
   if (pages.error || pages.isPending || pages.loadMore)
     return (
-      <Page title="Home">
+      <Page title="Home" description={isAccessDenied(pages.error) && NOT_ALLOWED}>
         {pages.error ? (
           <ErrorAlert error={pages.error} onRetry={pages.refresh} />
         ) : (
@@ -39,9 +42,9 @@ export default function HomePage() {
       description={`This account has no keys or data yet. The ways to encrypt differ in who else could read. ${WAYS}`}
       actions={
         <SpaceBetween direction="horizontal" size="xs">
-          <LinkButton to="/buckets">Buckets</LinkButton>
-          <LinkButton variant="primary" to="/keys">
-            Keys
+          <LinkButton to="/buckets/_create">Create bucket</LinkButton>
+          <LinkButton variant="primary" to="/keys/create">
+            Create key
           </LinkButton>
         </SpaceBetween>
       }

@@ -11,6 +11,7 @@ import {
 import { asList, type List, useCall, useList } from '../api/queries.ts';
 import { useIdentity } from '../api/session.ts';
 import { Link } from '../components/link.tsx';
+import { State } from '../components/state.tsx';
 
 export interface KeyProps {
   readonly metadata: KeyMetadata;
@@ -99,7 +100,10 @@ function joinAliases(
   });
 }
 
-/** A link to a key that shows its alias, if the user may list that. `name` is an id, an alias, or the ARN of either. */
+/**
+ * A link to a key. If the user may see them, it shows the key's alias, and its state unless it is enabled.
+ * `name` is an id, an alias, or the ARN of either.
+ */
 export function KeyLink({ name }: { readonly name: string }) {
   const { account } = useIdentity();
   const [, , , , owner = account, resource = name] = name.startsWith('arn:') ? name.split(':') : [];
@@ -111,6 +115,13 @@ export function KeyLink({ name }: { readonly name: string }) {
     { KeyId: id, Limit: 1 },
     { enabled: isOwn && !id.startsWith('alias/') },
   );
+  // An AWS managed key is always enabled, and describing its alias would create it.
+  const state = useKey(id, isOwn && !id.startsWith('alias/aws/')).data?.KeyMetadata?.KeyState ?? 'Enabled';
   if (!isOwn) return name;
-  return <Link to={keyPath(id)}>{shortAlias(data?.Aliases?.[0]?.AliasName ?? id)}</Link>;
+  return (
+    <>
+      <Link to={keyPath(id)}>{shortAlias(data?.Aliases?.[0]?.AliasName ?? id)}</Link>{' '}
+      {state !== 'Enabled' && <State value={state} />}
+    </>
+  );
 }

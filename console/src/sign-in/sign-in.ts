@@ -18,7 +18,14 @@ const post = (message: Message): void => channel.postMessage(message);
 
 /** Checks the credentials with the server, and starts a session. Rejects with ApiError. */
 export async function signIn(credentials: Credentials): Promise<void> {
-  const { Account = '', Arn = '' } = await sts.call('GetCallerIdentity', {}, { credentials });
+  const { Account = '', Arn = '' } = await sts
+    .call('GetCallerIdentity', {}, { credentials })
+    .catch((error: unknown) => {
+      // AWS's message tells programmers to check their signing method. Clock errors have the same code.
+      if (!hasCode(error, 'SignatureDoesNotMatch') || !/does not match/.test((error as Error).message))
+        throw error;
+      throw new Error('The secret access key does not belong to this access key ID. Copy all of it again.');
+    });
   const started = { credentials, account: Account, arn: Arn };
   session.set(started);
   post({ type: 'signed-in', session: started });

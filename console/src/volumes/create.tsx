@@ -50,7 +50,7 @@ export function CreateVolumePage() {
   async function create(): Promise<void> {
     const { VolumeId } = await ec2.call('CreateVolume', input);
     notify('The volume was created.');
-    await navigate(`/volumes/${VolumeId}`);
+    await navigate(`/volumes/${VolumeId}`, { replace: true });
   }
 
   return (

@@ -91,6 +91,7 @@ function entry(step: Step | undefined, { kind }: Actor): string {
   if (fact === undefined) return 'It can act as the server’s own user';
   const { host, party } = fact as FactOf<'root'>;
   const machine = host === OWN_MACHINE ? host : `the machine ${host}`;
+  if (kind === 'authority' && party === 'tenant') return `It can order you to give it access to ${machine}`;
   if (kind === 'authority') return `It can order ${partyWords(party)}, who controls ${machine}`;
   return `It ${fact.fact === 'provider' ? 'provides' : 'controls'} ${machine}`;
 }

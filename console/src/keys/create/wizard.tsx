@@ -75,7 +75,9 @@ export function CreateKeyPage() {
         isLoadingNextStep={isPending}
         onNavigate={({ detail }) => goTo(detail.requestedStepIndex)}
         onCancel={() => void navigate('/keys')}
-        onSubmit={() => mutate(undefined, { onSuccess: (id) => void navigate(keyPath(id)) })}
+        onSubmit={() =>
+          mutate(undefined, { onSuccess: (id) => void navigate(keyPath(id), { replace: true }) })
+        }
         steps={[
           {
             title: 'Type and origin',

@@ -1,0 +1,33 @@
+/** Does for the console's pages what a browser does when it loads a document. */
+import { type ReactNode, useEffect, useRef } from 'react';
+import { NavigationType, useLocation, useNavigationType } from 'react-router';
+
+const ID = 'content';
+const focusContent = (): void => document.getElementById(ID)?.focus({ preventScroll: true });
+
+/** The first stop of the Tab key. It is visible only while it has the focus. */
+export const SkipButton = () => (
+  <button type="button" className="skip" onClick={focusContent}>
+    Skip to the content
+  </button>
+);
+
+/** A new page gets the focus, and starts at its top. After Back, the browser restores the scroll position. */
+export function Content({ children }: { readonly children: ReactNode }) {
+  const { pathname, search } = useLocation();
+  const type = useNavigationType();
+  // Other parameters, such as filters, change the state of the same page.
+  const page = `${pathname} ${new URLSearchParams(search).get('subject')}`;
+  const shown = useRef(page);
+  useEffect(() => {
+    if (shown.current === page) return;
+    shown.current = page;
+    focusContent();
+    if (type !== NavigationType.Pop) scrollTo(0, 0);
+  }, [page, type]);
+  return (
+    <div id={ID} tabIndex={-1}>
+      {children}
+    </div>
+  );
+}

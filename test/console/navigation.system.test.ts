@@ -1,0 +1,91 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Locator, Page } from 'playwright-core';
+import { checkAccessibility, goTo, REGION, startConsole } from '../support/console.ts';
+import { button, choose, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import { requirePrograms } from '../support/programs.ts';
+
+await requirePrograms('chromium');
+const { url, root, newPage, open, json } = await startConsole();
+
+/** Presses Tab until the target has the focus, at most `limit` times, and then Enter or the text. */
+async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): Promise<void> {
+  await target.waitFor();
+  for (let presses = 0; !(await target.evaluate((element) => element.matches(':focus'))); presses++) {
+    assert.ok(presses < limit, `${target} is more than ${limit} stops away`);
+    await page.keyboard.press('Tab');
+  }
+  await page.keyboard.type(text);
+}
+
+test('a way to encrypt is chosen and its key is created by keyboard, and Back skips the finished form', async (t) => {
+  const page = await open(t, '/');
+  await tabTo(page, button(page, 'Skip to the content'), 1);
+  await tabTo(page, link(page, 'Your own KMS key'), 4);
+  await page.locator('#content:focus').waitFor();
+  await tabTo(page, button(page, 'Next'), 15);
+  await tabTo(page, field(page, 'Alias'), 2, 'payroll');
+  await tabTo(page, button(page, 'Skip to Review'), 5);
+  await tabTo(page, button(page, 'Create key'), 6);
+  await sees(page, 'The key was created.');
+  await page.getByRole('heading', { name: 'payroll' }).waitFor();
+  await page.goBack();
+  await page.getByText('The key was created.').first().waitFor({ state: 'hidden' });
+  assert.equal(new URL(page.url()).pathname, `/${REGION}/`);
+});
+
+test('mistyped names can be corrected, and a bucket shows that its key is disabled', async (t) => {
+  const { KeyMetadata } = await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey');
+  const { KeyId } = KeyMetadata;
+  await json('kms', 'TrentService.CreateAlias', { AliasName: 'alias/old', TargetKeyId: KeyId });
+  const page = await open(t, '/buckets/reports');
+  await sees(page, 'NoSuchBucket');
+  await button(page, 'Delete').waitFor({ state: 'detached' });
+  await goTo(page, '/buckets/_create');
+  await field(page, 'Bucket name').fill('My Reports');
+  await sees(page, 'A name cannot have capitals');
+  await field(page, 'Bucket name').fill('reports');
+  await choose(page, 'KMS key', 'old');
+  await button(page, 'Create bucket').click();
+  await link(page, 'old').click();
+  await submit(await openDialog(page, 'Disable'), 'Disable');
+  await link(page, 'Buckets').click();
+  await sees(row(page, 'reports'), 'Disabled');
+
+  await goTo(page, '/custody?subject=reprots');
+  await field(page, 'Ask by name').fill('reports');
+  await page.keyboard.press('Enter');
+  await sees(page, 'Yes, whoever runs this server can read s3://reports');
+});
+
+test('a wrong secret is named as such', async (t) => {
+  const page = await newPage(t);
+  await page.goto(`${url}/${REGION}/`);
+  await field(page, 'Access key ID').fill(root.accessKeyId);
+  await field(page, 'Secret access key').fill('wrong');
+  await page.keyboard.press('Enter');
+  await sees(page, 'The secret access key does not belong to this access key ID.');
+});
+
+test('the pages with colours of their own pass axe in dark mode, and each starts at its top', async (t) => {
+  const { KeyMetadata } = await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey');
+  const question = `subject=${KeyMetadata.KeyId}&who=authority:US&if=own-hsms&if=exported`;
+  const page = await open(t, '/custody/ways');
+  await page.emulateMedia({ colorScheme: 'dark' });
+  await page.locator('body.awsui-dark-mode').waitFor();
+  await sees(page, 'Tick the box');
+  await checkAccessibility(page);
+  await goTo(page, '/');
+  await sees(page, 'What to do first');
+  await checkAccessibility(page);
+  await goTo(page, `/custody?${question}&if=stopped`);
+  await sees(page, 'It can order you to give it access to your own machine');
+  await sees(page, 'Hypothetical: nothing has been changed');
+  await checkAccessibility(page);
+  await page.evaluate('scrollTo(0, 200)');
+  await link(page, 'Printable report').dispatchEvent('click');
+  await sees(page, 'Hypothetically: Yes, a thief of the disk');
+  assert.equal(await page.evaluate('scrollY'), 0);
+  assert.equal(await page.getByText('entry )').count(), 0);
+  await checkAccessibility(page);
+});
