@@ -55,7 +55,7 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await goTo(page, '/custody?subject=reprots');
   await field(page, 'Ask by name').fill('reports');
   await page.keyboard.press('Enter');
-  await sees(page, 'Yes, whoever runs this server can read s3://reports');
+  await sees(page, 'This bucket is empty');
 });
 
 test('a wrong secret is named as such', async (t) => {

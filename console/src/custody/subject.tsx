@@ -11,7 +11,7 @@ import { hasCode } from '../api/error.ts';
 import type { DescribeCustodyResponse } from '../api/lockholm.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { ErrorAlert } from '../components/error-alert.tsx';
-import { LinkButton } from '../components/link.tsx';
+import { Link, LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { Answer, Headline } from './answer.tsx';
@@ -33,6 +33,8 @@ export function SubjectPage() {
   const [question] = useQuestion();
   const today = useCustody('DescribeCustody', inputOf({ ...question, supposed: [] }));
   const subject = today.data?.Subject;
+  const [, emptyBucket] = /^bucket (\S+) holds no object/.exec(today.error?.message ?? '') ?? [];
+  if (emptyBucket !== undefined) return <EmptyBucketPage bucket={emptyBucket} />;
   return (
     <Page
       title={`Who could read ${subject?.Label ?? question.subject}?`}
@@ -51,6 +53,19 @@ export function SubjectPage() {
     </Page>
   );
 }
+
+/** The server refuses this question, but it is the first one that the creator of a bucket asks. */
+const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
+  <Page title={`Who could read s3://${bucket}?`} parents={parents}>
+    <Alert header="This bucket is empty">
+      The answer depends on the keys of its objects. Upload one, or ask about the default key that{' '}
+      <Link to={`/buckets/${bucket}`} variant="primary">
+        the bucket’s page
+      </Link>{' '}
+      names.
+    </Alert>
+  </Page>
+);
 
 function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
   const [question, change] = useQuestion();
