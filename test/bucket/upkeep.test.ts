@@ -1,5 +1,8 @@
 /** When a server deletes from its bucket, and when it does not. The store is a map. */
 import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { BodyThreads } from '../../src/services/s3/content/body-threads.ts';
@@ -7,6 +10,7 @@ import { bucketStore } from '../../src/services/s3/content/bucket/bucket-store.t
 import type { ContentBucket } from '../../src/services/s3/content/bucket/content-bucket.ts';
 import { encodeMarker, MARKER_KEY, newMarker } from '../../src/services/s3/content/bucket/marker.ts';
 import { Ownership } from '../../src/services/s3/content/bucket/ownership.ts';
+import { siteOf } from '../../src/services/s3/content/bucket/site.ts';
 import { BucketUpkeep, type UpkeepParts } from '../../src/services/s3/model/storage/bucket-upkeep.ts';
 import { startKms } from '../support/kms.ts';
 
@@ -30,15 +34,16 @@ async function setUp(t: TestContext) {
     settings,
     remove: async (key: string) => objects.delete(key),
   } as unknown as ContentBucket;
-  const ownership = new Ownership(bucket, rows);
+  const ownership = new Ownership(bucket, rows, 'original');
+  const copy = new Ownership(bucket, rows, 'copy');
   await ownership.record(marker, marker.lease, 0);
   const content = bucketStore(bucket, rows, { now: () => clock.now() - DAY_MS }, new BodyThreads());
   await rows.commit(content.release(['unused']));
   /** Runs one round, as after a start, and returns whether the content is gone. */
-  async function deletes({ isDrill = false, doubt = false, mayRemove = async () => true } = {}) {
+  async function deletes({ isDrill = false, doubt = false, mayRemove = async () => true, as = ownership } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { check: async () => doubt || undefined };
-    const upkeep = new BucketUpkeep(bucket, content, {
+    const upkeep = new BucketUpkeep(bucket, content, as, {
       rows,
       clock,
       guard,
@@ -48,7 +53,7 @@ async function setUp(t: TestContext) {
     await upkeep.stop();
     return !objects.has('unused');
   }
-  return { objects, marker, client, ownership, deletes };
+  return { objects, marker, client, ownership, copy, deletes };
 }
 
 test('nothing is deleted before a promotion, while the clock is in doubt, or while backups need it', async (t) => {
@@ -84,4 +89,27 @@ test('a renewal that does not reach the store causes no dispute', async (t) => {
   for (let i = 0; i < 2; i++) await assert.rejects(ownership.verify({ renew: true }), /outage/);
   put.mock.restore();
   assert.equal(await deletes(), true);
+});
+
+test('a copy that runs while the original is stopped deletes nothing until the operator claims the prefix', async (t) => {
+  const { marker, copy, deletes } = await setUp(t);
+  // A start with another endpoint records the claim again.
+  await copy.record(marker, marker.lease, 0);
+  for (let starts = 0; starts < 2; starts++) assert.equal(await deletes({ as: copy }), false);
+  await copy.takeOver();
+  assert.equal(await deletes({ as: copy }), true);
+});
+
+test('a folder keeps its site when it is written to, but not when it is copied or its disk boots elsewhere', async (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'lockholm-site-'));
+  t.after(() => rmSync(root, { recursive: true }));
+  const [folder, copy, boot] = [join(root, 'folder'), join(root, 'copy'), join(root, 'boot')];
+  mkdirSync(folder);
+  const site = await siteOf(folder);
+  writeFileSync(join(folder, 'file'), '');
+  assert.equal(await siteOf(folder), site);
+  cpSync(folder, copy, { recursive: true, preserveTimestamps: true });
+  assert.notEqual(await siteOf(copy), site);
+  writeFileSync(boot, 'another boot');
+  assert.notEqual(await siteOf(folder, boot), site);
 });

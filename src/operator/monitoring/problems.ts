@@ -119,10 +119,10 @@ export const problemRows = {
     level: 'warning',
     minutes: 5,
     summary:
-      'A copy of this server has used its bucket, or the marker there is gone, so nothing is deleted from it.',
+      'Nothing is deleted from the bucket, because another copy of this server may need its content.',
     advice:
-      'Stop every other copy of the data folder for good. Run `lockholm storage check`, and then ' +
-      '`lockholm storage claim` on the server that stays.',
+      'The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed. Reads ' +
+      'and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on this server.',
   },
   VolumesFailing: {
     level: 'critical',

@@ -6,6 +6,8 @@ import type { Platform } from '../../platform/service/platform.ts';
 import { BodyThreads } from './content/body-threads.ts';
 import { bucketStore } from './content/bucket/bucket-store.ts';
 import { ContentBucket, contentBucketOf } from './content/bucket/content-bucket.ts';
+import { Ownership } from './content/bucket/ownership.ts';
+import { siteOf } from './content/bucket/site.ts';
 import { ObjectFiles } from './content/files.ts';
 import { folderStore } from './content/folder-store.ts';
 import { Packs } from './content/packs.ts';
@@ -35,9 +37,10 @@ export async function openContent(platform: Platform, folder: string): Promise<O
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const bucket = new ContentBucket(settings, folder);
   const store = bucketStore(bucket, rows, clock, threads);
-  const upkeep = new BucketUpkeep(bucket, store, platform);
+  const ownership = new Ownership(bucket, rows, await siteOf(folder));
+  const upkeep = new BucketUpkeep(bucket, store, ownership, platform);
   closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));
-  await claimBucket(bucket, rows, live.current.data, clock.now());
+  await claimBucket(bucket, ownership, rows, live.current.data, clock.now());
   return { store, upkeep, startCleanup: () => void upkeep.start() };
 }
 

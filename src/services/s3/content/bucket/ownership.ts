@@ -11,6 +11,8 @@ export interface Claim extends Marker {
   readonly endpoint: string;
   /** The lease that the marker has until `lease` is written to it. Null if there was no marker yet. */
   readonly previous: string | null;
+  /** The `siteOf` the data folder that may delete. Only the operator changes it. */
+  readonly site?: string;
 }
 
 /** One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the prefix. */
@@ -42,8 +44,10 @@ export const getClaim = (rows: Rows): Promise<Stored<Claim> | undefined> => rows
 export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
+  readonly #site: string;
 
-  constructor(bucket: ContentBucket, rows: Rows) {
+  constructor(bucket: ContentBucket, rows: Rows, site: string) {
+    this.#site = site;
     this.#bucket = bucket;
     this.#rows = rows;
   }
@@ -52,10 +56,12 @@ export class Ownership {
   async record(marker: Marker, previous: string | null, now: number): Promise<void> {
     const { url, endpoint } = this.#bucket.settings;
     const provider = await this.#rows.get(contentProviderTable, endpoint);
-    const claim = { owner: marker.owner, lease: marker.lease, previous, url, endpoint };
+    const stored = await getClaim(this.#rows);
+    const site = stored?.value.previous ? stored.value.site : this.#site;
+    const claim = { owner: marker.owner, lease: marker.lease, previous, url, endpoint, ...(site && { site }) };
     await this.#rows.commit(
       joinChanges(
-        claimTable.upsert(CLAIM, await getClaim(this.#rows), claim),
+        claimTable.upsert(CLAIM, stored, claim),
         provider ? {} : contentProviderTable.insert(endpoint, { since: now }),
       ),
     );
@@ -73,13 +79,13 @@ export class Ownership {
   }
 
   /**
-   * Resolves with true if no copy of this server has used the prefix. Otherwise it marks the prefix as disputed, which
-   * stops the copy's deletions too. With `renew`, it replaces the lease, which makes all earlier copies stale.
+   * Resolves with true if this is the data folder that claimed the prefix, and no copy has used it. If one has, it marks
+   * the prefix as disputed. With `renew`, it replaces the lease, even in a copy, which stops all other folders' deletions.
    */
   async verify({ renew }: { readonly renew: boolean }): Promise<boolean> {
     const { client } = this.#bucket;
     const claim = await this.#claim();
-    const { owner, lease, previous } = claim.value;
+    const { owner, lease, previous, site } = claim.value;
     const found = await readMarker(client);
     if (found?.owner !== owner) return false;
     if (found.lease !== lease && found.lease !== previous) {
@@ -90,7 +96,7 @@ export class Ownership {
       return false;
     }
     if (renew) await this.#renew(claim, found.lease);
-    return true;
+    return site === this.#site;
   }
 
   /** Ends a dispute in favour of this server. Rejects with BucketError if the marker names another server. */
@@ -99,12 +105,12 @@ export class Ownership {
     const found = await readMarker(this.#bucket.client);
     if (found !== undefined && found.owner !== claim.value.owner)
       throw new BucketError('refused', `${claim.value.url} belongs to another server.`);
-    await this.#renew(claim, claim.value.lease);
+    await this.#renew(claim, claim.value.lease, { site: this.#site });
   }
 
   /** The row comes first, so that the server recognises the marker after a crash at any point. */
-  async #renew(claim: Stored<Claim>, previous: string): Promise<void> {
-    const value = { ...claim.value, previous, lease: randomUUID() };
+  async #renew(claim: Stored<Claim>, previous: string, more: Pick<Claim, 'site'> = {}): Promise<void> {
+    const value = { ...claim.value, ...more, previous, lease: randomUUID() };
     await this.#rows.commit(claimTable.update(claim, value));
     await this.#bucket.client.put(MARKER_KEY, encodeMarker(value));
   }

@@ -4,7 +4,7 @@ import { BucketError } from '../../../../platform/bucket/errors.ts';
 import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
-import { Ownership } from '../../content/bucket/ownership.ts';
+import type { Ownership } from '../../content/bucket/ownership.ts';
 import type { ContentStore } from '../../content/store.ts';
 import { dropParts } from '../multipart/uploads.ts';
 import { endedUploads } from './sweep.ts';
@@ -18,7 +18,7 @@ export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'b
 export class BucketUpkeep {
   /** Why the last probe or collection failed. */
   failure: string | undefined;
-  /** The URL, if the marker is missing or shows that a copy of this server has used the prefix. */
+  /** The URL, if this server may be a copy, or the marker is missing or shows that a copy has used the prefix. */
   dispute: string | undefined;
   readonly #bucket: ContentBucket;
   readonly #content: ContentStore;
@@ -29,11 +29,11 @@ export class BucketUpkeep {
   #nextCollection = 0;
   #isStopped = false;
 
-  constructor(bucket: ContentBucket, content: ContentStore, parts: UpkeepParts) {
+  constructor(bucket: ContentBucket, content: ContentStore, ownership: Ownership, parts: UpkeepParts) {
     this.#bucket = bucket;
     this.#content = content;
     this.#parts = parts;
-    this.#ownership = new Ownership(bucket, parts.rows);
+    this.#ownership = ownership;
   }
 
   /** Resolves after the first round. */
@@ -57,6 +57,7 @@ export class BucketUpkeep {
     const done = this.#work.then(async () => {
       await this.#ownership.takeOver();
       this.dispute = undefined;
+      this.#nextCollection = 0;
     });
     this.#work = done.catch(() => undefined);
     return done;
@@ -85,12 +86,12 @@ export class BucketUpkeep {
 
   async #collect(): Promise<void> {
     const { rows, clock, guard, backup } = this.#parts;
+    this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(true))) return;
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
     const now = clock.now();
     const mayDelete = async () => (await backup.mayRemove()) && !this.#isStopped && this.#verify(false);
     if ((await guard.check(now)) === undefined)
       await collectUnused({ bucket: this.#bucket, rows, now, mayDelete });
-    this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
   }
 }

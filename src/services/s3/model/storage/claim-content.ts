@@ -12,7 +12,7 @@ import {
   RESTORED_MARKER,
   readMarker,
 } from '../../content/bucket/marker.ts';
-import { getClaim, Ownership } from '../../content/bucket/ownership.ts';
+import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
 import { dropParts, partTable } from '../multipart/uploads.ts';
 import { contentTables } from '../versions/version-rows.ts';
 import { endedUploads, KEEP_CONTENT } from './sweep.ts';
@@ -40,15 +40,15 @@ export async function claimFolder(rows: Rows, data: string): Promise<void> {
  */
 export async function claimBucket(
   bucket: ContentBucket,
+  ownership: Ownership,
   rows: Rows,
   data: string,
   now: number,
 ): Promise<void> {
-  const ownership = new Ownership(bucket, rows);
   const claim = (await getClaim(rows))?.value;
   if (claim === undefined || claim.previous === null) {
     const restored = await restoredMarker(data);
-    if (restored === undefined) return claimUnused(bucket, rows, now);
+    if (restored === undefined) return claimUnused(bucket, ownership, rows, now);
     await checkOwner(bucket, restored);
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: KEEP_CONTENT });
     return ownership.record(restored, restored.lease, now);
@@ -73,7 +73,7 @@ async function checkOwner({ client }: ContentBucket, { owner }: Marker, hint = '
   await client.checkAccess();
 }
 
-async function claimUnused(bucket: ContentBucket, rows: Rows, now: number): Promise<void> {
+async function claimUnused(bucket: ContentBucket, ownership: Ownership, rows: Rows, now: number): Promise<void> {
   const found = await Promise.all([
     ...contentTables.map((table) => rows.scan(table, '', { limit: 1 })),
     rows.scan(partTable, '', { limit: 1 }),
@@ -84,7 +84,6 @@ async function claimUnused(bucket: ContentBucket, rows: Rows, now: number): Prom
   const begun = (await getClaim(rows))?.value;
   const isBegun = begun !== undefined && (await readMarker(bucket.client))?.owner === begun.owner;
   if (!isBegun) await checkUnused(bucket.client);
-  const ownership = new Ownership(bucket, rows);
   await ownership.record(isBegun ? begun : newMarker(), null, now);
   await ownership.createMarker();
 }
