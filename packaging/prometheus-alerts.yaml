@@ -150,9 +150,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A copy of this server has used its bucket, or the marker there is gone, so nothing is deleted from it.
-          description: Stop every other copy of the data folder for good. Run `lockholm storage check`, and then `lockholm storage
-            claim` on the server that stays.
+          summary: Nothing is deleted from the bucket, because another copy of this server may need its content.
+          description: The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed.
+            Reads and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on
+            this server.
       - alert: LockholmVolumesFailing
         expr: lockholm_problem{kind="VolumesFailing"} == 1
         for: 1m

@@ -40,7 +40,12 @@ async function setUp(t: TestContext) {
   const content = bucketStore(bucket, rows, { now: () => clock.now() - DAY_MS }, new BodyThreads());
   await rows.commit(content.release(['unused']));
   /** Runs one round, as after a start, and returns whether the content is gone. */
-  async function deletes({ isDrill = false, doubt = false, mayRemove = async () => true, as = ownership } = {}) {
+  async function deletes({
+    isDrill = false,
+    doubt = false,
+    mayRemove = async () => true,
+    as = ownership,
+  } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { check: async () => doubt || undefined };
     const upkeep = new BucketUpkeep(bucket, content, as, {

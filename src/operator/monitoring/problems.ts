@@ -118,8 +118,7 @@ export const problemRows = {
   ObjectBucketDisputed: {
     level: 'warning',
     minutes: 5,
-    summary:
-      'Nothing is deleted from the bucket, because another copy of this server may need its content.',
+    summary: 'Nothing is deleted from the bucket, because another copy of this server may need its content.',
     advice:
       'The data folder was copied or moved, the machine was rebooted, or the marker in the bucket has changed. Reads ' +
       'and writes are not affected. If no other copy will ever run again, run `lockholm storage claim` on this server.',

@@ -65,6 +65,8 @@ export interface FileRef {
   readonly range: { readonly at: number; readonly size: number } | 'whole';
   /** For a range of a pack, the name that the content has in a bucket, which has no packs. */
   readonly generation?: string;
+  /** The least and most bytes that the whole content can have. A backup takes no others from a bucket. */
+  readonly sizes?: { readonly min: number; readonly max: number };
   /** Whether the content names more files, which the service's `content.listedFiles` returns. */
   readonly isList: boolean;
   /** In hexadecimal. A whole file MUST have it if its reader would also accept an older file. A restore checks it. */

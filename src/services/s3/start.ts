@@ -62,7 +62,7 @@ export async function startS3(platform: Platform) {
       }),
   });
   const keys = new ObjectKeys(roots, platform.dataKeys.through(translateKmsErrors));
-  const partFilesOf = async (content: NamedContent): Promise<readonly string[]> => {
+  const partsOf = async (content: NamedContent) => {
     // Since the row was read, its bucket may have been deleted, and even created again with another key.
     for (const bucket of [
       await getBucket(rows, content.bucket),
@@ -70,15 +70,14 @@ export async function startS3(platform: Platform) {
     ]) {
       if (bucket === undefined) continue;
       try {
-        const { parts } = await readPartList(bucket, content.key, content, { content: store, keys });
-        return parts.map(({ generation }) => generation);
+        return (await readPartList(bucket, content.key, content, { content: store, keys })).parts;
       } catch (error) {
         if (!(error instanceof AlteredObject)) throw error;
       }
     }
     throw new Error('no bucket key opens the part list');
   };
-  startCleanup(reclaimer, partFilesOf);
+  startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
   const isTimeKnown = async (now: number) => (await guard.check(now)) === undefined;
   const stopWatching = startUploadExpiry({
     rows,
@@ -157,15 +156,15 @@ export async function startS3(platform: Platform) {
   const home = regions[0] ?? HOME_REGION;
   const takesSignatureV2 = live.current.s3OldSignatures === 'on';
   const place = { home, domain, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests };
-  return { s3, place, check, partFilesOf, upkeep };
+  return { s3, place, check, partsOf, upkeep };
 }
 
 export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
-  async listedFiles(table, { id, value }, { partFilesOf }) {
+  async listedFiles(table, { id, value }, { partsOf }) {
     const bucket = id.slice(0, id.indexOf('/'));
     const key = table.name === objectTable.name ? id.slice(bucket.length + 1) : keyOfVersion(bucket, id);
-    const parts = await partFilesOf({ bucket, key, value: value as ObjectRow });
-    return parts.map((generation) => contentFile({ generation }));
+    const parts = await partsOf({ bucket, key, value: value as ObjectRow });
+    return parts.map(({ generation, size }) => contentFile({ generation, size }));
   },
   free(table, deleted, { s3 }) {
     // The sweep at the next start removes the parts of unfinished uploads.

@@ -1,14 +1,14 @@
 /** Reads the content of objects from their bucket, for a backup. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { assertDefined } from '../../../core/ids.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
+import type { FileRef } from '../../../platform/database/table.ts';
 import { AlteredObject, type ContentBucket, MissingObject } from '../../../services/s3/index.ts';
 import type { RepositoryAccess } from '../repository/access.ts';
 import { COPY_CHUNK, writeCopy } from '../repository/copies.ts';
 
 const RETRY_MS = 5000;
-/** No sealed object is this large, so a hostile store cannot fill the repository with one endless reply. */
-const MAX_BYTES = 6 * 1024 ** 3;
 
 function ignoreLost(error: unknown): undefined {
   if (!(error instanceof MissingObject || error instanceof AlteredObject)) throw error;
@@ -25,14 +25,19 @@ export class BucketContent {
     this.#isLone = isLone;
   }
 
-  /** Copies an object unless the repository has it. Returns false if neither has it. */
-  async copy(name: string, generation: string): Promise<boolean> {
+  /** Copies an object unless the repository has it. Returns false if neither has it. One of a wrong size counts as lost. */
+  async copy(name: string, generation: string, sizes: FileRef['sizes']): Promise<boolean> {
+    const { min, max } = assertDefined(sizes, 'sizes of an object');
     if (await this.#repository.copy(name, null)) return true;
     return this.patiently(async () => {
       const source = await this.#bucket.locate(generation).open();
-      source.willReadTo?.(MAX_BYTES);
-      const read = async (at: number) =>
-        at < MAX_BYTES ? source.fill(Buffer.allocUnsafe(COPY_CHUNK), at).catch(ignoreLost) : undefined;
+      source.willReadTo?.(max + COPY_CHUNK);
+      const read = async (at: number) => {
+        const chunk = await source.fill(Buffer.allocUnsafe(COPY_CHUNK), at).catch(ignoreLost);
+        if (chunk === undefined) return undefined;
+        const end = at + chunk.length;
+        return end > max || (chunk.length < COPY_CHUNK && end < min) ? undefined : chunk;
+      };
       return writeCopy(this.#repository, name, read, () => undefined).finally(() => source.close());
     });
   }

@@ -29,6 +29,7 @@ interface Named {
   readonly row: string;
   /** Its name in the bucket, if that is where it is. */
   readonly generation?: string | undefined;
+  readonly sizes?: FileRef['sizes'];
 }
 
 interface NamedRange extends Named {
@@ -94,15 +95,16 @@ export class ContentWriter {
           ignoreLost(error as NodeJS.ErrnoException);
       });
       if (listed === undefined) await this.#addLost({ path: ref.path, row });
-      else await this.#index.add(['list', ref.path, offsetOf(ref), listed]);
+      else
+        await this.#index.add(['list', ref.path, offsetOf(ref), listed.map(({ sizes: _, ...file }) => file)]);
       for (const each of listed ?? []) this.#addRef(each, row);
     }
   }
 
   #addRef(ref: FileRef, row: string): void {
-    const { path, range } = ref;
+    const { path, range, sizes } = ref;
     const generation = this.#bucket && generationOf(ref);
-    if (range === 'whole') this.#files.push({ path, row, generation });
+    if (range === 'whole') this.#files.push({ path, row, generation, sizes });
     else this.#ranges.push({ path, row, generation, at: range.at, size: range.size });
   }
 
@@ -123,9 +125,9 @@ export class ContentWriter {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
       const copied = await Promise.all(
-        files.map(({ path, generation }) =>
+        files.map(({ path, generation, sizes }) =>
           this.#bucket && generation
-            ? this.#bucket.copy(copyName(path), generation)
+            ? this.#bucket.copy(copyName(path), generation, sizes)
             : this.#repository.copy(copyName(path), pathWithin(this.#source.data, path)),
         ),
       );

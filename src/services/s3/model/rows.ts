@@ -5,8 +5,11 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { defineIndex, defineTable } from '../../../platform/database/table.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
+import { TAG_SIZE } from '../envelope/gcm.ts';
+import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
+import { innerSize } from '../envelope/two-layers.ts';
 import type { Ownership } from './buckets/acl.ts';
 import type { CorsRule } from './buckets/cors.ts';
 import type { PublicAccessBlock } from './buckets/public-access.ts';
@@ -159,9 +162,16 @@ export const contentFile = ({
   generation,
   place,
   parts,
-}: Pick<ObjectRow, 'generation' | 'place' | 'parts'>): FileRef => ({
+  size,
+}: Pick<ObjectRow, 'generation' | 'place' | 'parts' | 'size'>): FileRef => ({
   path: place ? `objects/packs/${place.pack}` : `objects/${generation.slice(0, 2)}/${generation}`,
   range: place ?? 'whole',
   isList: parts !== undefined,
-  ...(place && { generation }),
+  ...(place ? { generation } : { sizes: sealedSizes(parts?.list ?? size) }),
+});
+
+/** The row of a part does not say whether it has one layer of encryption or two. */
+const sealedSizes = (size: number) => ({
+  min: manifestOffset(size) + TAG_SIZE,
+  max: manifestOffset(innerSize(size)) + MANIFEST_MAX,
 });

@@ -58,7 +58,14 @@ export class Ownership {
     const provider = await this.#rows.get(contentProviderTable, endpoint);
     const stored = await getClaim(this.#rows);
     const site = stored?.value.previous ? stored.value.site : this.#site;
-    const claim = { owner: marker.owner, lease: marker.lease, previous, url, endpoint, ...(site && { site }) };
+    const claim = {
+      owner: marker.owner,
+      lease: marker.lease,
+      previous,
+      url,
+      endpoint,
+      ...(site && { site }),
+    };
     await this.#rows.commit(
       joinChanges(
         claimTable.upsert(CLAIM, stored, claim),

@@ -73,7 +73,12 @@ async function checkOwner({ client }: ContentBucket, { owner }: Marker, hint = '
   await client.checkAccess();
 }
 
-async function claimUnused(bucket: ContentBucket, ownership: Ownership, rows: Rows, now: number): Promise<void> {
+async function claimUnused(
+  bucket: ContentBucket,
+  ownership: Ownership,
+  rows: Rows,
+  now: number,
+): Promise<void> {
   const found = await Promise.all([
     ...contentTables.map((table) => rows.scan(table, '', { limit: 1 })),
     rows.scan(partTable, '', { limit: 1 }),
