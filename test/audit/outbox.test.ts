@@ -107,7 +107,10 @@ describe('the outbox of a running server', () => {
     const setting = await open(t);
     await replayOutbox(setting);
     const reports: Error[] = [];
+    // The tests count sweeps, so the periodic one must not run between theirs.
+    t.mock.timers.enable({ apis: ['setInterval'] });
     const outbox = new Outbox({ ...setting, report: (error) => reports.push(error) });
+    t.mock.timers.reset();
     t.after(() => outbox.close());
     return { ...setting, outbox, reports };
   }

@@ -79,7 +79,7 @@ test('the report names older backups, delayed notice and overdue reviews', async
   const backups = [backupAt(established - 1, { id: 'old' }), backupAt(established + 1)];
   assert.match(
     await notes({ backups }),
-    /way around them: old\.\n.*delayed by 90 days.*\n.*after 30 days: late/,
+    /way around them until `lockholm seal rotate`: old\.\n.*delayed by 90 days.*\n.*after 30 days: late/,
   );
 });
 

@@ -54,7 +54,10 @@ test('a sole holder may have imported the same material into another account', a
   };
   const { arn, material } = await importAs({});
   const declared = [declare('sole', { party: 'tenant', material })];
-  const askAsTenant = () => reporterOf(kms, { declared, sources: { viewer: ACCOUNT } }).ask('anybody', arn);
+  const askAsTenant = async () => {
+    const answer = await reporterOf(kms, { declared, sources: { viewer: ACCOUNT } }).ask('anybody', arn);
+    return { ...answer, diagrams: await answer.diagrams() };
+  };
   const before = await askAsTenant();
   assert.deepEqual([before.ability, await ability('anybody', arn, { declared })], ['not known', 'no']);
   const twin = await importAs({ account: OTHER_ACCOUNT });

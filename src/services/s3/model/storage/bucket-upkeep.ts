@@ -1,4 +1,4 @@
-/** Monitors the bucket that has the content, and deletes what is no longer used. */
+/** Monitors the bucket that has the content, and deletes unused content. */
 import { messageOf } from '../../../../core/errors.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import type { Platform } from '../../../../platform/service/platform.ts';
