@@ -268,7 +268,7 @@ export class Collector {
       ...declared,
       ...peopleFacts(people, machine, [...new Set(accounts.map(({ tenant }) => tenant))]),
       ...machineFacts(people, machine),
-      ...contentProviderFacts(this.#common.contentProviders, people),
+      ...contentProviderFacts(this.#common.contentProviders, people, groups),
       ...secretFacts(context, secrets),
       ...accounts.flatMap((account) => credentialFacts(people, machine, account)),
       ...[...others].flatMap((id) => otherAccountFacts(people, machine, this.#otherAccount(id))),

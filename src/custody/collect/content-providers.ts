@@ -1,10 +1,11 @@
-/** The providers of the stores that have had the content of objects. They get ciphertext, and no key in any form. */
+/** The providers of the stores that have had the content of objects. With it they get no key in any form. */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { contentProviderTable } from '../../services/s3/index.ts';
 import { assumed, recorded, toIsoTime, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis } from '../facts.ts';
+import type { BackupGroup } from './backups.ts';
 import { OBJECT_BUCKET } from './names.ts';
 import type { People } from './people.ts';
 
@@ -24,7 +25,11 @@ export const listContentProviders = async (rows: Rows): Promise<readonly Content
   }));
 
 /** The place has no `until` and no `destroyed`, because a provider may keep whatever it ever saw. */
-export function contentProviderFacts(providers: readonly ContentProvider[], people: People): readonly Fact[] {
+export function contentProviderFacts(
+  providers: readonly ContentProvider[],
+  people: People,
+  backups: readonly BackupGroup[],
+): readonly Fact[] {
   if (providers.length === 0) return [];
   return [
     ...(people.isDeclared(KIND)
@@ -40,7 +45,20 @@ export function contentProviderFacts(providers: readonly ContentProvider[], peop
       { fact: 'place', place: OBJECT_BUCKET, kind: 'bucket' },
       ...people.of(KIND).map((party): FactWithoutBasis => ({ fact: 'reader', party, place: OBJECT_BUCKET })),
     ),
+    ...sharedProviderFacts(people, backups),
   ];
+}
+
+/** Addresses cannot show that two stores have different providers. Only declaring both does. */
+function sharedProviderFacts(people: People, backups: readonly BackupGroup[]): readonly Fact[] {
+  if (people.isDeclared(KIND) && people.isDeclared('backup-provider')) return [];
+  const inBuckets = backups.filter(({ backups: [first] }) => first?.where === 'bucket');
+  return withBasis(
+    assumed('one provider has the bucket of the objects and that of the backup'),
+    ...inBuckets.flatMap(({ place }) =>
+      people.of(KIND).map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+    ),
+  );
 }
 
 /** Says what each provider learns. A tenant is not shown the address of the operator's store. */
