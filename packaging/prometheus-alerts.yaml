@@ -206,8 +206,9 @@ groups:
           severity: critical
         annotations:
           summary: The backup repository cannot be written or pruned.
-          description: Check that its disk is mounted and has space; `lockholm status` shows the reason. The server then catches
-            up. While it cannot be written, new key material is refused and changes are in no backup.
+          description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
+            the reason. The server then catches up. While it cannot be written, new key material is refused and changes
+            are in no backup.
       - alert: LockholmBackupStale
         expr: lockholm_problem{kind="BackupStale"} == 1
         for: 30m

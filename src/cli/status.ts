@@ -61,6 +61,7 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],
   ['started', `${status.Started} (${duration(status.UptimeSeconds)} ago)`],
   ['data', status.DataFolder],
+  ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
@@ -94,7 +95,9 @@ function backupText({ Backup }: Status): readonly string[] {
     NewestPoint ? `${Repository}, newest point ${withAge(NewestPoint)}` : Repository,
     ...(VolumesAsOf === undefined ? [] : [`volumes as of ${withAge(VolumesAsOf)}`]),
     ...(Problem === undefined ? [] : [`FAILING: ${Problem}`]),
-    ...(IncompletePoints === 0 ? [] : [`copying the content of ${IncompletePoints} points`]),
+    ...(IncompletePoints === 0
+      ? []
+      : [`copying the content of ${IncompletePoints} ${IncompletePoints === 1 ? 'point' : 'points'}`]),
     ...NotBackedUp.map((what) => `in no backup: ${what}`),
   ];
 }

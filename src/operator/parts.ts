@@ -43,6 +43,8 @@ export interface ServerFacts {
   readonly facts: () => readonly Declared[];
   /** The URL of metrics and probes, if they are served. */
   readonly adminEndpoint: string | undefined;
+  /** The URL and endpoint of the bucket that has the content of objects, if any. */
+  readonly objectBucket?: string;
   /** Returns everything that needs the operator now. */
   readonly problems: () => Promise<readonly Problem[]>;
   /** Describes a disk that is full, or too full for uploads. */

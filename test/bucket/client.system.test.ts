@@ -113,6 +113,6 @@ test('a store with its own certificate authority is reached only with that', asy
     credentials: server.credentialsFile,
   };
   const get = (ca: string | null) => new BucketClient({ ...settings, ca }, { attempts: 1 }).get('a', 1);
-  await assert.rejects(get(null), { code: 'unavailable', message: /certificate/ });
+  await assert.rejects(get(null), { code: 'unavailable', message: /trusted authority; .* --objects-ca/ });
   await assert.rejects(get(join(server.data, 'tls/ca.pem')), { code: 'refused', message: /NoSuchBucket/ });
 });

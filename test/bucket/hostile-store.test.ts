@@ -9,12 +9,17 @@ import { parseBucketUrl, parseEndpoint } from '../../src/platform/bucket/setting
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
-async function open(t: TestContext, listener: RequestListener, stallMs = 10_000): Promise<BucketClient> {
+async function open(
+  t: TestContext,
+  listener: RequestListener,
+  stallMs = 10_000,
+  { scheme = 'http', ca = null as string | null } = {},
+): Promise<BucketClient> {
   const server = createServer(listener);
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close().closeAllConnections());
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const settings = { url: 's3://bucket/p', endpoint, region: 'us-east-1', ca: null, credentials: null };
+  const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const settings = { url: 's3://bucket/p', endpoint, region: 'us-east-1', ca, credentials: null };
   return new BucketClient(settings, { stallMs, attempts: 2 });
 }
 
@@ -59,6 +64,19 @@ test('a refusal says what to check, without control characters', async (t) => {
     code: 'refused',
     message: /a\\u009bb\)\. Check the credentials/,
   });
+});
+
+test('the wrong scheme, and a CA file without a certificate, are explained', async (t) => {
+  const refuse: RequestListener = (_, reply) => reply.writeHead(400).end('This port serves HTTPS.');
+  await assert.rejects((await open(t, refuse)).remove('a'), /whether it needs https:/);
+  await assert.rejects(
+    (await open(t, refuse, 10_000, { scheme: 'https' })).remove('a'),
+    /this port serves HTTPS/,
+  );
+  await assert.rejects(
+    (await open(t, refuse, 10_000, { ca: '/dev/null' })).remove('a'),
+    /has no certificate/,
+  );
 });
 
 test('a missing bucket is not mistaken for a missing object', async (t) => {

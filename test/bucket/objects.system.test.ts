@@ -209,10 +209,11 @@ test('during an outage S3 answers 503, monitoring shows it, and keys are created
     [503, 503, 503],
   );
   await waitFor('the alert', async () => (await status()).includes('ObjectBucketFailing'));
+  assert.ok((await status()).includes(`${bucket.url} at ${proxy.endpoint}\n`));
   succeeded(await kms('CreateKey', {}));
   const check = await lockholm(['storage', 'check', '--data', data]);
   assert.match(check.stderr, /ended early/);
-  assert.doesNotMatch(check.stdout, /are damaged/);
+  assert.doesNotMatch(check.stdout, /are damaged|No damage/);
   await server.stop();
   server = await start();
   succeeded(await kms('CreateKey', {}));

@@ -125,7 +125,7 @@ function nextSteps(
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',
-    'For a drill, or to copy data out, start it beside the old server, and erase the folder afterwards:',
+    `For a drill, or to copy data out, start it beside the old server, and erase the folder${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
     `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
     '',
     ...(newestPoint === null

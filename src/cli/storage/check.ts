@@ -47,7 +47,7 @@ async function waitForCheck(data: string): Promise<StorageCheckDescription> {
   }
 }
 
-function show({ Done, Unread, Damaged, Problems }: StorageCheckDescription): void {
+function show({ Done, Unread, Damaged, Problems, Failure: failure }: StorageCheckDescription): void {
   print(
     `${Done.Objects} objects were checked (${readableSize(Done.Bytes)}). Parts of incomplete uploads are not checked.`,
   );
@@ -57,7 +57,7 @@ function show({ Done, Unread, Damaged, Problems }: StorageCheckDescription): voi
         'there, with a valid header and a plausible size. Other damage shows only when they are read.',
     );
   if (Damaged === 0) {
-    print('No damage was found.');
+    if (failure === undefined) print('No damage was found.');
     return;
   }
   print(`${Damaged} are damaged. Copy them from a restored backup (docs/operate/backup.md), or delete them:`);

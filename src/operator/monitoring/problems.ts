@@ -168,7 +168,8 @@ export const problemRows = {
     minutes: 5,
     summary: 'The backup repository cannot be written or pruned.',
     advice:
-      'Check that its disk is mounted and has space; `lockholm status` shows the reason. The server then catches up. ' +
+      'Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows the reason. ' +
+      'The server then catches up. ' +
       'While it cannot be written, new key material is refused and changes are in no backup.',
   },
   BackupStale: {

@@ -44,6 +44,8 @@ const output = structure(
     /** The default Region in generated client profiles. */
     ClientRegion: text,
     DataFolder: text,
+    /** `s3://BUCKET/PREFIX at ENDPOINT`, if the content of objects is not in the data folder. */
+    ObjectBucket: text,
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
     /** `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in clear. */
@@ -82,7 +84,7 @@ const output = structure(
     Facts: listOf(fact),
     ...hsmStatusMembers,
   },
-  ['AdminEndpoint', 'DiskProblem', 'Domain'],
+  ['AdminEndpoint', 'DiskProblem', 'Domain', 'ObjectBucket'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -122,6 +124,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         })),
         ClientRegion: server.region,
         DataFolder: server.data,
+        ...(server.objectBucket !== undefined && { ObjectBucket: server.objectBucket }),
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
         Seal: {
           Kind: seal.Slots.map(({ Kind }) => Kind).join(' or '),

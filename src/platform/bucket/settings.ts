@@ -62,5 +62,11 @@ export async function loadAccess(settings: BucketSettings): Promise<BucketAccess
         : `${settings.credentials} needs aws_access_key_id and aws_secret_access_key under [default].`;
     throw new BucketError('refused', `There are no credentials for ${settings.url}. ${remedy}`);
   }
-  return { credentials, ca: settings.ca === null ? undefined : await read(settings.ca) };
+  const ca = settings.ca === null ? undefined : await read(settings.ca);
+  if (ca?.includes('CERTIFICATE-----') === false)
+    throw new BucketError(
+      'refused',
+      `${settings.ca}, the CA for ${settings.url}, has no certificate in PEM.`,
+    );
+  return { credentials, ca };
 }

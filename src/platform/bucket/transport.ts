@@ -124,8 +124,7 @@ export class Transport {
         performance.now() > deadline ||
         this.#closed.signal.aborted
       ) {
-        const reason = printable(messageOf(error) || String((error as NodeJS.ErrnoException).code));
-        const message = `${method} ${this.nameOf(key)} at ${this.#endpoint.origin} failed: ${reason}`;
+        const message = `${method} ${this.nameOf(key)} at ${this.#endpoint.origin} failed: ${reasonOf(error)}`;
         throw new BucketError('unavailable', message, error);
       }
       await sleep(backoff.next(0));
@@ -249,7 +248,20 @@ async function writeInSteps(call: http.ClientRequest, body: Payload, progress: (
 
 const stalled = (): Error => new Error('the store stalled');
 
+const UNTRUSTED = /^(?:UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER_CERT)|(?:DEPTH_ZERO_)?SELF_SIGNED_CERT)/;
+
+/** Describes a failed attempt. Node's own words for TLS failures name flags and source files that operators cannot use. */
+function reasonOf(error: unknown): string {
+  const code = String((error as NodeJS.ErrnoException).code);
+  if (UNTRUSTED.test(code))
+    return 'its certificate is not from a trusted authority; name the right one with --objects-ca or --backup-ca';
+  if (code === 'EPROTO') return 'the TLS handshake failed; check that this port serves HTTPS';
+  return printable(messageOf(error) || code);
+}
+
 function adviceFor(status: number, code: string): string {
+  if (status === 400 && code === '')
+    return 'Check that the endpoint is an S3 store, and whether it needs https://.';
   if (code === 'NoSuchBucket') return 'Create the bucket first.';
   if (code === 'RequestTimeTooSkewed') return 'Check the clocks of both machines.';
   if (status === 401 || status === 403) return 'Check the credentials and their permissions.';

@@ -107,6 +107,9 @@ export async function startListening(
       region,
       facts: () => live.current.facts,
       adminEndpoint,
+      ...(settings.objects !== null && {
+        objectBucket: `${settings.objects} at ${settings.objectsEndpoint}`,
+      }),
       problems: async () => (await monitor.inspect()).problems,
       diskProblem: () => disks.problem ?? s3.disk.problem,
       throttling: () => budget.problem,
