@@ -33,5 +33,5 @@ test('the storage provider has the backups in a bucket too, unless both provider
   assert.deepEqual(await cells('bucket'), [both(needs('seal keeper'))]);
   assert.deepEqual(await cells('bucket', 'backup-provider'), [both(needs('seal keeper'))]);
   assert.deepEqual(await cells('bucket', 'backup-provider', 'bucket-provider'), [holdsNothing]);
-  assert.deepEqual(await cells('other disk'), [holdsNothing]);
+  assert.deepEqual(await cells('other disk'), [{ ...holdsNothing, material: 'O.' }]);
 });
