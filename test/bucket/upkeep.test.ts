@@ -39,26 +39,25 @@ async function setUp(t: TestContext) {
   await ownership.record(marker, marker.lease, 0);
   const content = bucketStore(bucket, rows, { now: () => clock.now() - DAY_MS }, new BodyThreads());
   await rows.commit(content.release(['unused']));
-  /** Runs one round, as after a start, and returns whether the content is gone. */
-  async function deletes({
-    isDrill = false,
-    doubt = false,
-    mayRemove = async () => true,
-    as = ownership,
-  } = {}) {
+  function upkeepWith({ isDrill = false, doubt = false, mayRemove = async () => true, as = ownership } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { check: async () => doubt || undefined };
-    const upkeep = new BucketUpkeep(bucket, content, as, {
+    return new BucketUpkeep(bucket, content, as, {
       rows,
       clock,
       guard,
       backup,
+      log: { error: () => undefined },
     } as unknown as UpkeepParts);
+  }
+  /** Runs one round, as after a start, and returns whether the content is gone. */
+  async function deletes(options?: Parameters<typeof upkeepWith>[0]) {
+    const upkeep = upkeepWith(options);
     await upkeep.start();
     await upkeep.stop();
     return !objects.has('unused');
   }
-  return { objects, marker, client, ownership, copy, deletes };
+  return { objects, marker, client, ownership, copy, upkeepWith, deletes };
 }
 
 test('nothing is deleted before a promotion, while the clock is in doubt, or while backups need it', async (t) => {
@@ -117,4 +116,21 @@ test('a folder keeps its site when it is written to, but not when it is copied o
   assert.notEqual(await siteOf(copy), site);
   writeFileSync(boot, 'another boot');
   assert.notEqual(await siteOf(folder, boot), site);
+});
+
+test('an outage is noticed while the collection waits for a backup, which waits for the store', async (t) => {
+  const { client, upkeepWith } = await setUp(t);
+  function mayRemove(): Promise<boolean> {
+    t.mock.method(client, 'get', () => Promise.reject(new Error('outage')));
+    t.mock.timers.enable({ apis: ['setTimeout'] });
+    setImmediate(() => {
+      t.mock.timers.tick(10_000);
+      t.mock.timers.reset();
+    });
+    return new Promise(() => undefined);
+  }
+  const upkeep = upkeepWith({ mayRemove });
+  await upkeep.start();
+  await upkeep.stop();
+  assert.match(upkeep.failure ?? '', /outage/);
 });

@@ -84,13 +84,26 @@ export class BucketUpkeep {
     return isOwn;
   }
 
+  /** Keeps probing meanwhile, because the backups may be waiting for this very store. */
+  async #waitForBackups(): Promise<boolean> {
+    const copied = this.#parts.backup.mayRemove();
+    for (;;) {
+      const { promise: tick, resolve } = Promise.withResolvers<void>();
+      const timer = setTimeout(resolve, PROBE_EVERY_MS);
+      const answer = await Promise.race([copied, tick]).finally(() => clearTimeout(timer));
+      if (typeof answer === 'boolean') return answer;
+      if (this.#isStopped || !(await this.#verify(false))) return false;
+      this.failure = undefined;
+    }
+  }
+
   async #collect(): Promise<void> {
-    const { rows, clock, guard, backup } = this.#parts;
+    const { rows, clock, guard } = this.#parts;
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(true))) return;
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
     const now = clock.now();
-    const mayDelete = async () => (await backup.mayRemove()) && !this.#isStopped && this.#verify(false);
+    const mayDelete = async () => (await this.#waitForBackups()) && !this.#isStopped && this.#verify(false);
     if ((await guard.check(now)) === undefined)
       await collectUnused({ bucket: this.#bucket, rows, now, mayDelete });
   }
