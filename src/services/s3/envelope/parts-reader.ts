@@ -52,8 +52,9 @@ export class PartsReader implements Content {
     try {
       const wanted = partsWithin(this.#parts, range);
       const open = (index: number): Promise<ObjectReader> | undefined => {
-        const part = wanted[index]?.part;
-        const opened = part && ObjectReader.open(this.#fileOf(part), this.#key);
+        const found = wanted[index];
+        const opened =
+          found && ObjectReader.open({ ...this.#fileOf(found.part), willRead: found.own }, this.#key);
         opened?.catch(() => undefined);
         return opened;
       };

@@ -32,6 +32,8 @@ export interface ObjectToRead {
   readonly binding: ObjectBinding;
   /** The plaintext size in bytes, according to the index. */
   readonly size: number;
+  /** The range that the caller is going to read, if known. It only saves a request to a bucket. */
+  readonly willRead?: Range | undefined;
 }
 
 /** Decrypts one sealed object. No byte of a chunk is returned before its tag is verified. */
@@ -74,7 +76,10 @@ export class ObjectReader implements Content {
   /** Opens the inner layer of an object with two layers. */
   static async #openInner(object: ObjectToRead, key: ObjectKey, outerKey: ObjectKey): Promise<ObjectReader> {
     const { size, binding } = object;
-    const outer = await ObjectReader.#openFile({ ...object, size: innerSize(size) }, outerKey);
+    const outer = await ObjectReader.#openFile(
+      { ...object, size: innerSize(size), willRead: undefined },
+      outerKey,
+    );
     let kept = false;
     try {
       const start = await readAt(outer, 0, HEADER_SIZE);
@@ -104,13 +109,12 @@ export class ObjectReader implements Content {
         const whole = await file.fill(buffer.subarray(0, contents + MANIFEST_MAX + 1), 0);
         return ObjectReader.#fromBuffer(object, key, whole, buffer);
       }
-      const start = await readAt(file, 0, HEADER_SIZE);
-      const { manifest, streamKey } = verify(
-        object,
-        key,
-        start,
-        await readAt(file, contents, MANIFEST_MAX + 1),
-      );
+      const sealed = await readAt(file, contents, MANIFEST_MAX + 1);
+      // The header is read last, so that one request can serve it and the chunks that follow it.
+      const { willRead } = object;
+      if (willRead !== undefined && willRead.start < CHUNK_SIZE)
+        file.willReadTo?.(sealedEndOf(willRead, object.size));
+      const { manifest, streamKey } = verify(object, key, await readAt(file, 0, HEADER_SIZE), sealed);
       kept = true;
       return new ObjectReader(object, manifest, streamKey, file, undefined);
     } finally {
@@ -157,7 +161,7 @@ export class ObjectReader implements Content {
         if (sealed.length < length) throw altered(this.#object.binding.generation, 'it ends too early');
         return sealed;
       };
-      file.willReadTo?.(Math.min(chunkOffset(last + 1), manifestOffset(this.#object.size)));
+      file.willReadTo?.(sealedEndOf({ start, end }, this.#object.size));
       next = readBatch(first);
       for (let from = first; from <= last; from += batch) {
         const sealed = await next;
@@ -241,6 +245,10 @@ const chunksOf = (start: number, end: number): [number, number] => [
   Math.floor(start / CHUNK_SIZE),
   Math.floor(Math.max(start, end - 1) / CHUNK_SIZE),
 ];
+
+/** Returns the offset in the file at which the last chunk of a range ends. */
+const sealedEndOf = ({ start, end }: Range, size: number): number =>
+  Math.min(chunkOffset(chunksOf(start, end)[1] + 1), manifestOffset(size));
 
 const readAt = (source: Source, position: number, length: number): Promise<Buffer> =>
   source.fill(Buffer.allocUnsafe(length), position);
