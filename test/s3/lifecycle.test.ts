@@ -27,15 +27,15 @@ before(async () => {
   kms = await startKms();
   const { rows, clock } = kms;
   const remove = (names: readonly string[]) => void removed.push(...names);
-  const files = { remove, retire: remove };
+  const content = { remove, release: () => ({}) };
   const reclaimer = new StorageReclaimer({
     rows,
-    files,
+    files: content,
     failed: assert.ifError,
   } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
   s3 = {
     rows,
-    files,
+    content,
     reclaimer,
     limits: new StorageLimits(rows),
     trustedTime: async () => clock.now(),
