@@ -1,4 +1,4 @@
-/** What the administrators and users of a key may do (KMS developer guide, "Default key policy"), without `kms:`. */
+/** The actions of a key's administrators and users (KMS developer guide, "Default key policy"), without `kms:`. */
 import type { KeyUsageType } from './shapes/kms.ts';
 
 export const administratorActions = [

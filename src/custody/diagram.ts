@@ -38,7 +38,7 @@ export function diagramsOf(drawing: Drawing): readonly Diagram[] {
 }
 
 const ACTOR = 'actor';
-/** By the relation of a step's atom. Other steps, such as reaching a process, are left out. */
+/** The key is the relation of a step's atom. Other steps, such as reaching a process, are left out. */
 const kinds: Readonly<Record<string, NodeKind>> = {
   at: 'machine',
   inside: 'memory',

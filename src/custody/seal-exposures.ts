@@ -1,4 +1,4 @@
-/** What a copy of seal and data from before a rotation of the seal still has, and how each secret is replaced. */
+/** The secrets that a copy of seal and data from before a rotation still has, and how to replace each. */
 export const exposedAfterRotation: readonly (readonly [what: string, remedy: string])[] = [
   ['KMS key material', 'rotate the key, then lockholm rekey'],
   ['S3 root keys', 'lockholm rekey to a new KMS key'],

@@ -64,6 +64,7 @@ test('an object that is renamed, reordered or cut at a chunk does not decrypt', 
 test('a repository in a bucket needs an endpoint, and a prefix apart from the objects', () => {
   const load = (flags: Record<string, string>) => () => loadSettings({ flags, env: {}, cwd: '/' });
   assert.throws(load({ backup: 's3://bucket' }), /backup-endpoint must name the store/);
+  assert.throws(load({ objectsEndpoint: 'https://a' }), /objects-endpoint needs objects/);
   const both = {
     backupEndpoint: 'https://a',
     objectsEndpoint: 'https://a',

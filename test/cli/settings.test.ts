@@ -179,6 +179,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
   const webIdentityIssuers = 'https://a.test,https://b.test,https://c.test';
   const partners: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     objects: { objectsEndpoint: 'http://h:1', objectsCredentials: '/partner' },
+    objectsEndpoint: { objects: 's3://bucket/a', objectsCredentials: '/partner' },
     tlsCert: { tlsKey: '/partner' },
     tlsKey: { tlsCert: '/partner' },
     consoleOidcIssuer: { consoleOidcClient: 'a', webIdentityIssuers },

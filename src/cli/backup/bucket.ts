@@ -10,7 +10,7 @@ import { type Flags, givenFlags } from '../program.ts';
 import type { ServeFlag } from '../serve.ts';
 import { decryptShares } from '../unseal.ts';
 
-/** What the commands take from the server's settings. Each function merges flags, environment and settings file. */
+/** The server's settings that commands need. Each function merges flags, environment and settings file. */
 export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;

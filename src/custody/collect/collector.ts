@@ -86,7 +86,7 @@ export interface Collected {
   readonly paths: readonly AccessPath[];
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
-  /** What the providers of buckets learn about objects. */
+  /** Notes on what the providers of buckets learn about objects. */
   readonly contentNotes: readonly string[];
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
   readonly hsmExports: HsmExports;

@@ -54,7 +54,7 @@ export interface ReporterParts extends Sources {
 export interface FullAnswer extends Answer {
   readonly subject: string;
   readonly steps: readonly string[];
-  /** What the question supposed. Empty if it is about the present. */
+  /** The suppositions of the question. Empty if it is about the present. */
   readonly supposed: readonly string[];
   diagrams(): Promise<readonly Diagram[]>;
 }

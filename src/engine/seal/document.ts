@@ -58,7 +58,7 @@ export interface SealDocument extends SealHeader, Wrapped {
   readonly v: 2;
 }
 
-/** What an opened seal holds. */
+/** The secrets in an opened seal. */
 export interface SealKeys {
   readonly root: KeyObject;
   /** The root key that is being replaced. It is present only during a rotation. */

@@ -41,7 +41,7 @@ export async function newQuorumSlot(
 
 /** Keeps the shares that custodians have sent, until a slot has enough. */
 export class ShareCollector {
-  /** By the hash of each share, so that the shares of a replaced slot never count. */
+  /** The key is the hash of each share, so that the shares of a replaced slot never count. */
   readonly #shares = new Map<string, Uint8Array>();
 
   /** Returns the custodians whose shares are here. */

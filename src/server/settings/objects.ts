@@ -49,7 +49,7 @@ export const objectRows: readonly SettingRow[] = [
 /** Returns what is wrong with these settings together. */
 export function objectProblems(settings: Settings): readonly string[] {
   const { objects, objectsEndpoint, objectsCredentials, dev, devOpen, data } = settings;
-  if (!objects) return [];
+  if (!objects) return objectsEndpoint ? ['objects-endpoint needs objects, such as s3://BUCKET/PREFIX'] : [];
   return [
     ...(objectsEndpoint === null ? ['objects needs objects-endpoint, the address of the store'] : []),
     // Variables would reach the front's environment, and could not be replaced without a restart.
