@@ -123,6 +123,15 @@ test('while the bucket is down, only new key material is refused, and the server
   proxy.choose = () => undefined;
 });
 
+// The regular maintenance would end the alert too, after ten minutes.
+test('the alert about a failed pruning ends when the store is back', { timeout: 300_000 }, async () => {
+  proxy.choose = ({ url = '' }) => (/prefix=[^&]*snapshots/.test(url) ? 'fail' : undefined);
+  await assert.rejects(site.operator('PruneBackup'));
+  assert.match((await site.status()).Problem ?? '', /SlowDown/);
+  proxy.choose = () => undefined;
+  await until(async () => (await site.status()).Problem === undefined);
+});
+
 test('a store that ignores conditional writes gets no point', async () => {
   await site.server().stop();
   const before = await keys();

@@ -42,6 +42,7 @@ export class ContinuousBackup {
   #wantsSnapshot = false;
   #nextPoint = 0;
   #nextMaintenance = 0;
+  #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It stays until the content has caught up too. */
   #failure: string | undefined;
   #maintenanceFailure: string | undefined;
@@ -128,16 +129,24 @@ export class ContinuousBackup {
           return this.#writePoint();
         }, now);
         this.#maintenanceFailure = undefined;
+        this.#maintenanceRetryMs = RETRY_MS;
       } catch (error) {
         if (!this.#isDown && !this.#isStopped) {
           this.#maintenanceFailure = messageOf(error);
           this.#parts.log.error('the backup repository was not pruned', {
             problem: this.#maintenanceFailure,
           });
+          if (!(error instanceof BackupError && error.code === 'damaged')) this.#retryMaintenance();
         }
         throw error;
       }
     });
+  }
+
+  /** Only a success ends the alert, which should not outlast a brief outage by minutes. */
+  #retryMaintenance(): void {
+    this.#nextMaintenance = performance.now() + this.#maintenanceRetryMs;
+    this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
   }
 
   #tick(): void {
