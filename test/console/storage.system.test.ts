@@ -77,6 +77,7 @@ test('a bucket is created with a key, and shows the key of each object but never
   await runInstead(await openDialog(page, 'Upload'));
   assert.equal(await request('s3', '/reports/2026/FILE'), 'the content');
   await link(page, 'Up one level').click();
+  await row(page, 'plain.txt').waitFor();
   await page.getByRole('searchbox').fill('pla');
   await page.keyboard.press('Enter');
   await sees(page, '(1)');

@@ -39,7 +39,9 @@ const retiredPath = (path: string, generation: number): string => `${path}.gener
 
 export class ServerSeal {
   readonly #path: string;
+  /** Reads the settings again, and so throws while their file is invalid. */
   readonly #settings: () => SealSettings;
+  readonly #data: string;
   readonly #calls = new TaskQueue();
   readonly #shares = new ShareCollector();
   readonly #problems = new Map<string, string>();
@@ -58,6 +60,7 @@ export class ServerSeal {
     this.#settings = settings;
     const { seal, sha256 } = loadSeal(path);
     this.#loaded = { seal, sha256 };
+    this.#data = settings().data;
     if (seal.slots.some(({ kind }) => kind === 'file')) this.#opened(openByFile(seal), 'file');
   }
 
@@ -108,7 +111,7 @@ export class ServerSeal {
   describe(): SealState {
     const { generation, rotated, slots, removed } = this.#loaded.seal;
     // If the seal was moved out of the data folder, earlier ones may have stayed there.
-    const places = new Set([join(this.#settings().data, 'seal'), this.#path]);
+    const places = new Set([join(this.#data, 'seal'), this.#path]);
     return {
       Path: this.#path,
       Sealed: !this.isOpen,
