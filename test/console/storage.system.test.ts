@@ -84,6 +84,8 @@ test('a bucket is created with a key, and shows the key of each object but never
   assert.ok(!(await Promise.all(bodies)).join().includes('the content'));
 
   await link(page, 'AWS managed keys').click();
+  // The form listed the keys before S3 created its own, and that list may still be cached.
+  await button(page, 'Refresh keys').click();
   await sees(row(page, 'aws/s3'), 'Enabled');
   assert.equal(await row(page, 'payroll').count(), 0);
   await checkPage(page, 'keys-aws-managed');
