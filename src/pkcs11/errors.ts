@@ -14,7 +14,7 @@ export type Pkcs11ErrorCode = 'module' | 'no-token' | 'wrong-pin' | 'pin-locked'
 /** A failure of a module or its token. The message never contains the PIN. */
 export class Pkcs11Error extends CodedError<Pkcs11ErrorCode> {
   override readonly name = 'Pkcs11Error';
-  /** What the module returned, if one of its functions failed. */
+  /** The module's return code, if one of its functions failed. */
   readonly result: Result | undefined;
 
   constructor(code: Pkcs11ErrorCode, message: string, result?: Result) {

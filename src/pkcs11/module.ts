@@ -41,7 +41,7 @@ const FIRST_FUNCTION = WORD;
 const ffi = () => process.getBuiltinModule('node:ffi');
 /** A collected library would be unloaded. */
 const loaded: unknown[] = [];
-/** What each structure points to, so that it lives as long as the structure. */
+/** The buffers that each structure points to, which must live as long as it does. */
 const pointees = new WeakMap<Buffer, readonly unknown[]>();
 
 /** Returns a structure or an array of words. A byte array becomes a pointer to it. */

@@ -18,7 +18,7 @@ export interface TokenSettings {
   readonly generatesIv?: boolean | undefined;
 }
 
-/** What a token reports about itself. Software can report anything here. */
+/** A token's description of itself. Software can report anything here. */
 export interface TokenInfo {
   readonly label: string;
   readonly manufacturer: string;

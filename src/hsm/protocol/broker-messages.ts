@@ -8,7 +8,7 @@ import { define, empty } from './link.ts';
 const key = { label: text } as const;
 
 export const toBroker = {
-  /** What the token says about itself, and the mechanisms that it lacks. Only this message needs no login. */
+  /** The token's description, and the mechanisms that it lacks. Only this message needs no login. */
   describe: define(
     1,
     empty,

@@ -44,7 +44,7 @@ export class ConsoleSessions {
   /** The console's address. It is undefined while the console is not served. */
   url: string | undefined;
   readonly #parts: ConsoleSessionParts;
-  /** By id, oldest first. */
+  /** The key is the id, and the oldest comes first. */
   readonly #keys = new Map<string, ConsoleKey>();
 
   constructor(parts: ConsoleSessionParts) {

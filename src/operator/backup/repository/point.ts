@@ -44,7 +44,7 @@ export interface Point {
   readonly pending: readonly string[];
 }
 
-/** What a bucket shows of a point without its seal: enough to continue after it, and nothing that names anything. */
+/** The part of a point that is readable without the seal: enough to continue after it, and nothing that names anything. */
 export type Outline = Pick<
   Point,
   'number' | 'time' | 'previous' | 'timeline' | 'position' | 'journal' | 'rotations'

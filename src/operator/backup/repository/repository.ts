@@ -23,7 +23,7 @@ export interface Repository {
   remove(name: string): Promise<void>;
 }
 
-/** What only a server needs. */
+/** The parts that only a server needs. */
 export interface WritableRepository extends Repository {
   /** Rejects unless the repository is in place and takes a write. */
   probe(): Promise<void>;
