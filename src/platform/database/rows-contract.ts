@@ -4,7 +4,8 @@
  * skipped.
  */
 
-import type { OutboxEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
+import type { ChangeEntry, OutboxEvent, Row, RowRange, RowRef, ScanOptions, TableName } from './contract.ts';
 import type { Table } from './table.ts';
 
 export interface Stored<T> {
@@ -56,8 +57,24 @@ export interface RowAuthenticator {
   verify(rows: readonly (MacFacts & Pick<Row, 'mac'>)[]): Promise<readonly boolean[]>;
 }
 
+/** The entries of the change feed for one table, or `unknown` if the feed was pruned and any row may have changed. */
+export type TableChanges = readonly ChangeEntry[] | 'unknown';
+
+/** Keeps state in memory correct while other nodes write. With one server, the feed is not read and nothing is called. */
+export interface ChangeFeed {
+  /**
+   * Calls `listener` when the feed names rows of a table, this node's own commits included. The row cache is up to date
+   * by then. Calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed. If it rejects, those calls
+   * fail and the entries are delivered again. Returns a function that removes the listener.
+   */
+  watch(
+    table: { readonly name: TableName },
+    listener: (changes: TableChanges) => MaybePromise<unknown>,
+  ): () => void;
+}
+
 /** Rows of a front, whose cache stays correct while other fronts write to the same store. */
-export interface FrontRows extends Rows {
+export interface FrontRows extends Rows, ChangeFeed {
   /**
    * Reads the change feed to its end and evicts every cached row that changed. Resolves with the position up to which
    * the cache is correct.

@@ -10,6 +10,7 @@ import {
   StoreError,
   type TableName,
 } from './contract.ts';
+import { FeedListeners } from './feed-listeners.ts';
 import { outboxRow } from './outbox-row.ts';
 import { decodeRow, encodeContent, macText, notAuthentic, sizedRow } from './row-content.ts';
 import { type CacheLimits, RowTable } from './row-table.ts';
@@ -44,6 +45,8 @@ class AuthenticatedRows implements FrontRows {
   readonly #authenticator: RowAuthenticator;
   readonly #tables = new Map<TableName, RowTable>();
   readonly #limits: CacheLimits;
+  readonly #listeners = new FeedListeners();
+  readonly watch = this.#listeners.watch;
   #position: string;
   #refreshing: Promise<string> | undefined;
 
@@ -167,6 +170,7 @@ class AuthenticatedRows implements FrontRows {
       for (let full = true; full; ) {
         const entries = await this.#store.changes(this.#position, FEED);
         for (const { table, id, version } of entries) this.#tables.get(table)?.changed(id, version);
+        await this.#listeners.notify(entries);
         this.#position = entries.at(-1)?.position ?? this.#position;
         full = entries.length >= FEED;
       }
@@ -175,6 +179,7 @@ class AuthenticatedRows implements FrontRows {
     } catch (error) {
       if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
       for (const table of this.#tables.values()) table.forgetAll();
+      await this.#listeners.notify('unknown');
       this.#position = reached;
     }
     return this.#position;

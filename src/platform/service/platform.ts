@@ -13,7 +13,8 @@ import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
 import type { ClockGuard } from '../database/clock-guard.ts';
-import type { Rows } from '../database/rows-contract.ts';
+import type { LeaderWork } from '../database/leader.ts';
+import type { ChangeFeed, Rows } from '../database/rows-contract.ts';
 import type { DataKeys } from './data-keys.ts';
 import type { ServiceDefinition } from './definition.ts';
 import type { EventsOf } from './events.ts';
@@ -22,6 +23,7 @@ import type { OperationRequest } from './operation.ts';
 /** The part that all services share. */
 export interface SharedPlatform {
   readonly rows: Rows;
+  readonly feed: ChangeFeed;
   readonly clock: Clock;
   /** Decides whether the clock can be trusted for deletions. */
   readonly guard: ClockGuard;
@@ -46,8 +48,10 @@ export interface SharedPlatform {
   erase(): Promise<void>;
   /** Starts the jobs that are due now, instead of at the next poll. */
   wakeJobs(): void;
-  /** Defers background work until all services have started and a restored server is promoted. */
+  /** Runs `work` on every node, once all services have started and a restored server is promoted. */
   onReady(work: () => void): void;
+  /** Runs background work on the leader, from the same moment until the server stops. Jobs run there already. */
+  whileLeading(work: LeaderWork): void;
 }
 
 /** What services must respect so that backups and restores are exact. */

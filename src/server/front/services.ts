@@ -40,7 +40,7 @@ export async function startServices(
   volumeHost: VolumeClient,
 ) {
   const { settings, live, log, clock, closing } = opening;
-  const { store, commits, node, audit, events } = storage;
+  const { store, commits, node, leader, audit, events } = storage;
   const { engine, domain, rows, authenticator, restore } = unsealed;
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
@@ -83,6 +83,7 @@ export async function startServices(
   const deferred: (() => void)[] = [];
   const shared: SharedPlatform = {
     rows,
+    feed: rows,
     clock,
     guard,
     log,
@@ -104,6 +105,13 @@ export async function startServices(
     sessionKeys: () => domain.inForce.sessionKeys,
     wakeJobs: () => wake(),
     onReady: (work) => void deferred.push(work),
+    whileLeading(work) {
+      let stop: (() => Promise<void>) | undefined;
+      closing.defer(() => stop?.());
+      deferred.push(() => {
+        stop = leader.whileLeading(work);
+      });
+    },
   };
   const host = new ServiceHost({ services, shared, events: { ...events, rows }, pipeline });
   // A restore needs these two, and the others must not see its rows before it is complete.

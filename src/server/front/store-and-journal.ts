@@ -12,6 +12,7 @@ import { openAudit } from '../../platform/audit/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
+import { Leadership } from '../../platform/database/leader.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -41,6 +42,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const commits = new CommitTracker(database, data, () => live.current.backupOutage === 'refuse');
   const { store } = commits;
   const node = await nodeName(data);
+  const leader = Leadership.sole();
   // Whether accounts are suspended is known only once rows can be read.
   const retention = { isPaused: (): boolean => true };
   const opened = await openAudit({
@@ -56,7 +58,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
-  return { store, commits, node, audit, events, retention };
+  return { store, commits, node, leader, audit, events, retention };
 }
 
 /** `events`: journals the actions of Lockholm itself. */

@@ -1,0 +1,26 @@
+import type { TableName } from './contract.ts';
+import { outsideTerm } from './leader.ts';
+import type { ChangeFeed, TableChanges } from './rows-contract.ts';
+
+type Listener = Parameters<ChangeFeed['watch']>[1];
+
+/** Passes entries of the change feed to the listeners of their tables. */
+export class FeedListeners implements ChangeFeed {
+  readonly #listeners = new Set<{ readonly table: TableName; readonly listener: Listener }>();
+
+  readonly watch: ChangeFeed['watch'] = ({ name: table }, listener) => {
+    const entry = { table, listener };
+    this.#listeners.add(entry);
+    return () => void this.#listeners.delete(entry);
+  };
+
+  /** Calls the listeners in the order in which they were added, and waits for each. */
+  async notify(changes: TableChanges): Promise<void> {
+    if (changes !== 'unknown' && changes.length === 0) return;
+    const byTable = changes === 'unknown' ? undefined : Map.groupBy(changes, ({ table }) => table);
+    for (const { table, listener } of this.#listeners) {
+      const own = byTable === undefined ? 'unknown' : byTable.get(table);
+      if (own !== undefined) await outsideTerm(() => listener(own));
+    }
+  }
+}
