@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main, pinnedNode, run } from './project.mjs';
 
-const migrations = join('platform', 'database', 'sqlite', 'migrations');
+const migrations = ['sqlite', 'postgres'].map((store) => join('platform', 'database', store, 'migrations'));
 
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do not mix.
@@ -15,7 +15,7 @@ export const build = async (folder = inRoot('dist'), frontModule = '') => {
     capture: true,
   });
   if (code !== 0) throw new Failure(output);
-  cpSync(inRoot('src', migrations), join(made, migrations), { recursive: true });
+  for (const each of migrations) cpSync(inRoot('src', each), join(made, each), { recursive: true });
   chmodSync(join(made, 'main.js'), 0o755);
   rmSync(folder, { recursive: true, force: true });
   renameSync(made, folder);

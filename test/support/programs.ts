@@ -16,6 +16,15 @@ interface Source {
   readonly file?: string;
 }
 
+/** Returns the folder of PostgreSQL's programs: the one on the PATH, or else Debian's newest. */
+export function postgresFolder(): string {
+  const folders = [
+    ...(process.env.PATH ?? '').split(delimiter),
+    ...globSync('/usr/lib/postgresql/*/bin').sort().reverse(),
+  ];
+  return folders.find((folder) => existsSync(join(folder, 'initdb'))) ?? installed;
+}
+
 const sources = {
   age: { command: 'apt-get install age' },
   bash: { command: 'apt-get install bash', conda: 'bash' },
@@ -27,7 +36,9 @@ const sources = {
   git: { command: 'apt-get install git', conda: 'git' },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
+  pgbouncer: { command: 'apt-get install pgbouncer', file: '/usr/sbin/pgbouncer' },
   'pkcs11-tool': { command: 'apt-get install opensc' },
+  postgres: { command: 'apt-get install postgresql', file: join(postgresFolder(), 'postgres') },
   prlimit: { command: 'apt-get install util-linux' },
   prometheus: { command: 'apt-get install prometheus' },
   promtool: { command: 'apt-get install prometheus' },

@@ -8,6 +8,11 @@
  */
 import { CodedError } from '../../core/errors.ts';
 
+/** The number of commits that the change feed retains. */
+export const KEEP_CHANGES = 100_000;
+/** How long a call waits for a database that does not answer. */
+export const DATABASE_WAIT_MS = 5000;
+
 /** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
 export type TableName = string;
 

@@ -23,6 +23,9 @@ function migrations(): readonly Migration[] {
   });
 }
 
+/** Returns the number of the schema that this release writes, in either store. */
+export const newestSchema = (): number => migrations().length;
+
 const pragma = (db: DatabaseSync, name: string): number =>
   Number(Object.values(db.prepare(`PRAGMA ${name}`).get() ?? {})[0]);
 
@@ -32,7 +35,7 @@ export const schemaOf = (db: DatabaseSync): number => pragma(db, 'user_version')
 /** Throws StoreError `corrupt` for another program's database, and `newer-schema` for a newer Lockholm's. */
 export function checkSchema(db: DatabaseSync, path: string): void {
   const version = schemaOf(db);
-  const newest = migrations().length;
+  const newest = newestSchema();
   const blank = version === 0 && db.prepare('SELECT count(*) AS n FROM sqlite_schema').get()?.n === 0;
   if (!blank && pragma(db, 'application_id') !== APPLICATION_ID)
     throw new StoreError('corrupt', `${path} is a database of another program; nothing was changed in it`);

@@ -3,7 +3,16 @@
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../core/program-file.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
-import type { OutboxRow, RowRef, ScanOptions, Store, StoreChange, StoreCut, TableName } from '../contract.ts';
+import {
+  KEEP_CHANGES,
+  type OutboxRow,
+  type RowRef,
+  type ScanOptions,
+  type Store,
+  type StoreChange,
+  type StoreCut,
+  type TableName,
+} from '../contract.ts';
 import { Channel } from './channel.ts';
 import type { WorkerOptions } from './messages.ts';
 
@@ -11,8 +20,6 @@ export interface SqliteOptions {
   /** The number of commits that the change feed retains. */
   readonly keepChanges?: number;
 }
-
-const KEEP_CHANGES = 100_000;
 
 /**
  * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or, where the file's

@@ -1,0 +1,106 @@
+/** Group commit: a node has one statement in progress, and the changes that arrive meanwhile share the next one. */
+import { type CommitResult, eventsOf, expectedStates, type StoreChange, StoreError } from '../contract.ts';
+import { prefixEnd } from '../prefix.ts';
+
+/** A group ends at this many changes or characters, which bounds the time for which other nodes wait. */
+const GROUP_CHANGES = 256;
+const GROUP_CHARACTERS = 4 * 1024 * 1024;
+
+export type Outcome = CommitResult | { readonly conflict: string };
+
+interface Pending extends PromiseWithResolvers<CommitResult> {
+  readonly json: string;
+}
+interface Group {
+  readonly changes: Pending[];
+  characters: number;
+}
+
+export class CommitQueue {
+  readonly #send: (changes: string) => Promise<readonly Outcome[]>;
+  #last: Promise<unknown> = Promise.resolve();
+  /** The last group in the queue, until it is sent. */
+  #open: Group | undefined;
+
+  /** `send` commits a JSON array of changes, and returns an outcome for each. */
+  constructor(send: (changes: string) => Promise<readonly Outcome[]>) {
+    this.#send = send;
+  }
+
+  commit(change: StoreChange): Promise<CommitResult> {
+    const pending = { json: encodeChange(change), ...Promise.withResolvers<CommitResult>() };
+    const group = this.#open ?? this.#openGroup();
+    group.changes.push(pending);
+    group.characters += pending.json.length;
+    if (group.changes.length >= GROUP_CHANGES || group.characters >= GROUP_CHARACTERS) this.#open = undefined;
+    return pending.promise;
+  }
+
+  /** Runs `work` after the earlier commits, and before the later ones. */
+  between<T>(work: () => Promise<T>): Promise<T> {
+    this.#open = undefined;
+    const result = this.#last.then(work);
+    this.#last = result.catch(() => undefined);
+    return result;
+  }
+
+  #openGroup(): Group {
+    const group: Group = { changes: [], characters: 0 };
+    this.between(() => this.#commitGroup(group)).catch((error: unknown) => {
+      for (const { reject } of group.changes) reject(error);
+    });
+    this.#open = group;
+    return group;
+  }
+
+  async #commitGroup(group: Group): Promise<void> {
+    if (this.#open === group) this.#open = undefined;
+    const outcomes = await this.#send(`[${group.changes.map(({ json }) => json).join()}]`);
+    for (const [i, { resolve, reject }] of group.changes.entries()) {
+      const outcome = outcomes[i];
+      if (outcome === undefined) reject(new StoreError('unavailable', 'the database returned no outcome'));
+      else if ('position' in outcome) resolve(outcome);
+      else reject(new StoreError('conflict', `row ${outcome.conflict} was changed by a concurrent commit`));
+    }
+  }
+}
+
+const base64 = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
+
+/** Returns a change as the functions in migrations/ read it. */
+function encodeChange(change: StoreChange): string {
+  const { put = [], delete: deleted = [], expectEmpty = [], newMacs = [] } = change;
+  return JSON.stringify({
+    expect: expectedStates(change).map(({ table, id, version, mac }) => ({ tbl: table, id, version, mac })),
+    empty: expectEmpty.map(({ table, prefix, after = '', before = prefixEnd(prefix) }) => ({
+      tbl: table,
+      prefix,
+      after,
+      before,
+      deleted: deleted.filter((row) => row.table === table && row.id.startsWith(prefix)).map(({ id }) => id),
+    })),
+    writes: [
+      ...put.map(({ table, id, version, content, mac }) => ({
+        tbl: table,
+        id,
+        version,
+        content: base64(content),
+        mac: base64(mac),
+      })),
+      ...deleted.map(({ table, id }) => ({ tbl: table, id, version: 0 })),
+    ],
+    macs: newMacs.map(({ table, id, mac, replaces }) => ({
+      tbl: table,
+      id,
+      mac: base64(mac),
+      replaces: base64(replaces),
+    })),
+    events: eventsOf(change).map(({ id, envelope, body, mac }) => ({
+      id,
+      envelope: base64(envelope),
+      body: base64(body),
+      mac: base64(mac),
+    })),
+  });
+}

@@ -1,0 +1,44 @@
+/** A view of one instant: a REPEATABLE READ transaction (PostgreSQL manual, section 13.2.2). */
+import { checkPosition } from '../check.ts';
+import type { OutboxRow, Row, StoreCut } from '../contract.ts';
+import type { Queryable, Transaction } from './database.ts';
+
+const PAGE_ROWS = 200;
+
+const ALL =
+  'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row ORDER BY tbl, id';
+const CHANGED = `
+  SELECT tbl AS "table", id, coalesce(version, 0)::float8 AS version, coalesce(content, '') AS content, coalesce(mac, '') AS mac
+  FROM (SELECT DISTINCT tbl, id FROM lockholm.change WHERE position > $1) changed
+  LEFT JOIN lockholm.stored_row USING (tbl, id)`;
+
+/** `query` reads other tables at the same instant. */
+export interface PostgresCut extends StoreCut, Queryable {}
+
+/** `head` MUST have been read in the transaction. */
+export async function openCut(
+  { query, rollback }: Transaction,
+  head: { readonly position: string; readonly pruned: string; readonly schema: number },
+): Promise<PostgresCut> {
+  const cursors = new Set<string>();
+  return {
+    position: head.position,
+    feedStart: head.pruned,
+    schema: head.schema,
+    outbox: await query<OutboxRow>(
+      'SELECT event_id AS id, envelope, body, mac FROM lockholm.outbox ORDER BY seq',
+    ),
+    async next(since) {
+      if (since !== undefined) checkPosition(since);
+      const cursor = `rows_${since ?? 'all'}`;
+      if (!cursors.has(cursor)) {
+        cursors.add(cursor);
+        const [sql, values] = since === undefined ? [ALL, []] : [CHANGED, [since]];
+        await query(`DECLARE ${cursor} NO SCROLL CURSOR FOR ${sql}`, values);
+      }
+      return query<Row>(`FETCH ${PAGE_ROWS} FROM ${cursor}`);
+    },
+    query,
+    close: rollback,
+  };
+}

@@ -1,0 +1,172 @@
+/**
+ * The pool of connections to PostgreSQL. Nothing may depend on session state, such as named statements, `SET`, `LISTEN`
+ * or session locks, because PgBouncer gives each transaction another connection.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import pg from 'pg';
+import { DATABASE_WAIT_MS, StoreError } from '../contract.ts';
+import { describeAddress, type PostgresAddress, tlsOptions } from './address.ts';
+import { diagnose } from './failures.ts';
+
+const CONNECTIONS = 10;
+const RETRY_MS = 100;
+const TRANSACTION_STATEMENT_MS = 60_000;
+
+export interface Queryable {
+  /** Returns the statement's rows, with `bigint` as a string and `bytea` as a Buffer. Rejects with StoreError. */
+  query<T>(sql: string, values?: readonly unknown[]): Promise<T[]>;
+}
+
+export interface Transaction extends Queryable {
+  /** Rejects with `unavailable` if the outcome is unknown. */
+  commit(): Promise<void>;
+  /** Does nothing if the transaction has ended. Never rejects. */
+  rollback(): Promise<void>;
+}
+
+export class Database implements Queryable {
+  /** The URL without its password. */
+  readonly name: string;
+  /** Resolves if the database has lost commits or has another schema. Every later statement fails with this error. */
+  readonly failed: Promise<StoreError>;
+  readonly #fail: (error: StoreError) => void;
+  readonly #pool: pg.Pool;
+  readonly #busy = new Set<pg.PoolClient>();
+  #failure: StoreError | undefined;
+  #closing: Promise<void> | undefined;
+
+  /** Connects on first use. Throws if a certificate's file cannot be read. */
+  constructor(address: PostgresAddress) {
+    const { host, port, database, user, password } = address;
+    this.name = describeAddress(address);
+    ({ promise: this.failed, resolve: this.#fail } = Promise.withResolvers<StoreError>());
+    this.#pool = new pg.Pool({
+      host,
+      port,
+      database,
+      user,
+      password,
+      ssl: tlsOptions(address),
+      application_name: 'lockholm',
+      max: CONNECTIONS,
+      connectionTimeoutMillis: DATABASE_WAIT_MS,
+      keepAlive: true,
+      keepAliveInitialDelayMillis: 10_000,
+    });
+    // A broken connection fails its statement and leaves the pool. Without listeners it would also end the process.
+    this.#pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
+  }
+
+  /**
+   * Runs one statement in a transaction of its own. If the connection fails, the statement is sent again until `waitMs`
+   * have passed, so it MUST be safe to run twice.
+   */
+  query<T>(sql: string, values: readonly unknown[] = [], waitMs = DATABASE_WAIT_MS): Promise<T[]> {
+    return this.#retry(waitMs, async (client, remainingMs) => {
+      const rows = await send<T>(client, sql, values, remainingMs);
+      this.#release(client, false);
+      return rows;
+    });
+  }
+
+  /**
+   * Begins a transaction, which the caller MUST end. Its statements are not retried. A node can freeze between them, so
+   * do not take locks that calls need.
+   */
+  begin(mode: 'READ COMMITTED' | 'REPEATABLE READ READ ONLY' = 'READ COMMITTED'): Promise<Transaction> {
+    return this.#retry(DATABASE_WAIT_MS, async (client, remainingMs) => {
+      await send(client, `BEGIN ISOLATION LEVEL ${mode}`, [], remainingMs);
+      return this.#transactionOn(client);
+    });
+  }
+
+  /** Runs `work` in a transaction, and commits unless it rejects. See `begin`. */
+  async transaction<T>(work: (transaction: Queryable) => Promise<T>): Promise<T> {
+    const transaction = await this.begin();
+    try {
+      const result = await work(transaction);
+      await transaction.commit();
+      return result;
+    } finally {
+      await transaction.rollback();
+    }
+  }
+
+  /** Fails the statements in progress. */
+  close(): Promise<void> {
+    this.#failure ??= new StoreError('unavailable', 'the store is closed');
+    for (const client of this.#busy) this.#release(client, true);
+    this.#closing ??= this.#pool.end();
+    return this.#closing;
+  }
+
+  #transactionOn(client: pg.PoolClient): Transaction {
+    let isOpen = true;
+    const end = (destroy: boolean) => {
+      if (isOpen) this.#release(client, destroy);
+      isOpen = false;
+    };
+    const query = async <T>(sql: string, values: readonly unknown[] = []) => {
+      if (!isOpen) throw new StoreError('unavailable', 'the transaction has ended');
+      try {
+        return await send<T>(client, sql, values, TRANSACTION_STATEMENT_MS);
+      } catch (cause) {
+        end(true);
+        throw this.#diagnose(cause).error;
+      }
+    };
+    const finish = (sql: string) => query(sql).then(() => end(false));
+    return { query, commit: () => finish('COMMIT'), rollback: () => finish('ROLLBACK').catch(ignore) };
+  }
+
+  /** `attempt` keeps the connection if it succeeds. After a failure the connection is closed. */
+  async #retry<T>(waitMs: number, attempt: (client: pg.PoolClient, ms: number) => Promise<T>): Promise<T> {
+    const deadline = performance.now() + waitMs;
+    const remaining = () => Math.ceil(deadline - performance.now());
+    for (let isInDoubt = false; ; ) {
+      if (this.#failure) throw this.#failure;
+      let client: pg.PoolClient | undefined;
+      try {
+        client = await this.#pool.connect();
+        this.#busy.add(client);
+        if (this.#failure) throw this.#failure;
+        return await attempt(client, Math.max(remaining(), RETRY_MS));
+      } catch (cause) {
+        if (client) this.#release(client, true);
+        const { error, kind } = this.#diagnose(cause);
+        // An earlier attempt may have been applied, so `full` would promise too much.
+        if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
+        if (kind !== 'transient' || remaining() < 2 * RETRY_MS) throw error;
+        isInDoubt ||= client !== undefined;
+      }
+      await delay(RETRY_MS);
+    }
+  }
+
+  #diagnose(cause: unknown): ReturnType<typeof diagnose> {
+    if (this.#failure) return { error: this.#failure, kind: 'fatal' };
+    const found = diagnose(cause, this.name);
+    if (found.kind === 'fatal') {
+      this.#failure = found.error;
+      this.#fail(found.error);
+    }
+    return found;
+  }
+
+  #release(client: pg.PoolClient, destroy: boolean): void {
+    if (this.#busy.delete(client)) client.release(destroy);
+  }
+}
+
+function send<T>(client: pg.PoolClient, sql: string, values: readonly unknown[], ms: number): Promise<T[]> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error('it did not answer in time')), ms);
+    client.query(sql, values as unknown[], (error, result) => {
+      clearTimeout(timer);
+      if (error) reject(error);
+      else resolve(result.rows as T[]);
+    });
+  });
+}
+
+const ignore = (): void => undefined;

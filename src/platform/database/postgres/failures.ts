@@ -1,0 +1,53 @@
+/** Maps PostgreSQL's error codes (PostgreSQL manual, appendix A) to store errors. */
+import pg from 'pg';
+import { messageOf } from '../../../core/errors.ts';
+import { StoreError, type StoreErrorCode } from '../contract.ts';
+
+interface Rule {
+  readonly code: StoreErrorCode;
+  /** `transient`: the statement may succeed on another connection. `fatal`: the node must stop. */
+  readonly kind: 'transient' | 'refused' | 'fatal';
+  readonly advice?: string;
+}
+
+const transient: Rule = { code: 'unavailable', kind: 'transient' };
+const refused: Rule = { code: 'unavailable', kind: 'refused' };
+const damaged: Rule = { code: 'corrupt', kind: 'refused', advice: 'Restore the last backup' };
+
+/** Rules for a whole code, or for the class that its first two characters name. */
+const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
+  ['08', transient],
+  ['23505', { code: 'conflict', kind: 'refused' }],
+  // The server is a standby. After a failover, a new connection reaches the primary.
+  ['25006', transient],
+  ['28', { ...refused, advice: 'Check the user and the password' }],
+  ['3D000', { ...refused, advice: 'Create it with CREATE DATABASE' }],
+  ['40', transient],
+  ['42501', { ...refused, advice: 'Make the user the owner of the database' }],
+  ['53', transient],
+  ['53100', { code: 'full', kind: 'refused', advice: 'Give the database more disk space' }],
+  ['57', transient],
+  ['XX001', damaged],
+  ['XX002', damaged],
+  ['LH001', { code: 'newer-schema', kind: 'fatal', advice: 'Run the release that the other nodes run' }],
+  [
+    'LH002',
+    {
+      code: 'corrupt',
+      kind: 'fatal',
+      advice:
+        'The database has lost acknowledged commits, as after a failover to an asynchronous standby. ' +
+        'Revoked rights and disabled keys may be valid again: see docs/operate/several-nodes.md before you restart',
+    },
+  ],
+]);
+
+/** Converts an error of the driver. The message never has a row's content or the password. */
+export function diagnose(cause: unknown, name: string): { error: StoreError; kind: Rule['kind'] } {
+  const state = cause instanceof pg.DatabaseError ? (cause.code ?? '') : undefined;
+  const rule =
+    state === undefined ? transient : (rules.get(state) ?? rules.get(state.slice(0, 2)) ?? refused);
+  const detail = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause);
+  const message = `database ${name}: ${detail}${rule.advice === undefined ? '' : `. ${rule.advice}`}`;
+  return { error: new StoreError(rule.code, message), kind: rule.kind };
+}

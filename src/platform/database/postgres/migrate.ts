@@ -1,0 +1,49 @@
+/** Creates and checks the schema. Its number is SQLite's; a number that changes no column needs no file here. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { programFolder } from '../../../core/program-file.ts';
+import { StoreError } from '../contract.ts';
+import { newestSchema } from '../sqlite/migrate.ts';
+import type { Database, Queryable } from './database.ts';
+
+const folder = join(programFolder, 'platform', 'database', 'postgres', 'migrations');
+/** The key of the advisory lock: "LkHm". */
+const MIGRATION_LOCK = 0x4c6b486d;
+const OLDEST_POSTGRES = 14;
+
+/** Returns the schema's number, which is 0 for a new database. */
+export async function readSchema(database: Queryable): Promise<number> {
+  const found = await database.query(
+    "SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'lockholm' AND tablename = 'head'",
+  );
+  if (found.length === 0) return 0;
+  const [head] = await database.query<{ schema: number }>('SELECT schema FROM lockholm.head');
+  return head?.schema ?? 0;
+}
+
+/** Applies the pending migrations in one transaction. If several nodes call this at once, the others find it done. */
+export function migrate(database: Database): Promise<void> {
+  return database.transaction(async (transaction) => {
+    await transaction.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
+    await transaction.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
+    const current = await readSchema(transaction);
+    if (current >= newestSchema()) return;
+    for (const name of readdirSync(folder).sort())
+      if (Number(name.slice(0, 4)) > current)
+        await transaction.query(readFileSync(join(folder, name), 'utf8'));
+    await transaction.query('UPDATE lockholm.head SET schema = $1', [newestSchema()]);
+  });
+}
+
+/** Creates the schema in a new database. An existing one is never migrated here, because older nodes may be using it. */
+export async function ensureSchema(database: Database): Promise<void> {
+  const [server] = await database.query<{ major: number; encoding: string }>(
+    "SELECT current_setting('server_version_num')::int / 10000 AS major, current_setting('server_encoding') AS encoding",
+  );
+  if (server === undefined || server.major < OLDEST_POSTGRES || server.encoding !== 'UTF8')
+    throw new StoreError(
+      'unavailable',
+      `database ${database.name} must run PostgreSQL ${OLDEST_POSTGRES} or newer, with the encoding UTF8`,
+    );
+  if ((await readSchema(database)) === 0) await migrate(database);
+}

@@ -1,0 +1,184 @@
+/** A store in PostgreSQL, for several nodes. Format: docs/formats/store-postgres.md. */
+import { randomUUID } from 'node:crypto';
+import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
+import {
+  type ChangeEntry,
+  KEEP_CHANGES,
+  type OutboxRow,
+  type Row,
+  type RowRef,
+  type ScanOptions,
+  type Store,
+  type StoreChange,
+  StoreError,
+  type TableName,
+} from '../contract.ts';
+import { prefixEnd } from '../prefix.ts';
+import { newestSchema } from '../sqlite/migrate.ts';
+import type { PostgresAddress } from './address.ts';
+import { CommitQueue, type Outcome } from './commits.ts';
+import { openCut, type PostgresCut } from './cut.ts';
+import { Database, type Queryable } from './database.ts';
+import { ensureSchema } from './migrate.ts';
+
+/** Identifies a group of commits. */
+interface Mark {
+  readonly position: string;
+  readonly mark: string;
+}
+interface Head extends Mark {
+  readonly pruned: string;
+  readonly schema: number;
+}
+
+const ROWS = 'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row';
+const IN_PREFIX = 'tbl = $1 AND id >= $2 AND ($3::text IS NULL OR id < $3)';
+/** The join yields one row without an entry if nothing has changed, and no row if the position is out of reach. */
+const CHANGES = `
+  SELECT c.position, c.tbl AS "table", c.id, c.version::float8 FROM lockholm.head h
+  LEFT JOIN lockholm.change c ON c.position > $1 AND c.position <= coalesce(
+    (SELECT position FROM lockholm.change WHERE position > $1 ORDER BY position, n LIMIT 1 OFFSET $2),
+    9223372036854775807)
+  WHERE $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
+
+/** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema` or `unavailable`. */
+export async function openPostgresStore(
+  address: PostgresAddress,
+  { keepChanges = KEEP_CHANGES } = {},
+): Promise<PostgresStore> {
+  const database = new Database(address);
+  try {
+    await ensureSchema(database);
+    const store = new PostgresStore(database, keepChanges);
+    await store.position();
+    return store;
+  } catch (error) {
+    await database.close();
+    throw error;
+  }
+}
+
+export class PostgresStore implements Store {
+  /** The pool, for the tables that are not rows. Closing the store closes it. */
+  readonly database: Database;
+  readonly #schema = newestSchema();
+  readonly #keepChanges: number;
+  readonly #commits = new CommitQueue((changes) => this.#commitGroup(changes));
+  /** The last commit that this node has seen. The database must never lose it. */
+  #seen: Mark | undefined;
+
+  constructor(database: Database, keepChanges: number) {
+    this.database = database;
+    this.#keepChanges = keepChanges;
+  }
+
+  async get(table: TableName, id: string) {
+    checkTable(table);
+    checkId(id);
+    const [row] = await this.database.query<Row>(`${ROWS} WHERE tbl = $1 AND id = $2`, [table, id]);
+    return row;
+  }
+
+  async getTogether(refs: readonly RowRef[]) {
+    for (const { table, id } of refs) {
+      checkTable(table);
+      checkId(id);
+    }
+    return this.database.query<Row>(
+      `${ROWS} JOIN unnest($1::text[], $2::text[]) WITH ORDINALITY AS wanted (tbl, id, n) USING (tbl, id) ORDER BY n`,
+      [refs.map(({ table }) => table), refs.map(({ id }) => id)],
+    );
+  }
+
+  async scan(table: TableName, prefix: string, { after = '', limit }: ScanOptions) {
+    checkTable(table);
+    checkPrefix(prefix);
+    checkPrefix(after);
+    checkLimit(limit);
+    const values = [table, prefix, prefixEnd(prefix), after, limit];
+    return this.database.query<Row>(`${ROWS} WHERE ${IN_PREFIX} AND id > $4 ORDER BY id LIMIT $5`, values);
+  }
+
+  async count(table: TableName, prefix: string) {
+    checkTable(table);
+    checkPrefix(prefix);
+    const sql = `SELECT count(*) FROM lockholm.stored_row WHERE ${IN_PREFIX}`;
+    return Number(
+      only(await this.database.query<{ count: string }>(sql, [table, prefix, prefixEnd(prefix)])).count,
+    );
+  }
+
+  async commit(change: StoreChange) {
+    checkChange(change);
+    return this.#commits.commit(change);
+  }
+
+  async changes(position: string, limit: number) {
+    checkPosition(position);
+    checkLimit(limit);
+    const found = await this.database.query<ChangeEntry | { id: null }>(CHANGES, [position, limit - 1]);
+    if (found.length === 0)
+      throw new StoreError('pruned', `the change feed does not reach position ${position}`);
+    return found.filter((entry) => entry.id !== null);
+  }
+
+  /** Like a commit, this also checks the schema, and that the database is the primary and has lost nothing. */
+  async position() {
+    return (await this.#readHead(this.database)).position;
+  }
+
+  async outbox(limit: number) {
+    checkLimit(limit);
+    const sql = 'SELECT event_id AS id, envelope, body, mac FROM lockholm.outbox ORDER BY seq LIMIT $1';
+    return this.database.query<OutboxRow>(sql, [limit]);
+  }
+
+  async dropOutbox(ids: readonly string[]) {
+    await this.database.query('DELETE FROM lockholm.outbox WHERE event_id = ANY ($1)', [ids]);
+  }
+
+  /** Deleted rows stay in PostgreSQL's write-ahead log, its replicas and its backups. */
+  async erase() {
+    return 'pending' as const;
+  }
+
+  cut(): Promise<PostgresCut> {
+    return this.#commits.between(async () => {
+      // A statement that fails ends its transaction.
+      const transaction = await this.database.begin('REPEATABLE READ READ ONLY');
+      return openCut(transaction, await this.#readHead(transaction));
+    });
+  }
+
+  close(): Promise<void> {
+    return this.#commits.between(() => this.database.close());
+  }
+
+  async #readHead(database: Queryable): Promise<Head> {
+    const sql = 'SELECT * FROM lockholm.checked_head($1, $2, $3)';
+    return this.#see(only(await database.query<Head>(sql, this.#expectedHead())));
+  }
+
+  /** If the answer is lost, the pool sends the statement again, and the database finds the group by its mark. */
+  async #commitGroup(changes: string): Promise<readonly Outcome[]> {
+    const found = await this.database.query<Mark & { outcomes: Outcome[] }>(
+      'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6)',
+      [...this.#expectedHead(), randomUUID(), changes, this.#keepChanges],
+    );
+    return this.#see(only(found)).outcomes;
+  }
+
+  #expectedHead(): readonly unknown[] {
+    return [this.#schema, this.#seen?.position, this.#seen?.mark];
+  }
+
+  #see<T extends Mark>(found: T): T {
+    if (this.#seen === undefined || BigInt(found.position) > BigInt(this.#seen.position)) this.#seen = found;
+    return found;
+  }
+}
+
+function only<T>([row]: readonly T[]): T {
+  if (row === undefined) throw new StoreError('unavailable', 'the database returned no row');
+  return row;
+}

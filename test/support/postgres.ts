@@ -1,0 +1,147 @@
+/** Runs a real PostgreSQL for a test file. The file must first call `await requirePrograms('postgres')`. */
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import pg from 'pg';
+import { postgresFolder } from './programs.ts';
+
+export const POSTGRES_PASSWORD = 'secret-of-the-database';
+
+const idOfNobody = (flag: string) => Number(execFileSync('id', [flag, 'nobody'], { encoding: 'utf8' }));
+/** PostgreSQL and PgBouncer refuse to run as root. These are options for `spawn`. */
+export const unprivileged: { uid?: number; gid?: number } =
+  process.getuid?.() === 0 ? { uid: idOfNobody('-u'), gid: idOfNobody('-g') } : {};
+
+export interface TestPostgres {
+  readonly port: number;
+  /** The data directory. */
+  readonly data: string;
+  /** Creates an empty database, and returns its URL with the password. */
+  createDatabase(): Promise<string>;
+  /** Writes a file that the server can read, and returns its path. */
+  writeFile(name: string, content: string): string;
+  /** Stops the server and keeps its data. `immediate` is like a crash. */
+  stop(mode?: 'fast' | 'immediate'): Promise<void>;
+  /** Starts the stopped server on the same port, with further settings. */
+  start(settings?: Readonly<Record<string, string>>): Promise<void>;
+  /** Stops the server and removes its data. */
+  destroy(): Promise<void>;
+}
+
+/** Runs one statement on a connection of its own. */
+export async function sql<T = Record<string, unknown>>(
+  url: string,
+  text: string,
+  values: unknown[] = [],
+): Promise<T[]> {
+  const client = new pg.Client(url).on('error', () => undefined);
+  await client.connect();
+  try {
+    return (await client.query(text, values)).rows;
+  } finally {
+    await client.end();
+  }
+}
+
+/** Waits until the server that `child` runs accepts statements. */
+export async function waitForDatabase(url: string, child: ChildProcess): Promise<void> {
+  let output = '';
+  child.stderr?.on('data', (chunk) => {
+    output = `${output}${chunk}`.slice(-2000);
+  });
+  while (!(await sql(url, 'SELECT 1').catch(() => false))) {
+    if (child.exitCode !== null) throw new Error(`The database did not start: ${output}`);
+    await delay(50);
+  }
+}
+
+export async function unusedPort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}
+
+/** Starts a server that does not sync to disk. Share it among the tests of a file, with a database for each. */
+export async function startPostgres(settings: Readonly<Record<string, string>> = {}): Promise<TestPostgres> {
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-postgres-'));
+  const own = (path: string) => chownSync(path, unprivileged.uid ?? -1, unprivileged.gid ?? -1);
+  own(folder);
+  const [data, port] = [join(folder, 'data'), await unusedPort()];
+  const options = { ...unprivileged, cwd: folder, env: { LC_ALL: 'C' } };
+  const urlOf = (database: string) =>
+    `postgres://lockholm:${POSTGRES_PASSWORD}@127.0.0.1:${port}/${database}`;
+  let child: ChildProcess | undefined;
+  const kill = () => child?.kill('SIGQUIT');
+  process.on('exit', kill);
+
+  const postgres: TestPostgres = {
+    port,
+    data,
+    async createDatabase() {
+      return createDatabase(urlOf('postgres'));
+    },
+    writeFile(name, content) {
+      const path = join(folder, name);
+      writeFileSync(path, content, { mode: 0o600 });
+      own(path);
+      return path;
+    },
+    async stop(mode = 'fast') {
+      if (child?.kill(mode === 'fast' ? 'SIGINT' : 'SIGQUIT')) await once(child, 'exit');
+      child = undefined;
+    },
+    start(more = {}) {
+      const base = {
+        port,
+        listen_addresses: '127.0.0.1',
+        unix_socket_directories: '',
+        fsync: 'off',
+        shared_buffers: '32MB',
+      };
+      const args = Object.entries({ ...base, ...settings, ...more }).map(
+        ([name, value]) => `--${name}=${value}`,
+      );
+      child = spawn(join(postgresFolder(), 'postgres'), ['-D', data, ...args], {
+        ...options,
+        stdio: ['ignore', 'ignore', 'pipe'],
+      });
+      return waitForDatabase(urlOf('postgres'), child);
+    },
+    async destroy() {
+      await postgres.stop('immediate');
+      process.off('exit', kill);
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+  const password = postgres.writeFile('password', POSTGRES_PASSWORD);
+  const args = [
+    '-D',
+    data,
+    '-U',
+    'lockholm',
+    '--pwfile',
+    password,
+    '-A',
+    'scram-sha-256',
+    '-E',
+    'UTF8',
+    '--no-sync',
+  ];
+  await promisify(execFile)(join(postgresFolder(), 'initdb'), args, options);
+  await postgres.start();
+  return postgres;
+}
+
+/** Creates an empty database on the server of `url`, and returns its URL. */
+export async function createDatabase(url: string): Promise<string> {
+  const name = `test_${crypto.randomUUID().replaceAll('-', '')}`;
+  await sql(url, `CREATE DATABASE ${name}`);
+  return new URL(`/${name}`, url).href;
+}
