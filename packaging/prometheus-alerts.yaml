@@ -45,6 +45,15 @@ groups:
         annotations:
           summary: The server has not finished starting.
           description: Read its log. A large init file can take this long. Clients cannot connect until it is applied.
+      - alert: LockholmDatabaseUnavailable
+        expr: lockholm_problem{kind="DatabaseUnavailable"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: PostgreSQL does not answer this node, so every call fails.
+          description: "The log has the cause. Check the database, the network and the password. Do not restart the node: it
+            resumes automatically."
       - alert: LockholmJournalUnwritable
         expr: lockholm_problem{kind="JournalUnwritable"} == 1
         for: 1m
@@ -226,6 +235,14 @@ groups:
         annotations:
           summary: The latest keys and users of an HSM cluster may be missing from the backup.
           description: "`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it."
+      - alert: LockholmReplicationAsynchronous
+        expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.
+          description: Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.
       - alert: LockholmNotPromoted
         expr: lockholm_problem{kind="NotPromoted"} == 1
         for: 30m

@@ -108,7 +108,15 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
           (await import('./server/seal/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
       }),
   ],
-  ['seal', async (program) => (await import('./cli/seal.ts')).registerSeal(program)],
+  [
+    'seal',
+    async (program) =>
+      (await import('./cli/seal.ts')).registerSeal(program, async (given) => {
+        const settings = serverSettingsFor(given);
+        await (await import('./server/seal/create.ts')).createSeal(settings);
+        return settings.seal;
+      }),
+  ],
   ['unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
   ['domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
   ['storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],

@@ -12,8 +12,9 @@ import type { Engine } from '../engine/protocol/messages.ts';
 import { credentialsSection } from '../operator/aws-files.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../operator/server-event.ts';
 import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../platform/auth/access-keys.ts';
-import { newAccount } from '../platform/auth/accounts.ts';
+import { accountTable, getAccount, newAccount } from '../platform/auth/accounts.ts';
 import { enforcementFrom } from '../platform/auth/enforcement.ts';
+import { ignoreConflict } from '../platform/database/conflict.ts';
 import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 import type { Rows, RowsChange, Stored } from '../platform/database/rows-contract.ts';
 import { joinChanges, settingTable } from '../platform/database/table.ts';
@@ -54,6 +55,19 @@ export async function prepareClients(parts: FirstStartParts): Promise<void> {
   else if (!(await holdsKey(data, first.value.accessKeyId))) await replaceFirstKey(parts, first);
   await writeClientConfig(parts);
   await markWritten(rows);
+}
+
+/** Creates the first account of several nodes. It has no access key, because a node's disk is no place for one. */
+export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
+  if ((await getAccount(rows, FIRST_ACCOUNT)) !== undefined || (await getRules(rows)) !== undefined) return;
+  const created = events.clock.now();
+  const account = accountTable.insert(FIRST_ACCOUNT, { id: FIRST_ACCOUNT, name: ACCOUNT_NAME, created });
+  const change = joinChanges(account, enforcementFrom(created));
+  const event = encodeServerEvent(events, 'CreateAccount', { accountId: FIRST_ACCOUNT }, [
+    rootArn(FIRST_ACCOUNT),
+  ]);
+  // A conflict means that another node has just created it.
+  await commitWithEvent(events, event, () => rows.commit({ ...change, event })).catch(ignoreConflict);
 }
 
 const credentialsPath = (data: string): string => join(data, 'credentials');

@@ -42,7 +42,7 @@ const REFUSALS = [
 
 exitWithParent();
 const pairs = new EnginePairs();
-const volumeHost = new VolumeClient(() => supervisor.volumeHostWanted());
+const volumeHost = new VolumeClient(() => hasLocalHosts() && supervisor.volumeHostWanted());
 const seal = new SealClient((id, request) => supervisor.seal(id, request));
 let front: Front | undefined;
 
@@ -66,8 +66,14 @@ const log = new JsonLog(settings.logLevel, (line) => process.stderr.write(line))
 const hsmHost = hsmHostOf(settings);
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
+/** A node of several keeps nothing on its disk, so it must not start a host, even if the rows name HSMs or volumes. */
+function hasLocalHosts(): boolean {
+  return settings.store === null;
+}
+
 function hsmHostOf({ data, hsmHost: address, hsmHostKey: keyFile }: Settings): HostClient {
-  if (address === null) return new HostClient({ requestPair: () => supervisor.hsmHostWanted() });
+  if (address === null)
+    return new HostClient({ requestPair: () => hasLocalHosts() && supervisor.hsmHostWanted() });
   const remote = new RemoteHost({
     address,
     keyFile,
@@ -81,13 +87,19 @@ function hsmHostOf({ data, hsmHost: address, hsmHostKey: keyFile }: Settings): H
   return client;
 }
 
+async function halt({ message }: Error): Promise<void> {
+  log.error('the node stops', { reason: message });
+  await supervisor.refused(message);
+  process.exit(FATAL_EXIT);
+}
+
 async function drain(): Promise<void> {
   await front?.stop(settings.drainTimeout * 1000);
   process.exit(0);
 }
 
 try {
-  front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call }, log);
+  front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call, halt }, log);
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;

@@ -2,10 +2,12 @@
  * Checks before startup. A first start that fails them creates nothing. A later start fails if part of the data folder
  * is missing, because recreating that part would hide the loss.
  */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
 import { checkSealFolder, loadSeal } from '../engine/seal/file.ts';
+import { hsmsPath } from '../hsm-host/files.ts';
 import { journalPath, nodePath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, hasMarkerFile } from '../platform/database/data-folder.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
@@ -17,6 +19,23 @@ export async function checkFirstStart({ data, seal, listen }: Settings): Promise
   if (existsSync(seal)) loadSeal(seal);
   else if (dirname(seal) !== data) requireSealFolder(seal);
   await explainListenError(listen, listenOn(listen, listenOnce));
+}
+
+/**
+ * Throws unless a node of several can start. It never creates a seal: the database may need another one, and the only
+ * copy would be lost with the node.
+ */
+export function checkNodeStart({ data, seal }: Settings): void {
+  if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
+    throw new DataFolderError(
+      'foreign',
+      `${data} has the data of another server, which --store would ignore: give the node an empty folder with --data`,
+    );
+  if (!existsSync(seal))
+    throw new Error(
+      `The seal ${seal} does not exist. Give every node a copy of the same seal with --seal. ` +
+        'For a new database, create one: lockholm seal create FILE',
+    );
 }
 
 /** Throws unless the seal's folder is usable. It is never created, because it may be on an unmounted disk. */

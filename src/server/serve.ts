@@ -7,8 +7,7 @@ import type { RunningServer } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
-import { encodeDocument } from '../engine/seal/document.ts';
-import { createSealFile, SealError } from '../engine/seal/file.ts';
+import { SealError } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
@@ -16,8 +15,8 @@ import { DataFolderError, openDataFolder } from '../platform/database/data-folde
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { withDiskSpace } from '../platform/database/disk-space.ts';
 import type { Addresses, Reloaded } from './ipc.ts';
-import { checkFirstStart, requireSealFolder, requireWholeFolder } from './preflight.ts';
-import { firstSeal } from './seal/changes.ts';
+import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight.ts';
+import { createSeal } from './seal/create.ts';
 import { ServerSeal } from './seal/server-seal.ts';
 import { backupBucket } from './settings/backup.ts';
 import { reloadSettings } from './settings/reload.ts';
@@ -53,6 +52,7 @@ export async function serve(
   settingsFile: () => string | undefined,
 ): Promise<RunningServer> {
   if (settings.init !== null) await checkInit(settings.init);
+  if (settings.store !== null) checkNodeStart(settings);
   await checkFirstStart(settings);
   if (settings.hsmHost !== null) (await readPresharedKey(settings.hsmHostKey)).fill(0);
   const { data, unlock } = await withDiskSpace(
@@ -99,7 +99,9 @@ export async function serve(
       data,
       seal: settings.seal,
       sealBesideData:
-        dirname(settings.seal) === data && seal.describe().Slots.some(({ Kind }) => Kind === 'file'),
+        settings.store === null &&
+        dirname(settings.seal) === data &&
+        seal.describe().Slots.some(({ Kind }) => Kind === 'file'),
       dev: settings.dev,
       ...(settings.tls === 'auto' && { caBundle: authorityPath(data) }),
     })),
@@ -133,6 +135,7 @@ async function checkInit(path: string): Promise<void> {
 /** Marks and locks the folder, and creates the seal of a new one. */
 async function claimDataFolder(settings: Settings): Promise<{ data: string; unlock: () => void }> {
   const { path: data } = await openDataFolder(settings.data);
+  if (settings.store !== null) return { data, unlock: await lockDataFolder(data, 'lock') };
   requireWholeFolder(data);
   if (!holdsData(data) && existsSync(hsmsPath(data)))
     throw new DataFolderError(
@@ -186,15 +189,6 @@ function stopWithParent(stop: () => void): void {
  */
 const holdsData = (data: string): boolean =>
   ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
-
-/** If the settings name a program, the root key is never written in clear. */
-async function createSeal(settings: Settings): Promise<void> {
-  const { seal: path, sealCommand, sealPkcs11 } = settings;
-  requireSealFolder(path);
-  if (sealCommand === null && sealPkcs11 === null) return createSealFile(path);
-  const { seal } = await firstSeal(sealPkcs11 === null ? 'command' : 'pkcs11', settings);
-  createSealFile(path, encodeDocument(seal));
-}
 
 /** IANA's port for NBD. */
 const NBD_PORT = 10_809;

@@ -281,16 +281,6 @@ describe('authenticated rows', () => {
     assert.equal(await name('a'), 'third');
   });
 
-  it('polls the change feed automatically until stopped', async () => {
-    const other = await another();
-    await rows.commit({ put: [put('a', 'one')] });
-    const stop = rows.followChanges(1, (error) => assert.ifError(error));
-    await other.commit({ put: [await replace('a', 2, 'two')] });
-    while (rows.peek(values, 'a')) await new Promise(setImmediate);
-    stop();
-    assert.equal(await name('a'), 'two');
-  });
-
   it('limits the number of cached rows', async () => {
     const small = await openRows(opened.store, authenticator, { cacheRows: 10 });
     for (let i = 0; i < 30; i += 1) await small.commit({ put: [put(`k/${i}`, `${i}`)] });

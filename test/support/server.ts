@@ -45,7 +45,10 @@ function objectFlags(data: string, args: readonly string[] = []): readonly strin
   return ['--objects', url, '--objects-endpoint', STORE, '--objects-credentials', STORE_CREDENTIALS];
 }
 
-export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
+export const startServer = (options: ServerOptions = {}): Promise<TestServer> => startProcess(options);
+
+/** Starts exactly one `lockholm serve`. */
+export async function startProcess(options: ServerOptions): Promise<TestServer> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
   const remove = () => {
     if (options.data === undefined) rmSync(folder, { recursive: true, force: true });

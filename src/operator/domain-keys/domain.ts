@@ -98,7 +98,7 @@ export class Domain {
    * nothing to the journal. Rejects with DomainError.
    */
   async load(): Promise<void> {
-    const stored = (await readState(this.#parts.store)) ?? (await this.#create());
+    const stored = (await readState(this.#parts.store)) ?? (await this.#createUnlessRaced());
     const opened = await this.#open(stored);
     if (this.#parts.dev === true && !opened.isDev) throw notDev();
     this.#inForce = opened;
@@ -195,6 +195,17 @@ export class Domain {
   async stop(): Promise<void> {
     clearInterval(this.#checkpointTimer);
     await this.#changes.idle();
+  }
+
+  /** If another node creates the first state at the same time, one wins and the others use its state. */
+  async #createUnlessRaced(): Promise<StoredState> {
+    try {
+      return await this.#create();
+    } catch (error) {
+      const stored = await readState(this.#parts.store);
+      if (stored === undefined) throw error;
+      return stored;
+    }
   }
 
   /** Creates and stores the first state. `start` journals it, like any stored state that the journal lacks. */

@@ -28,6 +28,14 @@ export const problemRows = {
     summary: 'The server has not finished starting.',
     advice: 'Read its log. A large init file can take this long. Clients cannot connect until it is applied.',
   },
+  DatabaseUnavailable: {
+    level: 'unready',
+    minutes: 1,
+    summary: 'PostgreSQL does not answer this node, so every call fails.',
+    advice:
+      'The log has the cause. Check the database, the network and the password. Do not restart the node: ' +
+      'it resumes automatically.',
+  },
   JournalUnwritable: {
     level: 'unready',
     minutes: 1,
@@ -186,6 +194,12 @@ export const problemRows = {
     summary: 'The latest keys and users of an HSM cluster may be missing from the backup.',
     advice:
       '`lockholm status` shows why the cluster cannot be backed up. If it is locked, have its tenant unlock it.',
+  },
+  ReplicationAsynchronous: {
+    level: 'warning',
+    minutes: 30,
+    summary: 'PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.',
+    advice: 'Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
   },
   NotPromoted: {
     level: 'warning',

@@ -6,6 +6,7 @@ import type { FaultNames } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { EngineError } from '../../engine/protocol/messages.ts';
 import { isConflict } from '../database/conflict.ts';
+import { StoreError } from '../database/contract.ts';
 import type { Admission } from './journal-budget.ts';
 
 /** The codes of services that have none of their own. */
@@ -20,6 +21,10 @@ export function toServiceError(error: unknown, names: FaultNames): ServiceError 
   if (isConflict(error)) return tooManyChanges(error);
   if (error instanceof EngineError && transientCodes.includes(error.code)) {
     const message = 'The request was rejected because the keys are not available now. Retry the request.';
+    return new ServiceError(names.unavailable, message, 'server', error);
+  }
+  if (error instanceof StoreError && error.code === 'unavailable') {
+    const message = 'The request failed because the database is not available now. Retry the request.';
     return new ServiceError(names.unavailable, message, 'server', error);
   }
   const message = 'The request was rejected because an internal exception occurred. Retry the request.';

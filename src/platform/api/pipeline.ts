@@ -40,6 +40,8 @@ export interface PipelineParts {
   /** Called once an event that was committed with a change is in the journal, so that its outbox row can be dropped. */
   readonly journalled: (eventId: string) => void;
   readonly clientOf: (head: HttpHead) => Client;
+  /** On several nodes, every call first awaits this (database/catch-up.ts). */
+  readonly catchUp?: (() => Promise<void>) | undefined;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
   /** Holds back a successful response until what it depends on is backed up. Rejects with ServiceError. */
@@ -111,7 +113,8 @@ export class Pipeline {
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
-    for (const arrival of arrivals) void this.#answer(arrival);
+    const caughtUp = this.catchUp();
+    for (const arrival of arrivals) void this.#answer(arrival, caughtUp);
   });
   #unwritable: string | undefined;
 
@@ -131,6 +134,11 @@ export class Pipeline {
     return this.#unwritable;
   }
 
+  /** Waits for the changes of other nodes, if there can be any. Rejects with StoreError. */
+  catchUp(): Promise<void> | undefined {
+    return this.#parts.catchUp?.();
+  }
+
   /** Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once. */
   serve(request: Request, authenticated: () => void, answer: (reply: Reply) => void): void {
     this.#turn.add({ request, authenticated, answer });
@@ -145,7 +153,7 @@ export class Pipeline {
     const common = { requestId: randomUUID(), time, isInternal: true };
     const facts = { sourceIp: from, userAgent: from, tlsVersion: NEWEST_TLS, ...request, ...common };
     return this.#perform(new PipelineCall(facts, this.#commit), {
-      read: () => input,
+      read: () => this.catchUp()?.then(() => input) ?? input,
       encode: (output) => output,
     });
   }
@@ -158,11 +166,15 @@ export class Pipeline {
   }
 
   /** Authenticates a request before its input is decoded or anything is journalled. */
-  async #answer({ request, authenticated, answer }: Arrival): Promise<void> {
+  async #answer(
+    { request, authenticated, answer }: Arrival,
+    caughtUp: Promise<void> | undefined,
+  ): Promise<void> {
     const { head, protocol, route, requestId, payloadHash } = request;
     const began = performance.now();
     let sender: Authenticated;
     try {
+      if (caughtUp !== undefined) await caughtUp;
       const { authenticator = protocol.authenticator } = route;
       sender = await authenticator.authenticate(head, route.bound.service.name, payloadHash);
     } catch (thrown) {

@@ -77,11 +77,9 @@ export interface ChangeFeed {
 export interface FrontRows extends Rows, ChangeFeed {
   /**
    * Reads the change feed to its end and evicts every cached row that changed. Resolves with the position up to which
-   * the cache is correct.
+   * the cache is correct. Concurrent callers share a read that begins after their calls.
    */
   refresh(): Promise<string>;
-  /** Refreshes the cache every `every` milliseconds. Returns a function that stops the polling. */
-  followChanges(every: number, failed: (error: unknown) => void): () => void;
 }
 
 /** Thrown for a stored row that is not authentic or has malformed content. */

@@ -1,6 +1,7 @@
 /** Implements rows-contract.ts over a store. */
 
 import { isId } from './check.ts';
+import { coalesceRuns } from './coalesce-runs.ts';
 import {
   type Row,
   type RowRef,
@@ -48,7 +49,7 @@ class AuthenticatedRows implements FrontRows {
   readonly #listeners = new FeedListeners();
   readonly watch = this.#listeners.watch;
   #position: string;
-  #refreshing: Promise<string> | undefined;
+  readonly #refresh = coalesceRuns(() => this.#readFeed());
 
   constructor(store: Store, authenticator: RowAuthenticator, limits: CacheLimits, position: string) {
     this.#store = store;
@@ -142,30 +143,14 @@ class AuthenticatedRows implements FrontRows {
     for (const { table, id } of change.delete ?? []) this.#table(table).commitEnds(id, undefined);
   }
 
-  refresh(): Promise<string> {
-    this.#refreshing ??= this.#readFeed().finally(() => {
-      this.#refreshing = undefined;
-    });
-    return this.#refreshing;
-  }
-
-  followChanges(every: number, failed: (error: unknown) => void): () => void {
-    let timer: NodeJS.Timeout | undefined;
-    let stopped = false;
-    const next = () => {
-      if (stopped) return;
-      timer = setTimeout(() => this.refresh().catch(failed).finally(next), every);
-      timer.unref();
-    };
-    next();
-    return () => {
-      stopped = true;
-      clearTimeout(timer);
-    };
+  async refresh(): Promise<string> {
+    await this.#refresh();
+    return this.#position;
   }
 
   async #readFeed(): Promise<string> {
     const reached = await this.#store.position();
+    if (reached === this.#position) return reached;
     try {
       for (let full = true; full; ) {
         const entries = await this.#store.changes(this.#position, FEED);

@@ -13,17 +13,24 @@ type Buildable<Deps> = Pick<
   'name' | 'actionPrefix' | 'model' | 'errors' | 'operations'
 >;
 
-/** Builds every operation of the model. Throws if a row contradicts the model, so that the server does not start. */
-export function buildService<Deps>(definition: Buildable<Deps>, deps: NoInfer<Deps>): Service {
+/**
+ * Builds every operation of the model. Throws if a row contradicts the model, so that the server does not start. With
+ * `refusedWhere`, such as "Without a bucket", every operation is unsupported.
+ */
+export function buildService<Deps>(
+  definition: Buildable<Deps>,
+  deps: NoInfer<Deps>,
+  refusedWhere?: string,
+): Service {
   const { name, model, errors } = definition;
   const operations = new Map<string, Operation>();
-  for (const row of definition.operations) {
+  for (const row of refusedWhere === undefined ? definition.operations : []) {
     if (operations.has(row.name)) throw new Error(`operation ${row.name} is defined twice`);
     operations.set(row.name, buildOperation(definition, row, deps));
   }
   for (const { name, input, output } of Object.values(model.operations)) {
     const refuse = (): never => {
-      throw errors.unsupported(name);
+      throw errors.unsupported(refusedWhere === undefined ? name : `${refusedWhere}, ${name}`);
     };
     operations.getOrInsert(name, {
       name,

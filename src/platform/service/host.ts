@@ -32,6 +32,8 @@ export interface ServiceHostParts {
   readonly shared: SharedPlatform;
   readonly events: ServiceEventParts;
   readonly pipeline: Pick<Pipeline, 'invoke'>;
+  /** The services whose calls are all refused, by name. Each value begins a sentence that says why. */
+  readonly refused?: ReadonlyMap<string, string>;
 }
 
 export class ServiceHost {
@@ -58,7 +60,7 @@ export class ServiceHost {
       this.#running.set(definition.name, {
         definition,
         started,
-        service: buildService(definition, started),
+        service: buildService(definition, started, this.#parts.refused?.get(definition.name)),
         bound: new Map(),
       });
       return started;

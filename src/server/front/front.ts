@@ -1,11 +1,13 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
 import { systemClock } from '../../core/clock.ts';
+import { validationError } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
+import { ensureFirstAccount } from '../first-account.ts';
 import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
@@ -21,6 +23,8 @@ export interface Siblings {
   readonly hsmHost: HostClient;
   readonly volumeHost: VolumeClient;
   readonly seal: CallSeal;
+  /** Ends the server, with advice for the operator. */
+  readonly halt: (error: Error) => void;
 }
 
 /** A running front. It owns every resource that `start` opened, until `stop` closes them. */
@@ -45,7 +49,7 @@ export class Front {
    */
   static async start(
     live: LiveSettings,
-    { pairs, hsmHost, volumeHost, seal }: Siblings,
+    { pairs, hsmHost, volumeHost, seal, halt }: Siblings,
     log: Log,
   ): Promise<Front | undefined> {
     await using closing = new AsyncDisposableStack();
@@ -59,15 +63,19 @@ export class Front {
       started: systemClock.now(),
     };
     const storage = await openStoreAndJournal(opening);
+    void storage.postgres?.database.failed.then(halt);
     const unsealed = await unseal(opening, pairs, storage);
     const state = await seal({ call: 'describe' });
     if (state.Rotating) {
+      if (storage.postgres !== undefined)
+        throw validationError('The seal is in the middle of a rotation, which a node cannot complete.');
       const families = await rotateSeal(state, opening, storage, unsealed);
       await closing.disposeAsync();
       await seal({ call: 'finish-rotation', families });
       return undefined;
     }
     await recordOpening(state, storage);
+    if (storage.postgres !== undefined) await ensureFirstAccount(unsealed.rows, storage.events);
     // The values that custodians approved are known only now.
     opening.settings = live.current;
     const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost);

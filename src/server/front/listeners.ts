@@ -28,6 +28,7 @@ import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
+import { withRowLock } from '../../platform/database/row-lock.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { hsmStatus } from '../../services/cloudhsm/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
@@ -42,6 +43,7 @@ import { bindCustody, type CustodyParts } from './custody.ts';
 import { devProtocol } from './dev.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { type Monitoring, startMonitoring } from './monitoring.ts';
+import { forSeveralNodes } from './postgres.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
@@ -131,13 +133,9 @@ export async function startListening(
       return log.warn('the init file is not applied while accounts are suspended');
     const { applyInitFile } = await import('./init.ts');
 
-    await applyInitFile(settings.init, opening, {
-      rows,
-      pipeline,
-      host,
-      region,
-      ensureAccount: ensure,
-    });
+    const { init } = settings;
+    const apply = () => applyInitFile(init, opening, { rows, pipeline, host, region, ensureAccount: ensure });
+    await (storage.postgres === undefined ? apply() : withRowLock(rows, 'init-lock', storage.node, apply));
   };
   const dev = settings.dev && [
     devProtocol({
@@ -188,7 +186,8 @@ export async function startListening(
       }),
     );
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
-  await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });
+  if (storage.postgres === undefined)
+    await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });
   isStarting = false;
   return { addresses: { endpoint, consoleUrl: webConsole?.url }, listeners: [...remote, local] };
 }
@@ -220,7 +219,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     sealedRules: custodians.sealedRules,
     hsms: () => hsmStatus({ cloudHsm, keyStores: services.kms.keyStores, clusterBackups }),
   };
-  return operatorService({ ...parts, engines: () => watch.states() }, [
+  const operations = [
     rotateDomainKey({ domain, rows, clock }),
     revokeSessions(domain),
     ...sealOperations({ seal: server.seal, rows }),
@@ -240,5 +239,9 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
     ...orderOperations(services.orders),
     ...bindCustody(bound, server),
-  ]);
+  ];
+  return operatorService(
+    { ...parts, engines: () => watch.states() },
+    storage.postgres === undefined ? operations : operations.map(forSeveralNodes),
+  );
 }

@@ -31,6 +31,7 @@ export interface StoredState extends HsmInventory {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
   readonly backedUp: number;
   readonly overdueReviews: number;
+  readonly isReplicationAsynchronous: boolean;
   readonly seal: SealState;
   readonly volumes: readonly CapturedDisk[];
   /** Undefined if no volume has needed the host yet. */
@@ -86,6 +87,7 @@ function detectorsOf(
     // A sealed server has no front, so the supervisor reports this (server/seal/sealed.ts).
     Sealed: () => undefined,
     Starting: () => (server.isStarting() ? 'the server is starting' : undefined),
+    DatabaseUnavailable: () => services.catchUp?.problem,
     JournalUnwritable: () => pipeline.unready,
     DiskFull: () => disks.problem,
     EngineUnavailable: () => unsealed.watch.unready,
@@ -130,6 +132,8 @@ function detectorsOf(
         backups.continuous?.session?.writer.head?.summary.staleClusters.map(({ clusterId }) => clusterId) ??
           [],
       ),
+    ReplicationAsynchronous: (stored) =>
+      stored?.isReplicationAsynchronous ? storage.postgres?.database.name : undefined,
     NotPromoted: () => (backups.suspension.isDrill() ? settings.data : undefined),
     AccountsSuspended: () => listed(backups.suspension.accounts.map(({ id }) => id)),
     ErasureFailed: services.erasureProblem,
@@ -143,7 +147,7 @@ function detectorsOf(
   };
 }
 
-async function readState({ seal, clock, unsealed, services }: Monitored): Promise<StoredState> {
+async function readState({ seal, clock, storage, unsealed, services }: Monitored): Promise<StoredState> {
   const newest = (await listBackups(unsealed.rows)).findLast(
     ({ value }) => value.status === 'Complete' && value.kind === undefined,
   );
@@ -152,6 +156,7 @@ async function readState({ seal, clock, unsealed, services }: Monitored): Promis
     seal: await seal({ call: 'describe' }),
     overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
       .length,
+    isReplicationAsynchronous: (await storage.postgres?.isReplicationAsynchronous()) ?? false,
     volumes: await capturedTimes(unsealed.rows),
     volumeHost: await volumeHostStatus(services),
     backedUp: Math.max(

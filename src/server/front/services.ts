@@ -12,6 +12,7 @@ import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
+import { CatchUp } from '../../platform/database/catch-up.ts';
 import { ClockGuard } from '../../platform/database/clock-guard.ts';
 import { freeSpace } from '../../platform/database/disk-space.ts';
 import { createEraser } from '../../platform/database/eraser.ts';
@@ -28,6 +29,7 @@ import { s3Service } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { restoreAuthority } from '../tls/stored-authority.ts';
 import { bindBackup } from './backup.ts';
+import { refusedServices } from './postgres.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
@@ -68,7 +70,9 @@ export async function startServices(
     clock,
     log,
   });
+  const catchUp = storage.postgres && closing.adopt(new CatchUp(rows, log), (open) => open.stop());
   const pipeline = new Pipeline({
+    catchUp: catchUp?.run,
     ...events,
     budget,
     rows,
@@ -113,7 +117,13 @@ export async function startServices(
       });
     },
   };
-  const host = new ServiceHost({ services, shared, events: { ...events, rows }, pipeline });
+  const host = new ServiceHost({
+    services,
+    shared,
+    events: { ...events, rows },
+    pipeline,
+    refused: refusedServices(settings),
+  });
   // A restore needs these two, and the others must not see its rows before it is complete.
   const kms = await host.use(kmsService);
   const cloudHsm = await host.use(cloudHsmService);
@@ -194,6 +204,7 @@ export async function startServices(
   return {
     host,
     pipeline,
+    catchUp,
     budget,
     kms,
     cloudHsm,

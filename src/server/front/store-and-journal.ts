@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Clock } from '../../core/clock.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
@@ -17,6 +18,7 @@ import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { LiveSettings } from './live-settings.ts';
+import { connectToPostgres } from './postgres.ts';
 
 /** The values that every step of a start may use. */
 export interface StartContext {
@@ -38,15 +40,19 @@ const LOCK_WAIT_MS = 5_000;
 export async function openStoreAndJournal({ settings, live, log, clock, closing }: StartContext) {
   const { data, journalSegmentSize: segmentBytes, journalRetentionDays: retentionDays } = settings;
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
-  const database = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
+  const postgres =
+    settings.store === null ? undefined : await connectToPostgres(settings.store, settings.storePasswordFile);
+  const database = closing.adopt(postgres ?? (await openSqliteStore(storePath(data))), (open) =>
+    open.close(),
+  );
   const commits = new CommitTracker(database, data, () => live.current.backupOutage === 'refuse');
   const { store } = commits;
-  const node = await nodeName(data);
+  const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const leader = Leadership.sole();
   // Whether accounts are suspended is known only once rows can be read.
   const retention = { isPaused: (): boolean => true };
   const opened = await openAudit({
-    folder: journalPath(data),
+    folder: postgres === undefined ? journalPath(data) : join(journalPath(data), node),
     store,
     node,
     home: { account: OPERATOR_ACCOUNT, region: HOME_REGION },
@@ -58,12 +64,13 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
-  return { store, commits, node, leader, audit, events, retention };
+  return { store, postgres, commits, node, leader, audit, events, retention };
 }
 
 /** `events`: journals the actions of Lockholm itself. */
 export type StoreAndJournal = Awaited<ReturnType<typeof openStoreAndJournal>>;
 
+const newNodeName = (): string => `node-${randomUUID()}`;
 const FORM = /^node-[0-9a-f-]{16,36}$/;
 
 /** Returns this node's permanent name in the journal. The first start creates it and stores it in the data folder. */
@@ -71,7 +78,7 @@ async function nodeName(data: string): Promise<string> {
   const path = nodePath(data);
   const name = (await readFileIfExists(path))?.trim();
   if (name === undefined) {
-    const made = `node-${randomUUID()}`;
+    const made = newNodeName();
     // The name must be the last file of a new folder (preflight.ts).
     await mkdir(journalPath(data), { recursive: true, mode: 0o700 });
     await replaceFileDurably(path, `${made}\n`, 0o600);

@@ -48,13 +48,13 @@ export const objectRows: readonly SettingRow[] = [
 
 /** Returns what is wrong with these settings together. */
 export function objectProblems(settings: Settings): readonly string[] {
-  const { objects, objectsEndpoint, objectsCredentials, dev, devOpen, data } = settings;
+  const { objects, objectsEndpoint, objectsCredentials, dev, devOpen, data, store } = settings;
   if (!objects) return objectsEndpoint ? ['objects-endpoint needs objects, such as s3://BUCKET/PREFIX'] : [];
   return [
     ...(objectsEndpoint === null ? ['objects needs objects-endpoint, the address of the store'] : []),
     // Variables would reach the front's environment, and could not be replaced without a restart.
     ...(objectsCredentials === null ? ['objects needs objects-credentials, an AWS credentials file'] : []),
-    ...(dev || devOpen || data === ':memory:'
+    ...(dev || devOpen || (data === ':memory:' && store === null)
       ? ['objects cannot be combined with dev or a temporary data folder, which would leave content behind']
       : []),
   ];

@@ -18,11 +18,13 @@ export interface SettingRow {
   readonly reloads: boolean;
   /** Whether a change could give access or erase evidence, so that custodians must approve it. */
   readonly needsApproval?: true;
+  /** Whether the value may contain a password, so that no message may repeat it. */
+  readonly isSecret?: true;
 }
 
 type RowFacts<N extends keyof Settings> = Pick<
   SettingRow,
-  'takes' | 'default' | 'description' | 'needsApproval'
+  'takes' | 'default' | 'description' | 'needsApproval' | 'isSecret'
 > & {
   readonly defaultText?: string;
   readonly reloads?: true;

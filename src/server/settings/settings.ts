@@ -39,6 +39,7 @@ import {
   type SettingInput,
   type SettingSources,
 } from './sources.ts';
+import { storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
 
 export type { DeclaredFact } from './facts.ts';
@@ -58,6 +59,7 @@ export const settingRows: readonly SettingRow[] = [
     default: './data',
     parse: (raw, folder) => (raw === IN_MEMORY ? IN_MEMORY : path(raw, folder)),
   }),
+  ...storeRows,
   row('listen', {
     takes: '<host:port>',
     description: 'where clients connect; [v6]:port for IPv6, port 0 for any free one',
@@ -321,7 +323,8 @@ export function loadSettings(sources: SettingSources): Settings {
         values[setting.name] = setting.parse(found.raw, found.folder);
       } catch (error) {
         if (!(error instanceof NotAllowed)) throw error;
-        problems.push(`${found.place(error.path)}: ${shown(found.raw)} is not allowed: ${error.message}`);
+        const value = setting.isSecret ? 'the value' : shown(found.raw);
+        problems.push(`${found.place(error.path)}: ${value} is not allowed: ${error.message}`);
       }
     }
   }
@@ -329,6 +332,7 @@ export function loadSettings(sources: SettingSources): Settings {
     problems.push('tls-cert and tls-key must be set together');
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
+  problems.push(...storeProblems(values as unknown as Settings));
   problems.push(...objectProblems(values as unknown as Settings));
   problems.push(...backupProblems(values as unknown as Settings));
   if (problems.length > 0) throw new SettingsError(problems);

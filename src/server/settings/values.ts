@@ -6,6 +6,9 @@ import type { DeclaredFact } from './facts.ts';
 import type { ListenAddress } from './parsers.ts';
 
 export interface Settings extends ServiceSettings {
+  /** The URL of a PostgreSQL database, which may contain a password; null for SQLite. */
+  readonly store: string | null;
+  readonly storePasswordFile: string | null;
   readonly listen: ListenAddress;
   /** The address of metrics and probes; null if they are off. */
   readonly adminListen: ListenAddress | null;

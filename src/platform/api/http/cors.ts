@@ -7,18 +7,22 @@ import type { Protocol, Reply } from '../protocol.ts';
 export interface CorsHandler {
   /**
    * Answers a preflight request, or returns undefined if it belongs to another protocol. Rejects with ServiceError if
-   * the cross-origin request is not allowed.
+   * the cross-origin request is not allowed. It MUST await `catchUp` before it reads rows.
    */
-  preflight(head: HttpHead): Promise<Reply> | undefined;
+  preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined;
   /** Resolves with the CORS response headers, as alternating names and values. */
   headers(head: HttpHead): Promise<readonly string[]>;
 }
 
 /** Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and not journalled. */
-export function answerPreflight(protocols: readonly Protocol[], head: HttpHead): Promise<Reply> | undefined {
+export function answerPreflight(
+  protocols: readonly Protocol[],
+  head: HttpHead,
+  catchUp: () => Promise<void> | undefined,
+): Promise<Reply> | undefined {
   if (head.method !== 'OPTIONS') return undefined;
   for (const protocol of protocols) {
-    const answer = protocol.crossOrigin?.preflight(head);
+    const answer = protocol.crossOrigin?.preflight(head, catchUp);
     if (answer !== undefined)
       return answer.catch((error: unknown) => protocol.errorReply(toServiceError(error, commonFaults)));
   }

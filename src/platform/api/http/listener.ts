@@ -214,7 +214,8 @@ export class HttpListener {
 
   #route(exchange: Exchange): void {
     const early =
-      answerPage(this.#options, exchange.head) ?? answerPreflight(this.#options.protocols, exchange.head);
+      answerPage(this.#options, exchange.head) ??
+      answerPreflight(this.#options.protocols, exchange.head, () => this.#options.pipeline.catchUp());
     if (early !== undefined) {
       void early.then((reply) => this.#answer(exchange, reply));
       return;

@@ -150,6 +150,12 @@ export class PostgresStore implements Store {
     });
   }
 
+  /** Whether the database has standbys, and commits wait for none of them. */
+  async isReplicationAsynchronous(): Promise<boolean> {
+    const sql = "SELECT FROM pg_stat_replication WHERE current_setting('synchronous_standby_names') = ''";
+    return (await this.database.query(sql)).length > 0;
+  }
+
   close(): Promise<void> {
     return this.#commits.between(() => this.database.close());
   }

@@ -26,9 +26,10 @@ export class BucketCors implements CorsHandler {
   }
 
   /** S3 API reference, "OPTIONS object". It needs no signature, because browsers send none. */
-  preflight(head: HttpHead): Promise<Reply> | undefined {
+  preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined {
     const named = parseRequestTarget(head, this.#domain);
-    return isS3Path(head.path) && named.bucket !== '' ? this.#preflight(head, named) : undefined;
+    if (!isS3Path(head.path) || named.bucket === '') return undefined;
+    return Promise.resolve(catchUp()).then(() => this.#preflight(head, named));
   }
 
   async headers(head: HttpHead): Promise<readonly string[]> {

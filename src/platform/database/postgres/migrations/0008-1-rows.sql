@@ -71,10 +71,10 @@ BEGIN
   RETURN latest;
 END $$;
 
--- Makes the current transaction wait for the disk, even if the server is configured not to.
+-- Makes the current transaction wait for the disk and the synchronous standbys, even if the server is configured not to.
 CREATE FUNCTION lockholm.require_durability() RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-  IF current_setting('synchronous_commit') = 'off' THEN
+  IF current_setting('synchronous_commit') IN ('off', 'local') THEN
     PERFORM set_config('synchronous_commit', 'on', true);
   END IF;
 END $$;

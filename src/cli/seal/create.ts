@@ -1,0 +1,21 @@
+import type { Command } from 'commander';
+import { print } from '../output.ts';
+import { type Flags, givenFlags } from '../program.ts';
+
+/** Creates the seal that the flag `seal` names, and returns its absolute path. */
+export type CreateSeal = (flags: Flags) => Promise<string>;
+
+export function registerCreate(seal: Command, create: CreateSeal): void {
+  seal
+    .command('create')
+    .description('create the seal for a new PostgreSQL database; a server on SQLite creates its own')
+    .argument('<file>', 'the file to create')
+    .option('--seal-command <command>', 'a shell command that prints the key of the only slot')
+    .option('--seal-pkcs11 <uri>', 'the PKCS#11 URI of the device and key of the only slot')
+    .option('--config <file>', 'the settings file of the nodes (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .action(async (file: string, _, self: Command) => {
+      const path = await create({ ...givenFlags(self), seal: file });
+      print(`Created ${path}. Give a copy to every node with --seal, and keep one in a safe place:`);
+      print('without it, nothing in the database can be decrypted.');
+    });
+}

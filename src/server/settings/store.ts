@@ -1,0 +1,59 @@
+/** The settings that make a server one node of several: docs/operate/several-nodes.md. */
+import { resolve } from 'node:path';
+import { parsePostgresUrl } from '../../platform/database/postgres/address.ts';
+import { optionalPath, type Parser } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+import type { Settings } from './values.ts';
+
+/** Returns the URL with absolute paths of certificates. */
+const optionalDatabase: Parser<string | null> = (raw, folder) => {
+  if (raw === '') return null;
+  try {
+    parsePostgresUrl(String(raw));
+  } catch (error) {
+    throw error instanceof RangeError ? new NotAllowed(`it ${error.message}`) : error;
+  }
+  const url = new URL(String(raw));
+  for (const name of ['sslrootcert', 'sslcert', 'sslkey']) {
+    const path = url.searchParams.get(name);
+    if (path !== null && path !== 'system') url.searchParams.set(name, resolve(folder, path));
+  }
+  return url.href;
+};
+
+export const storeRows: readonly SettingRow[] = [
+  row('store', {
+    takes: '<url>',
+    description: 'run as one node of several, on the database postgres://USER@HOST/DATABASE',
+    default: '',
+    defaultText: 'SQLite in the data folder',
+    parse: optionalDatabase,
+    isSecret: true,
+  }),
+  row('storePasswordFile', {
+    takes: '<file>',
+    description: 'a file with the password for --store; read again for each connection',
+    default: '',
+    defaultText: 'the password in the URL',
+    parse: optionalPath,
+  }),
+];
+
+/** Returns what is wrong with these settings together. */
+export function storeProblems(settings: Settings): readonly string[] {
+  const { store, storePasswordFile, tls, dev, devOpen, backup, devices = [] } = settings;
+  if (store === null) return storePasswordFile ? ['store-password-file needs store'] : [];
+  if (store === undefined) return [];
+  const refusals: readonly (readonly [isSet: boolean, problem: string])[] = [
+    [dev || devOpen, 'dev, which is for tests on one machine'],
+    [tls === 'auto', 'tls auto, because each node would have its own authority: set tls-cert and tls-key'],
+    [Boolean(backup), 'backup yet: back the database up with the tools of PostgreSQL'],
+    [devices.length > 0, 'devices, because a node runs no HSMs: give them to `lockholm hsm-host`'],
+    [
+      Boolean(storePasswordFile) && parsePostgresUrl(store).password() !== '',
+      'store-password-file while its URL has a password too',
+    ],
+  ];
+  return refusals.filter(([isSet]) => isSet).map(([, problem]) => `store cannot be combined with ${problem}`);
+}

@@ -1,0 +1,124 @@
+/** Two nodes on one PostgreSQL database. `NODE_WRITES=10000` makes the test of stale answers long. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import { AwsClient } from 'aws4fetch';
+import { lockholm } from '../support/command-line.ts';
+import { startNodes } from '../support/nodes.ts';
+import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import type { TestServer } from '../support/server.ts';
+
+await requirePrograms('postgres');
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-nodes-test-'));
+const init = join(folder, 'init.yaml');
+writeFileSync(init, 'keys:\n  - aliases: [alias/first]\n  - aliases: [alias/second]\n');
+const postgres = await startPostgres();
+const url = await postgres.createDatabase();
+const cluster = await startNodes(url, 2, { args: ['--init', init] });
+after(async () => {
+  await cluster.stop();
+  await postgres.destroy();
+  rmSync(folder, { recursive: true });
+});
+const [a, b] = cluster.nodes as [TestServer, TestServer];
+const clientOf = ({ endpoint }: TestServer) => ({
+  endpoint,
+  region: 'us-east-1',
+  credentials: cluster.credentials,
+  maxAttempts: 1,
+});
+const [onA, onB] = [new KMS(clientOf(a)), new KMS(clientOf(b))];
+const Plaintext = Buffer.from('hello');
+
+test('nodes that start together share one domain and apply the init file once', async () => {
+  assert.equal((await onB.listKeys({})).Keys?.length, 2);
+  const { CiphertextBlob } = await onA.encrypt({ KeyId: 'alias/first', Plaintext });
+  assert.deepEqual(Buffer.from((await onB.decrypt({ CiphertextBlob })).Plaintext ?? []), Plaintext);
+});
+
+test('what one node has acknowledged holds on the other at once', async (t) => {
+  const writes = Number(process.env.NODE_WRITES ?? 100);
+  const WRITERS = 5;
+  let stale = 0;
+  const write = async () => {
+    const KeyId = (await onA.createKey({})).KeyMetadata?.KeyId;
+    for (let i = 0; i < writes / WRITERS; i++) {
+      const [writer, reader] = i % 6 < 3 ? [onA, onB] : [onB, onA];
+      const isEnabled = i % 2 === 1;
+      await (isEnabled ? writer.enableKey({ KeyId }) : writer.disableKey({ KeyId }));
+      const answer = await reader.encrypt({ KeyId, Plaintext }).then(
+        () => 'encrypted',
+        (error: Error) => error.name,
+      );
+      if (answer !== (isEnabled ? 'encrypted' : 'DisabledException')) stale++;
+    }
+  };
+  await Promise.all(Array.from({ length: WRITERS }, write));
+  t.diagnostic(`${stale} stale answers in ${writes} writes`);
+  assert.equal(stale, 0);
+});
+
+test('calls that would need the disk of a node name the missing setting', async () => {
+  await assert.rejects(new S3(clientOf(a)).createBucket({ Bucket: 'papers' }), /--objects/);
+  const aws = (service: string) =>
+    new AwsClient({ ...cluster.credentials, region: 'us-east-1', service, retries: 0 });
+  const headers = {
+    'Content-Type': 'application/x-amz-json-1.1',
+    'X-Amz-Target': 'BaldrApiService.DescribeClusters',
+  };
+  assert.match(await (await aws('cloudhsm').fetch(a.endpoint, { headers, body: '{}' })).text(), /--hsm-host/);
+  const body = new URLSearchParams({ Action: 'DescribeVolumes', Version: '2016-11-15' }).toString();
+  const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
+  assert.match(
+    await (await aws('ec2').fetch(a.endpoint, { headers: form, body })).text(),
+    /no host for volumes/,
+  );
+});
+
+test('a node refuses to write a backup and to rotate the seal', async () => {
+  const backup = await lockholm(['backup', 'create', join(folder, 'backup'), '--data', a.data]);
+  assert.match(backup.stderr, /cannot back up PostgreSQL/);
+  const rotation = await lockholm(['seal', 'rotate', '--yes', '--data', a.data]);
+  assert.match(rotation.stderr, /cannot be rotated/);
+});
+
+test('a node never creates a seal, and refuses another one', async () => {
+  const seal = join(folder, 'seal');
+  await assert.rejects(cluster.add({ args: ['--seal', seal] }), /lockholm seal create/);
+  assert.equal((await lockholm(['seal', 'create', seal])).code, 0);
+  assert.match((await lockholm(['seal', 'create', seal])).stderr, /never overwritten/);
+  await assert.rejects(
+    cluster.add({ args: ['--seal', seal] }),
+    /not the one that this database was made with/,
+  );
+});
+
+test('without the database, calls get 503 and readiness fails, until it is back', async () => {
+  await postgres.stop('immediate');
+  await assert.rejects(
+    onA.encrypt({ KeyId: 'alias/first', Plaintext }),
+    (error: { $metadata: { httpStatusCode: number } }) => {
+      assert.equal(error.$metadata.httpStatusCode, 503);
+      return true;
+    },
+  );
+  assert.equal((await fetch(`${a.endpoint}/healthz`)).status, 503);
+  await postgres.start();
+  await onA.encrypt({ KeyId: 'alias/first', Plaintext });
+  assert.equal((await fetch(`${a.endpoint}/healthz`)).status, 200);
+});
+
+test('a node keeps no secret on its disk or in its log', () => {
+  for (const node of [a, b]) {
+    assert.deepEqual(
+      readdirSync(node.data).filter((name) => /^(?:credentials|seal|node|lockholm\.db)/.test(name)),
+      [],
+    );
+    assert(!node.logged().includes(POSTGRES_PASSWORD));
+  }
+});
