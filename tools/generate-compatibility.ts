@@ -23,8 +23,8 @@ import { type TestedTool, testedTools } from './tested-tools.ts';
 
 const FILE = join(import.meta.dirname, '..', 'docs', 'reference', 'compatibility.md');
 
-/** Reports whether a member is for external key stores, which are not supported. */
-const isOfExternalStores = (member: string): boolean => member.startsWith('Xks');
+/** Reports whether a member is for VPC endpoint services, which Lockholm does not have. */
+const isOfVpcEndpoints = (member: string): boolean => member.startsWith('XksProxyVpc');
 
 function operationLine(
   rows: ServiceDefinition['operations'],
@@ -33,7 +33,7 @@ function operationLine(
   const row = rows.find((each) => each.name === name);
   if (row === undefined) return `| ${name} | no | |`;
   const refused = (member: string): boolean =>
-    (row.accepts !== 'all' && !row.accepts.includes(member)) || isOfExternalStores(member);
+    (row.accepts !== 'all' && !row.accepts.includes(member)) || isOfVpcEndpoints(member);
   const members = Object.keys(input.members).map((member) =>
     refused(member) ? `~~\`${member}\`~~` : `\`${member}\``,
   );
@@ -169,8 +169,8 @@ one that the setting \`attestation-roots\` names. The recipient's RSA key may ha
 
 ### Custom key stores
 
-Stores of type \`AWS_CLOUDHSM\` are supported, on clusters in the same account and Region. \`EXTERNAL_KEY_STORE\` returns
-\`UnsupportedOperationException\`. What differs from AWS:
+Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../use/external-key-store.md#what-differs-from-aws). Stores of type
+\`AWS_CLOUDHSM\` need a cluster in the same account and Region. What differs from AWS:
 
 - On disconnect, the HSMs discard the password of \`kmsuser\` and sign a receipt. To reconnect, have a cluster
   administrator set a new password, and pass it to \`UpdateCustomKeyStore\`. Until then, connecting fails with

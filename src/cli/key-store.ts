@@ -1,3 +1,4 @@
+import { registerCreateExternal } from './key-store/external.ts';
 import type { Command } from 'commander';
 import { registerConnect } from './key-store/connect.ts';
 import { registerCreate } from './key-store/create.ts';
@@ -9,6 +10,7 @@ export function registerKeyStore(program: Command): void {
     .command('key-store')
     .description('keep KMS keys in HSMs: docs/use/custom-key-store.md');
   registerCreate(keyStore);
+  registerCreateExternal(keyStore);
   registerConnect(keyStore);
   registerDisconnect(keyStore);
   registerList(keyStore);

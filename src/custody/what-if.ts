@@ -132,7 +132,9 @@ export function supposedSentences(
     disconnected: [
       holdings.some(({ cluster }) => cluster.store)
         ? 'The key store is disconnected, and its HSMs have discarded the server’s password.'
-        : 'Disconnecting changes nothing: its keys are not in a custom key store.',
+        : keys.some(({ externalStore }) => externalStore)
+          ? 'Disconnecting changes no answer: the server keeps the credential of an external key store, and one call connects it again.'
+          : 'Disconnecting changes nothing: its keys are not in a custom key store.',
     ],
     exported: [
       isExported

@@ -82,6 +82,7 @@ test('defaults need no file', () => {
     requestQuotas: 'off',
     attestationRoots: null,
     webIdentityIssuers: [],
+    xksAllowList: [],
     hsmNetwork: '127.96',
     hsmPort: 2223,
     adminListen: null,
@@ -96,6 +97,24 @@ test('defaults need no file', () => {
     devices: [],
     facts: [],
   });
+});
+
+function allowListFile(text: string): string {
+  const path = join(folder, `allow-list-${encodeURIComponent(text)}.yaml`);
+  writeFileSync(path, text);
+  return path;
+}
+
+test('the allow-list of XKS proxies is read strictly', () => {
+  const read = (text: string) =>
+    loadSettings({ flags: { xksAllowList: allowListFile(text) }, env: {}, cwd: folder }).xksAllowList;
+  assert.deepEqual(read('a.test: {networks: [10.0.0.0/8], port: 8443}'), [
+    { host: 'a.test', networks: ['10.0.0.0/8'], port: 8443, ca: undefined, timeoutMs: undefined },
+  ]);
+  assert.throws(() => read('a.test: {network: [10.0.0.1]}'), /has no setting "network"/);
+  assert.throws(() => read('a.test: {networks: [everywhere]}'), /networks of a.test/);
+  assert.throws(() => read('"a.test:8443": {}'), /without scheme and port/);
+  assert.throws(() => read('a.test: {ca: missing.pem}'), /ca of a.test: ENOENT/);
 });
 
 function devicesFile(name: string, more = ''): string {
@@ -157,6 +176,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     keyQuota: ['1', '2', '3'],
     attestationRoots: ['/c/file', '/c/variable', '/c/flag'],
     webIdentityIssuers: ['[https://a.test]', 'https://b.test', 'https://c.test/x, http://localhost:1'],
+    xksAllowList: ['a', 'b', 'c'].map((host) => allowListFile(`${host}: {port: 1}`)),
     hsmNetwork: ['127.1.0.0/16', '127.2.0.0/16', '127.3.0.0/16'],
     hsmPort: ['1', '2', '3'],
     adminListen: ['h:1', 'h:2', 'h:3'],

@@ -36,7 +36,7 @@ test('missing and invalid parameters are refused', async () => {
   assert.ok(!odd.message.includes('pässword'));
   assert.equal(await codeOf({ CloudHsmClusterId: 'cluster-1' }), 'ValidationException');
   assert.equal(await codeOf({ XksProxyConnectivity: 'PUBLIC_ENDPOINT' }), 'ValidationException');
-  assert.equal(await codeOf({ CustomKeyStoreType: 'EXTERNAL_KEY_STORE' }), 'UnsupportedOperationException');
+  assert.equal(await codeOf({ CustomKeyStoreType: 'EXTERNAL_KEY_STORE' }), 'ValidationException');
 });
 
 test('the cluster must exist, be active, span two zones and match the trust anchor', async () => {

@@ -29,7 +29,6 @@ interface Recorded {
 const differences: ReadonlyMap<string, string> = new Map([
   ['algorithm-not-of-key-spec/Sign-2', 'SYMMETRIC_DEFAULT is no value of SigningAlgorithm in any SDK'],
   ['aws-managed-key/DescribeKey-2', 'no service of Lockholm would use the key'],
-  ['key-store-proxy/CreateCustomKeyStore', 'external key stores are not built'],
 ]);
 
 const file = join(import.meta.dirname, '..', 'vectors', 'kms-answers.jsonl');

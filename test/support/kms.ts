@@ -72,7 +72,8 @@ export interface TestKms {
 type Envelope = any;
 
 /** The clusters of a server without HSMs. */
-export const noClusters: Pick<KeyStoreParts, 'clusters' | 'warn'> = {
+export const noClusters: Pick<KeyStoreParts, 'clusters' | 'network' | 'warn'> = {
+  network: { allowList: () => [], resolve: async () => [], isDrill: () => false },
   clusters: { find: async () => undefined },
   warn: () => undefined,
 };
@@ -193,6 +194,7 @@ export async function startKms({
     },
     async stop() {
       keyStores.stores.connections.stop();
+      keyStores.proxies.close();
       await journal.close();
       await store.close();
       await engines.stop();

@@ -48,9 +48,9 @@ const columns: readonly Column<Store>[] = [
   },
   { header: 'Key store ID', value: (store) => store.CustomKeyStoreId },
   {
-    header: 'HSM cluster',
-    value: (store) => store.CloudHsmClusterId,
-    cell: (store) => <ClusterLink id={store.CloudHsmClusterId} />,
+    header: 'HSM cluster or proxy',
+    value: (store) => store.CloudHsmClusterId ?? store.XksProxyConfiguration?.UriEndpoint,
+    cell: (store) => store.XksProxyConfiguration?.UriEndpoint ?? <ClusterLink id={store.CloudHsmClusterId} />,
   },
   custodyColumn((store) => store.CloudHsmClusterId),
 ];
@@ -68,7 +68,7 @@ export const KeyStoreTable = ({ list, empty }: { readonly list: List<Store>; rea
 export const KeyStoresPage = () => (
   <Page
     title="Custom key stores"
-    description="The keys of a store stay in your HSMs. KMS can use them only while the store is connected."
+    description="The keys of a store stay in your HSMs, or behind your XKS proxy. KMS can use them only while the store is connected."
     actions={<CreateStoreButton text="Create key store" />}
   >
     <KeyStoreTable list={useKeyStores()} empty="You have no custom key stores in this Region." />
@@ -79,23 +79,25 @@ export function KeyStorePage() {
   const { id = '' } = useParams();
   const query = useCall(kms, 'DescribeCustomKeyStores', { CustomKeyStoreId: id });
   const store = query.data?.CustomKeyStores?.[0];
+  const proxy = store?.XksProxyConfiguration;
   usePolling(isChanging(store?.ConnectionState), query);
   return (
     <Page
       title={store?.CustomKeyStoreName ?? id}
       parents={[{ text: 'Custom key stores', path: '/keys/stores' }]}
-      actions={store && <StoreActions store={store} />}
+      actions={store && (proxy ? <ExternalStoreActions store={store} /> : <StoreActions store={store} />)}
     >
       <Loaded query={query}>
         {() =>
           store && (
             <Details
               title="Summary"
-              description={meanings[store.ConnectionState ?? 'FAILED']}
+              description={proxy ? EXTERNAL_MEANING : meanings[store.ConnectionState ?? 'FAILED']}
               items={{
                 State: <State value={store.ConnectionState} />,
                 Problem: store.ConnectionErrorCode,
-                'HSM cluster': <ClusterLink id={store.CloudHsmClusterId} />,
+                'HSM cluster': !proxy && <ClusterLink id={store.CloudHsmClusterId} />,
+                Proxy: proxy && `${proxy.UriEndpoint}${proxy.UriPath}`,
                 'Key store ID': id,
                 Created: <Time value={store.CreationDate} />,
               }}
@@ -153,6 +155,46 @@ function StoreActions({ store }: { readonly store: Store }) {
         </CommandButton>
       )}
       <CustodyButton subject={CloudHsmClusterId} />
+    </Actions>
+  );
+}
+
+const EXTERNAL_MEANING =
+  "KMS can use the store's keys while it is connected. The operator of the server can use them for as long as your proxy allows it.";
+
+function ExternalStoreActions({ store }: { readonly store: Store }) {
+  const { CustomKeyStoreId = '', CustomKeyStoreName = '', ConnectionState } = store;
+  return (
+    <Actions>
+      {ConnectionState === 'DISCONNECTED' ? (
+        <ConfirmButton
+          text="Connect"
+          title={`Connect ${CustomKeyStoreName}`}
+          {...calling(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId }, 'The connection was attempted.')}
+        >
+          KMS checks that the proxy answers, and can then use the keys of this store.
+        </ConfirmButton>
+      ) : (
+        <ConfirmButton
+          text="Disconnect"
+          title={`Disconnect ${CustomKeyStoreName}`}
+          {...calling(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId }, 'The key store was disconnected.')}
+        >
+          <Alert type="warning">
+            KMS then refuses to use the keys of this store, but keeps the credential. To lock out the operator
+            too, disable the keys or the credential at your proxy.
+          </Alert>
+        </ConfirmButton>
+      )}
+      {ConnectionState === 'CONNECTED' && (
+        <CommandButton
+          text="Create key"
+          title={`Create a key in ${CustomKeyStoreName}`}
+          command={lockholmCommand('key create', 'my-key', '--key-store', CustomKeyStoreName, '--external-key', 'ID')}
+        >
+          Replace ID with the id of an AES-256 key behind your proxy.
+        </CommandButton>
+      )}
     </Actions>
   );
 }

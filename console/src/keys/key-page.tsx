@@ -102,6 +102,7 @@ function Summary({ metadata }: KeyProps) {
         'Key spec': metadata.KeySpec,
         Usage: metadata.KeyUsage,
         Origin: Origin && origins[Origin],
+        'External key': metadata.XksKeyConfiguration?.Id,
         'Key store': CustomKeyStoreId && (
           <Link to={`/keys/stores/${CustomKeyStoreId}`}>{CustomKeyStoreId}</Link>
         ),

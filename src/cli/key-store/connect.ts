@@ -1,3 +1,4 @@
+import { connectExternal, findExternalStore, printStore } from './external.ts';
 import type { Command } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -16,6 +17,9 @@ export function registerConnect(keyStore: Command): void {
     .option('--password-file <file>', PASSWORD_HELP);
   addTaskOptions(command).action(async (name: string, options: AdminOptions) => {
     const api = await ApiClient.open(options);
+    const external = await findExternalStore(api, name);
+    if (external !== undefined)
+      return printStore(options, await connectExternal(api, external), 'KMS can use its keys while its proxy allows that.');
     const asAdmin = adminSessions(api, name, (await requireStore(api, name)).CloudHsmClusterId, options);
     const store = await withTaskLock(api, `the key store ${name}`, () => connectStore(api, name, asAdmin));
     await abandonTask(api, `the key store ${name}`);

@@ -12,12 +12,12 @@ export function registerList(keyStore: Command): void {
     if (options.json) return printJson({ CustomKeyStores: stores });
     if (stores.length === 0) return print(`There is no key store in ${api.region}.`);
     printTable(
-      ['NAME', 'ID', 'CLUSTER', 'STATE', 'PROBLEM'],
+      ['NAME', 'ID', 'CLUSTER OR PROXY', 'STATE', 'PROBLEM'],
       stores.map((store) =>
         [
           store.CustomKeyStoreName,
           store.CustomKeyStoreId,
-          store.CloudHsmClusterId,
+          store.CloudHsmClusterId ?? store.XksProxyConfiguration?.UriEndpoint,
           store.ConnectionState,
           store.ConnectionErrorCode,
         ].map((cell) => cell ?? '-'),

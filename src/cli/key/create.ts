@@ -1,3 +1,5 @@
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { findExternalStore } from '../key-store/external.ts';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -9,6 +11,7 @@ import { aliasTaken, createNamedKey, type KeyPlan } from './named-key.ts';
 
 interface Options extends TaskOptions, AccessOptions {
   readonly keyStore?: string;
+  readonly externalKey?: string;
   readonly rotateDays?: number;
 }
 
@@ -17,7 +20,8 @@ export function registerCreate(key: Command): void {
     .command('create')
     .argument('<alias>', 'the name of the key', parseAlias)
     .description('create an AES-256 key with an alias; if interrupted, run it again')
-    .option('--key-store <name>', 'keep the key in the HSMs of this key store')
+    .option('--key-store <name>', 'keep the key in the HSMs of this key store, or under its proxy')
+    .option('--external-key <id>', 'for an external key store: the id of the key behind its proxy')
     .addOption(
       new Option('--rotate-days <days>', 'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated')
         .argParser(parseDays)
@@ -35,14 +39,21 @@ function parseDays(given: string): number {
   throw new InvalidArgumentError('It takes a number from 90 to 2560.');
 }
 
+async function originOf(api: ApiClient, { keyStore, externalKey }: Options): Promise<KeyPlan['request']> {
+  const external = keyStore === undefined ? undefined : await findExternalStore(api, keyStore);
+  if ((external === undefined) !== (externalKey === undefined))
+    throw new Failure('--external-key and the --key-store of an external key store need each other.', EXIT_USAGE);
+  if (external !== undefined)
+    return { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: external.CustomKeyStoreId, XksKeyId: externalKey };
+  if (keyStore === undefined) return { Origin: 'AWS_KMS' };
+  return { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: (await requireStore(api, keyStore)).CustomKeyStoreId };
+}
+
 async function planKey(api: ApiClient, alias: string, options: Options): Promise<KeyPlan> {
-  const { keyStore, rotateDays } = options;
-  const store = keyStore === undefined ? undefined : await requireStore(api, keyStore);
+  const { rotateDays } = options;
   return {
     alias,
-    request: store
-      ? { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store.CustomKeyStoreId }
-      : { Origin: 'AWS_KMS' },
+    request: await originOf(api, options),
     async complete(key, isNew) {
       await applyAccess(api, alias, key, isNew, options);
       if (rotateDays === undefined) return;

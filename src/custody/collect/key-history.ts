@@ -6,6 +6,9 @@ import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
 import type { BackendName } from '../../services/kms/index.ts';
 import {
   type ExportedKey,
+  type ExternalStoreRecord,
+  externalStoreTable,
+  keyStoreRowId,
   findExport,
   type Holder,
   type HsmExportRecord,
@@ -45,8 +48,11 @@ export interface MaterialHistory {
   readonly inHsm?: HsmMaterialName;
   /** Whether the material came from outside, so that its earlier holders are unknown. */
   readonly wasOutside?: boolean;
-  /** What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. */
-  readonly backend: BackendName | 'client' | 'volume';
+  /**
+   * What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. The
+   * material of a key in an external key store counts as the engine's alone: docs/decisions/external-key-stores.md.
+   */
+  readonly backend: Exclude<BackendName, 'external'> | 'client' | 'volume';
   /** The material's identifiers in the HSMs that exported it, according to their receipts. */
   readonly leftHsms: readonly HsmMaterialName[];
 }
@@ -59,6 +65,8 @@ export interface KeyHistory {
   /** Undefined if this is not a KMS key, or if the key was destroyed. */
   readonly record?: KeyRecord;
   readonly materials: readonly MaterialHistory[];
+  /** The external key store of a key that still exists. */
+  readonly externalStore?: Pick<ExternalStoreRecord, 'id' | 'endpoint' | 'state'>;
   /** Set if a question supposes the materials, so that `record` does not describe them. */
   readonly isSupposed?: boolean;
 }
@@ -69,11 +77,14 @@ export async function kmsKeyHistory(rows: Rows, name: KeyName): Promise<KeyHisto
   const lineage = await knownLineage(rows, name);
   if (record === undefined && lineage.size === 0) return undefined;
   const ids = new Set([...lineage.keys(), ...(record?.materials ?? []).map(({ id }) => id as string)]);
+  const place = record?.inExternalStore;
+  const store = place && (await rows.get(externalStoreTable, keyStoreRowId(name, place.id)))?.value;
   return {
     nameInFacts: keyArn(name, name.id),
     account: name.account,
     name,
     ...(record && { record }),
+    ...(store && { externalStore: { id: store.id, endpoint: store.endpoint, state: store.state } }),
     materials: [...ids].map((id) => materialOf(id, lineage.get(id) ?? [], name, record)),
   };
 }

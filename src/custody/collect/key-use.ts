@@ -19,6 +19,7 @@ export function keyStateNow(key: KeyHistory, now: number, holdings: readonly Clu
   const { record } = key;
   if (record === undefined) return 'Destroyed';
   if (isToBeDeleted(record)) return record.state;
+  if (key.externalStore !== undefined && key.externalStore.state !== 'CONNECTED') return 'Unavailable';
   if (key.materials.some(({ inHsm }) => inHsm !== undefined))
     return holdings.some(({ cluster }) => cluster.store?.isConnected === true) ? record.state : 'Unavailable';
   const whole = record.materials.filter(isPermanent).every((material) => isUsableMaterial(material, now));

@@ -88,6 +88,7 @@ const lawHint = ({ parties }: Actor): string =>
 function arrangementOf({ name, record, materials }: KeyHistory): ArrangementName {
   const inHsm = materials.some((material) => material.inHsm !== undefined);
   if (inHsm) return name === undefined ? 'HSM cluster used directly' : 'custom key store';
+  if (record?.origin === 'EXTERNAL_KEY_STORE') return 'external key store';
   if (materials.some(({ backend }) => backend === 'volume')) return 'not encrypted';
   if (materials.some(({ backend }) => backend === 'client')) return 'key sent by clients';
   if (name === undefined || record?.manager === 'AWS') return 'default key';

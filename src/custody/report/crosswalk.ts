@@ -45,6 +45,14 @@ export const crosswalk: readonly CrosswalkRow[] = [
     why: 'Whoever runs the server can call the HSMs as the tenant would. A virtual HSM on the operator’s machine is memory that its root reads.',
   },
   {
+    arrangement: 'external key store',
+    commonlySaid: 'The key stays at home, so the provider cannot read the data.',
+    awsStates:
+      'The external key never leaves the customer’s key manager; KMS calls its proxy for each use, and the customer can revoke that access.',
+    here: 'Whoever runs the server can have the data decrypted for as long as the proxy allows it, and keeps what it has read.',
+    why: 'The server has the credential of the proxy, and sees every data key. The proxy can log and refuse its calls, but cannot tell who is behind them.',
+  },
+  {
     arrangement: 'HSM key exported to KMS',
     commonlySaid: 'A key made in an HSM is as safe as one kept there, for a few hours’ fee.',
     awsStates: 'KMS has no path to export material; imported material can be deleted at once.',

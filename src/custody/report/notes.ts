@@ -8,7 +8,7 @@ import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';
-import type { MaterialHistory } from '../collect/key-history.ts';
+import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { credentialName, devicePinName, sseS3Name } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
 import { declareSole } from './assumptions.ts';
@@ -46,6 +46,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
         .map((left) => untracedExportNote(left, material)),
     ]),
   ),
+  ...found.keys.flatMap(externalStoreNotes),
   ...diskNotes(found, collected),
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
@@ -66,6 +67,15 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
       `No HSM of ${cluster} can be asked now which keys left it. Unlock one, or add the receipt of an exported key: lockholm custody receipt add FILE`,
   ),
 ];
+
+/** The server cannot see who runs a proxy or what it allows, so no verdict relies on the external key. */
+function externalStoreNotes({ externalStore: store, record, isSupposed }: KeyHistory): readonly string[] {
+  if (store === undefined || isSupposed) return [];
+  return [
+    `It also needs the external key ${record?.inExternalStore?.xksKeyId} behind ${store.endpoint} (${store.id}). This server never receives that key, and its holder cannot read the data without this server’s key material, which the answers are about.`,
+    `The answers count the proxy as serving whoever has that material, because the proxy’s credential is stored beside it, even while the key store is disconnected. Disabling the external key or the credential at the proxy stops new decryptions, which this server cannot verify. It does not take back the data keys and plaintext that the server has seen.`,
+  ];
+}
 
 const deviceNotes = ({ holdings }: Collected): readonly string[] =>
   [

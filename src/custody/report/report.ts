@@ -71,6 +71,7 @@ export const arrangements = [
   'customer managed key',
   'imported key',
   'custom key store',
+  'external key store',
   'HSM key exported to KMS',
   'HSM cluster used directly',
   'key sent by clients',

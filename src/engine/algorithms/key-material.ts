@@ -8,7 +8,7 @@ export type SupportedRow = NonNullable<ReturnType<typeof supportedSpec>>;
 
 const MULTI_REGION = 'mrk-';
 /** Keys of other origins keep their material outside the engine. */
-const ORIGINS = ['AWS_KMS', 'EXTERNAL'];
+const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
 
 /**
  * Returns the key spec for material that is about to be generated or imported. Throws `refused` if the binding is
@@ -17,7 +17,9 @@ const ORIGINS = ['AWS_KMS', 'EXTERNAL'];
 export function newMaterialSpec(binding: Binding, origin: 'AWS_KMS' | 'EXTERNAL'): SupportedRow {
   const spec = keySpecOf(binding);
   if (binding.materialId !== '') throw new EngineError('refused', 'new material has no id yet');
-  if (binding.origin !== origin || !spec.origins.includes(origin))
+  // A key in an external key store has generated material too, for its inner encryption.
+  const source = binding.origin === 'EXTERNAL_KEY_STORE' ? 'AWS_KMS' : binding.origin;
+  if (source !== origin || !spec.origins.some((each) => each === binding.origin))
     throw new EngineError('refused', 'the origin does not allow this operation');
   return spec;
 }

@@ -112,7 +112,7 @@ export function slowLane(
     },
     sealStoreCredential(request) {
       requireStoreCredential(readBinding(request.binding));
-      requirePassword(request.password);
+      requirePassword(readBinding(request.binding), request.password);
       return sealPassword(request.binding, Buffer.from(request.password, 'ascii'));
     },
     openStoreCredential(request) {

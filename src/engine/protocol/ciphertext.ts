@@ -2,7 +2,7 @@
  * The unencrypted header of a ciphertext of SYMMETRIC_DEFAULT, which names scheme, key and material so that Decrypt
  * needs no KeyId. Authenticated: the whole header is associated data. Layout (docs/formats/ciphertext.md):
  *
- *   u8  scheme       1 = material held by the engine, 2 = material held by an HSM
+ *   u8  scheme       1 = material held by the engine, 2 = material held by an HSM, 3 = engine and external key
  *   u8  key id form  0 = UUID, 1 = multi-Region (mrk-)
  *   6   account      48-bit big-endian integer
  *   16  key id
@@ -11,10 +11,12 @@
  *   n   ciphertext   AES-256-GCM
  *   16  tag
  *
- * In scheme 2 the bytes before the nonce are associated data, and the rest is the HSM's output.
+ * In scheme 2 the bytes before the nonce are associated data, and the rest is the HSM's output. Scheme 3 shares
+ * only the bytes before the nonce.
  */
 export const SCHEME_ENGINE = 1;
 export const SCHEME_HSM = 2;
+export const SCHEME_EXTERNAL = 3;
 export const HEADER_SIZE = 72;
 const NONCE_SIZE = 16;
 /** Bytes before the nonce. */
@@ -28,7 +30,7 @@ export interface CiphertextHeader {
 }
 
 export interface ParsedHeader extends CiphertextHeader {
-  readonly scheme: typeof SCHEME_ENGINE | typeof SCHEME_HSM;
+  readonly scheme: typeof SCHEME_ENGINE | typeof SCHEME_HSM | typeof SCHEME_EXTERNAL;
 }
 
 /** Encodes the complete header of scheme 1. `nonce` has 16 bytes. */
@@ -52,8 +54,8 @@ export function encodeName(scheme: ParsedHeader['scheme'], header: CiphertextHea
 export function parseHeader(blob: Uint8Array): ParsedHeader | undefined {
   const buffer = Buffer.from(blob.buffer, blob.byteOffset, blob.byteLength);
   const scheme = buffer[0];
-  if (buffer.length <= HEADER_SIZE + TAG_SIZE || (scheme !== SCHEME_ENGINE && scheme !== SCHEME_HSM))
-    return undefined;
+  if (scheme !== SCHEME_ENGINE && scheme !== SCHEME_HSM && scheme !== SCHEME_EXTERNAL) return undefined;
+  if (buffer.length <= HEADER_SIZE + TAG_SIZE) return undefined;
   const form = buffer[1];
   const account = buffer.readUIntBE(2, 6);
   if (form === undefined || form > 1 || account > 999_999_999_999) return undefined;

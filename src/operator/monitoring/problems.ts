@@ -97,7 +97,14 @@ export const problemRows = {
     summary: 'A custom key store has failed to connect, so its keys cannot be used.',
     advice:
       '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/use/custom-key-store.md ' +
-      'for that code, and connects it again.',
+      'or external-key-store.md for that code, and connects it again.',
+  },
+  ExternalKeyStoreFailing: {
+    level: 'warning',
+    minutes: 5,
+    summary: 'The latest call to the proxy of a connected external key store has failed.',
+    advice:
+      'The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
   },
   DeviceUnusable: {
     level: 'critical',

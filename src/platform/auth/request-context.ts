@@ -74,8 +74,7 @@ const globalKeys: Readonly<Record<string, Value>> = {
   'aws:calledvia': ({ caller }) => caller.invokedBy,
   'kms:calleraccount': principalAccount,
   'kms:grantisforawsresource': ({ caller }) => String(caller.invokedBy !== undefined),
-  'kms:viaservice': ({ caller, region }) =>
-    caller.invokedBy?.replace('.amazonaws.com', `.${region}.amazonaws.com`),
+  'kms:viaservice': viaService,
 };
 const globals: ReadonlyMap<string, Value> = new Map(Object.entries(globalKeys));
 
@@ -138,3 +137,8 @@ function valueOfProvider({ session }: Call['caller'], key: string): ConditionVal
 
 const listOf = (value: string | undefined): readonly string[] | undefined =>
   value === undefined ? undefined : [value];
+
+/** Returns the value of `kms:ViaService`, or undefined if no service calls on the caller's behalf. */
+export function viaService({ caller, region }: Pick<Call, 'caller' | 'region'>): string | undefined {
+  return caller.invokedBy?.replace('.amazonaws.com', `.${region}.amazonaws.com`);
+}

@@ -86,6 +86,20 @@ export interface Platform extends SharedPlatform {
   use<Deps, Started extends Deps>(service: ServiceDefinition<Deps, Started>): Promise<Started>;
 }
 
+/** An entry of the operator's allow-list for the proxies of external key stores. */
+export interface AllowedProxy {
+  /** The host of the endpoint, in lower case. */
+  readonly host: string;
+  /** The private addresses and CIDR networks that the host may resolve to. */
+  readonly networks: readonly string[];
+  /** Default: 443. */
+  readonly port: number | undefined;
+  /** The certificates (PEM) that are trusted for this host, instead of the public CAs. */
+  readonly ca: string | undefined;
+  /** The deadline of each call. Default: AWS's, 250. */
+  readonly timeoutMs: number | undefined;
+}
+
 /** The settings that services read. server/settings/settings.ts defines them. */
 export interface ServiceSettings {
   /** Absolute, or `:memory:`. */
@@ -121,6 +135,7 @@ export interface ServiceSettings {
   readonly requestQuotas: 'off' | 'aws';
   /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
   readonly webIdentityIssuers: readonly string[];
+  readonly xksAllowList: readonly AllowedProxy[];
   /** The first two octets of the addresses that HSMs listen on. */
   readonly hsmNetwork: string;
   readonly hsmPort: number;

@@ -97,6 +97,8 @@ function detectorsOf(
     SealSlotFailing: (stored) =>
       listed(stored?.seal.Slots.filter(({ Problem }) => Problem !== undefined).map(({ Id }) => Id) ?? []),
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
+    ExternalKeyStoreFailing: (stored) =>
+      idsWhere(stored?.keyStores, ({ id, state }) => state === 'CONNECTED' && services.kms.proxies.outcomes.isFailing(id)),
     DeviceUnusable: (stored) => idsWhere(stored?.devices, ({ state }) => state === 'unusable'),
     UploadsRefused: () => services.s3.disk.problem,
     ObjectBucketFailing: () => services.s3Upkeep?.failure,

@@ -5,6 +5,7 @@
  * JSON.
  */
 
+import { xksAllowList } from './xks-allow-list.ts';
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
@@ -259,6 +260,14 @@ export const settingRows: readonly SettingRow[] = [
     parse: issuers,
     reloads: true,
     needsApproval: true,
+  }),
+  row('xksAllowList', {
+    takes: '<file>',
+    description: 'the private addresses, ports and CAs that external key stores may use: docs/use/external-key-store.md',
+    default: '',
+    defaultText: 'public addresses only',
+    parse: xksAllowList,
+    reloads: true,
   }),
   row('hsmNetwork', {
     takes: '<network>',

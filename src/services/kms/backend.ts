@@ -1,9 +1,10 @@
 /**
- * A backend holds and uses key material: the engine for origins AWS_KMS and EXTERNAL, an HSM cluster for AWS_CLOUDHSM.
+ * A backend holds and uses key material: the engine for origins AWS_KMS and EXTERNAL, an HSM cluster for AWS_CLOUDHSM,
+ * and the engine together with an XKS proxy for EXTERNAL_KEY_STORE.
  * `server/` composes them. Ciphertexts are whole blobs, including the unencrypted header. Engine backends reject with
  * EngineError; key store backends can also reject with ServiceError.
  */
-import type { KeyUse } from '../../core/call.ts';
+import type { Call, KeyUse } from '../../core/call.ts';
 import type { AccountRegion, KeyId } from '../../core/ids.ts';
 import type { FamilyWith, KindOf, SupportedFamily } from '../../core/key-specs.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../../engine/protocol/messages.ts';
@@ -29,8 +30,18 @@ export interface HsmMaterial extends MaterialIds {
   /** The bytes at the beginning of its ciphertexts. */
   readonly name: Uint8Array;
 }
+/** Material in the engine whose ciphertexts an external key encrypts again. */
+export interface ExternalMaterial extends MaterialIds {
+  readonly backend: 'external';
+  /** Only the external backend may use it: a ciphertext under it alone would not need the external key. */
+  readonly inner: TokenMaterial;
+  readonly store: AccountRegion & { readonly id: string };
+  readonly xksKeyId: string;
+  /** The bytes at the beginning of its ciphertexts. */
+  readonly name: Uint8Array;
+}
 /** The material of one key, ready for use. */
-export type MaterialHandle = TokenMaterial | HsmMaterial;
+export type MaterialHandle = TokenMaterial | HsmMaterial | ExternalMaterial;
 /** Choose by a `Record` over these names, so that a new backend is a type error wherever it is not handled. */
 export type BackendName = MaterialHandle['backend'];
 
@@ -101,9 +112,12 @@ export interface MaterialGenerator {
   publicKey(material: MaterialHandle): Promise<Uint8Array>;
 }
 
+/** The call of KMS that uses a key. An XKS proxy is told about it, so keys in external key stores need one. */
+export type UseCause = Pick<Call, 'requestId' | 'operation' | 'caller' | 'region' | 'record'>;
+
 export interface KeyBackend<Handle = MaterialHandle> {
   /** Contexts are canonical encryption contexts. A `decrypt` with `check` counts no use. */
-  use<N extends UseName>(material: Handle, request: UseRequest<N>): Promise<UseReply<N>>;
+  use<N extends UseName>(material: Handle, request: UseRequest<N>, call?: UseCause): Promise<UseReply<N>>;
   /**
    * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays there.
    */
@@ -112,6 +126,7 @@ export interface KeyBackend<Handle = MaterialHandle> {
     decryption: DecryptionRequest,
     destination: Handle,
     encryption: EncryptionRequest,
+    call: UseCause,
   ): Promise<{ readonly ciphertext: Uint8Array; readonly uses: readonly [KeyUse, KeyUse] }>;
   /**
    * Removes the material from the engines' memory or from the HSMs; the caller erases the stored rows. Only HSMs return

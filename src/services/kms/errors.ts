@@ -21,6 +21,7 @@ export const throttled = error('ThrottlingException');
 export const storeInvalidState = error('CustomKeyStoreInvalidStateException');
 export const storeNameInUse = error('CustomKeyStoreNameInUseException');
 export const storeHasKeys = error('CustomKeyStoreHasCMKsException');
+export const externalKeyInUse = error('XksKeyAlreadyInUseException');
 export const clusterInUse = error('CloudHsmClusterInUseException');
 export const clusterNotActive = error('CloudHsmClusterNotActiveException');
 export const clusterNotRelated = error('CloudHsmClusterNotRelatedException');

@@ -4,6 +4,7 @@
  * it may be used, and which request parameters the journal shows.
  */
 
+import type { StoredExternalStore } from './external-store.ts';
 import type { Target } from '../../core/call.ts';
 import type { Json } from '../../core/json.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
@@ -90,6 +91,8 @@ export interface AccountRow<Input, Output> extends Common<Input> {
 /** An operation on the custom key store that CustomKeyStoreId names. */
 interface StoreRow<Input, Output> extends Common<Input> {
   run(input: Input, call: KmsCall, store: StoredKeyStore, kms: Kms): MaybePromise<Output>;
+  /** Runs instead of `run` if the store is an external key store. */
+  runExternal(input: Input, call: KmsCall, store: StoredExternalStore, kms: Kms): MaybePromise<Output>;
 }
 
 /** A target of authorisation, with the sources of its condition key values. */
@@ -141,7 +144,13 @@ export const onStore = <N extends Name>(name: N, row: Given<StoreRow<In<N>, Out<
   onAccount(name, {
     ...row,
     async run(input, call, kms) {
-      const store = await kms.keyStores.require(call, String((input as Fields).CustomKeyStoreId));
+      const id = String((input as Fields).CustomKeyStoreId);
+      const external = await kms.keyStores.getExternal(call, id);
+      if (external !== undefined) {
+        call.record.additionalEventData = { customKeyStoreName: external.value.name };
+        return row.runExternal(input, call, external, kms);
+      }
+      const store = await kms.keyStores.require(call, id);
       const { name: customKeyStoreName, clusterId } = store.value;
       call.record.additionalEventData = { customKeyStoreName, clusterId };
       return row.run(input, call, store, kms);

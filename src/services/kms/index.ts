@@ -1,5 +1,6 @@
 /** AWS KMS. */
 
+import { externalKeyTable, externalStoreTable } from './external-store.ts';
 import * as model from '../../core/shapes/kms.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import { aliasesByKey, aliasTable } from './aliases.ts';
@@ -48,6 +49,8 @@ export const kmsService = defineService({
     keyStoreTable,
     storeLimitTable,
     credentialTable,
+    externalStoreTable,
+    externalKeyTable,
   ],
   resources: [keyResource],
   operations: Object.values(operations),
@@ -88,6 +91,7 @@ export {
   recordExportReceipt,
   recordUnwrapped,
 } from './export-receipts.ts';
+export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants } from './grants.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {

@@ -1,8 +1,9 @@
 /**
- * A custom key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The password of
+ * A CloudHSM key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The password of
  * `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the engine opens.
  */
 
+import type { ExternalStoreRecord } from './external-store.ts';
 import { createHash, randomUUID } from 'node:crypto';
 import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../core/ids.ts';
 import type { ConnectionErrorCodeType, ConnectionStateType } from '../../core/shapes/kms.ts';
@@ -61,7 +62,10 @@ export interface KeyStoreRecord extends AccountRegion {
   readonly credential: Credential;
 }
 
-/** Custom key stores: `<account>/<region>/<store id>`. */
+/** A custom key store of either type. */
+export type AnyKeyStore = KeyStoreRecord | ExternalStoreRecord;
+
+/** CloudHSM key stores: `<account>/<region>/<store id>`. */
 export const keyStoreTable = defineTable<KeyStoreRecord>({
   name: 'key-store',
   sinceSchema: 1,
@@ -167,7 +171,7 @@ export const encodedCredentialBinding = (store: AccountRegion & { readonly id: s
   encodeBinding(credentialBinding(store));
 
 /** Returns whether the keys of the store can be used. */
-export const isConnected = ({ state }: KeyStoreRecord): boolean => state === 'CONNECTED';
+export const isConnected = ({ state }: AnyKeyStore): boolean => state === 'CONNECTED';
 
 /** Returns whether Lockholm holds a password that it may use to connect to the cluster. */
 export const holdsCredential = ({ credential }: KeyStoreRecord): boolean =>

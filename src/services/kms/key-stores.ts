@@ -1,5 +1,6 @@
 /** Finds custom key stores. An account has only a few per Region, so they are listed without paging. */
 
+import { type ExternalStoreRecord, externalStoreTable, type StoredExternalStore } from './external-store.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
@@ -8,7 +9,7 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import { storeNotFound } from './errors.ts';
 import { keyTable } from './key.ts';
-import { type KeyStoreRecord, keyStoreRowId, keyStoreTable, type StoredKeyStore } from './key-store.ts';
+import { type AnyKeyStore, type KeyStoreRecord, keyStoreRowId, keyStoreTable, type StoredKeyStore } from './key-store.ts';
 
 /** Written with every change of the set of custom key stores in `<account>/<region>`. */
 export const storeLimitTable = defineTable<Record<string, never>>({
@@ -21,7 +22,10 @@ export const storeLimitTable = defineTable<Record<string, never>>({
   files: 'none',
 });
 
-/** Reads key stores from their rows. `require` rejects with CustomKeyStoreNotFoundException for a missing one. */
+/**
+ * Reads key stores from their rows: CloudHSM key stores, unless a method names the other type. `require` rejects with
+ * CustomKeyStoreNotFoundException for a missing one.
+ */
 export class KeyStores {
   readonly #rows: Rows;
   constructor(rows: Rows) {
@@ -31,6 +35,17 @@ export class KeyStores {
   get(accountRegion: AccountRegion, id: string): MaybePromise<StoredKeyStore | undefined> {
     const rowId = keyStoreRowId(accountRegion, id);
     return this.#rows.peek(keyStoreTable, rowId) ?? this.#rows.get(keyStoreTable, rowId);
+  }
+
+  getExternal(accountRegion: AccountRegion, id: string): MaybePromise<StoredExternalStore | undefined> {
+    const rowId = keyStoreRowId(accountRegion, id);
+    return this.#rows.peek(externalStoreTable, rowId) ?? this.#rows.get(externalStoreTable, rowId);
+  }
+
+  /** Returns the external key stores of an account and Region, or else of the whole server. */
+  allExternal(accountRegion?: AccountRegion): Promise<readonly ExternalStoreRecord[]> {
+    const prefix = accountRegion === undefined ? '' : accountRegionPrefix(accountRegion);
+    return Array.fromAsync(scanAll(this.#rows, externalStoreTable, prefix), ({ value }) => value);
   }
 
   async require(accountRegion: AccountRegion, id: string): Promise<StoredKeyStore> {
@@ -55,13 +70,17 @@ export class KeyStores {
    */
   async listWithGuard({ account, region }: AccountRegion): Promise<{
     readonly stores: readonly StoredKeyStore[];
+    readonly external: readonly ExternalStoreRecord[];
+    readonly ofBothTypes: readonly AnyKeyStore[];
     readonly change: RowsChange;
   }> {
     const id = `${account}/${region}`;
     // Read this row before the stores, so that a commit between the two reads causes a conflict.
     const limit = await this.#rows.get(storeLimitTable, id);
     const stores = await this.all({ account, region });
-    return { stores, change: storeLimitTable.upsert(id, limit, {}) };
+    const external = await this.allExternal({ account, region });
+    const ofBothTypes = [...stores.map(({ value }) => value), ...external];
+    return { stores, external, ofBothTypes, change: storeLimitTable.upsert(id, limit, {}) };
   }
 
   /** Returns whether the store contains any key, including keys that are pending deletion. */

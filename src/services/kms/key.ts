@@ -56,7 +56,7 @@ export type StoredKeyState =
   | 'PendingImport';
 /** A key is Unavailable while its custom key store is not connected: that is never stored with the key. */
 export type KeyState = StoredKeyState | 'Unavailable';
-export type KeyOrigin = 'AWS_KMS' | 'EXTERNAL' | 'AWS_CLOUDHSM';
+export type KeyOrigin = 'AWS_KMS' | 'EXTERNAL' | 'AWS_CLOUDHSM' | 'EXTERNAL_KEY_STORE';
 
 /** The Regions of a multi-Region key's primary key and replicas. */
 export interface RelatedRegions {
@@ -91,6 +91,8 @@ export interface KeyFacts {
   readonly origin: KeyOrigin;
   /** Present if and only if the key's origin is AWS_CLOUDHSM. */
   readonly inStore?: KeyStorePlacement;
+  /** The ids of store and external key. Present if and only if the key's origin is EXTERNAL_KEY_STORE. */
+  readonly inExternalStore?: { readonly id: string; readonly xksKeyId: string };
   readonly multiRegion: boolean;
   /** Present for a multi-Region key that was replicated: related-keys.ts, `regionsOf`. */
   readonly regions?: RelatedRegions;
@@ -128,6 +130,9 @@ export const keyTable = defineTable<KeyRecord>({
 /** Returns whether deletion is scheduled, including for a primary key that still waits for its replicas. */
 export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
   state === 'PendingDeletion' || state === 'PendingReplicaDeletion';
+
+/** Returns the id of the key's custom key store, of either type, or undefined if it has none. */
+export const storeIdOf = (key: KeyRecord): string | undefined => (key.inStore ?? key.inExternalStore)?.id;
 
 /** Returns the table and id of a key's row. */
 export const keyRowId = (accountRegion: AccountRegion, id: KeyId): string =>

@@ -18,8 +18,8 @@ import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Aliases } from './aliases.ts';
 import { invalidArn, notFound } from './errors.ts';
-import { keyRowId, keyTable } from './key.ts';
-import type { StoredKeyStore } from './key-store.ts';
+import { keyRowId, keyTable, storeIdOf } from './key.ts';
+import type { AnyKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { KmsCall, StoredKey } from './kms.ts';
 
@@ -95,11 +95,12 @@ export class Keys {
 
   /** Attaches the key's custom key store, if it has one. */
   #withStore(stored: StoredKey): MaybePromise<StoredKey> {
-    const { inStore } = stored.value;
-    if (inStore === undefined) return stored;
-    const joined = (store: StoredKeyStore | undefined): StoredKey =>
+    const key = stored.value;
+    const id = storeIdOf(key);
+    if (id === undefined) return stored;
+    const joined = (store: { readonly value: AnyKeyStore } | undefined): StoredKey =>
       store === undefined ? stored : { ...stored, store: store.value };
-    const store = this.#keyStores.get(stored.value, inStore.id);
+    const store = key.inStore ? this.#keyStores.get(key, id) : this.#keyStores.getExternal(key, id);
     return store instanceof Promise ? store.then(joined) : joined(store);
   }
 

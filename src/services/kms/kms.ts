@@ -1,5 +1,6 @@
 /** The dependencies of KMS operations. */
 
+import type { XksProxies } from './key-stores/external/proxies.ts';
 import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../engine/protocol/log.ts';
@@ -15,7 +16,7 @@ import type { HsmClusters } from './hsm-clusters.ts';
 import type { ImportKeys } from './import-keys.ts';
 import type { KeyRecord } from './key.ts';
 import type { KeyQuota } from './key-quota.ts';
-import type { KeyStoreRecord } from './key-store.ts';
+import type { AnyKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { Keys } from './keys.ts';
 import type { Materials } from './materials.ts';
@@ -24,7 +25,7 @@ import type { Timers } from './timers.ts';
 
 export type KmsCall = Call<RowsChange>;
 /** A key's row, with the current record of its custom key store if it has one. */
-export type StoredKey = Stored<KeyRecord> & { readonly store?: KeyStoreRecord };
+export type StoredKey = Stored<KeyRecord> & { readonly store?: AnyKeyStore };
 
 /** Users and roles in key policies: stored by unique id, shown by ARN (platform/auth/directory/principal-ids.ts). */
 export interface Principals {
@@ -54,6 +55,7 @@ export interface Kms {
   readonly generator: MaterialGenerator;
   readonly keyStores: KeyStores;
   readonly storeBackend: StoreBackend;
+  readonly proxies: XksProxies;
   readonly clusters: HsmClusters;
   readonly imports: ImportBackend;
   readonly importKeys: ImportKeys;

@@ -1,5 +1,6 @@
 /** Handles the timers of keys. Each handler rereads its rows, so a cancelled action is not carried out. */
 
+import { releaseExternalKey } from './external-store.ts';
 import { assertDefined, parseKeyId } from '../../core/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -60,7 +61,7 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
   const importKeys = await kms.importKeys.dropAll(key);
   const aliases = (await kms.aliases.allOfKey(key, key.id)).map((alias) => dropAlias(key, alias));
   const grants = await kms.grants.dropAll(key);
-  const dropKey = keyTable.delete(stored);
+  const dropKey = joinChanges(keyTable.delete(stored), await releaseExternalKey(kms.rows, key));
   const related = await detachFromRelatedKeys(key, event.time, kms);
   await kms.events.commit(joinChanges(dropKey, grants, importKeys, related, ...materials, ...aliases), {
     ...event,

@@ -1,17 +1,17 @@
 /**
  * Key material as stored: one row of table `material` per version, `<account>/<region>/<key id>/<material id>`, holding
- * the token that only the engine opens. For a key in a custom key store only the location is stored, in the key's own
+ * the token that only the engine opens. For a key in a CloudHSM key store only the location is stored, in the key's own
  * row.
  */
 
 import { accountRegionPrefix, assertDefined } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
 import { encodeBinding } from '../../engine/protocol/binding.ts';
-import { encodeName, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
+import { encodeName, SCHEME_EXTERNAL, SCHEME_HSM } from '../../engine/protocol/ciphertext.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import type { BackupView } from '../../platform/service/platform.ts';
-import type { HsmMaterial, MaterialHandle } from './backend.ts';
+import type { ExternalMaterial, HsmMaterial, MaterialHandle, TokenMaterial } from './backend.ts';
 import { materialBinding } from './backends/engine.ts';
 import { invalidState } from './errors.ts';
 import { arnOf, currentMaterial, type KeyRecord, type KeyStorePlacement, keyTable } from './key.ts';
@@ -70,6 +70,7 @@ export class Materials {
     switch (origin) {
       case 'AWS_KMS':
       case 'EXTERNAL':
+      case 'EXTERNAL_KEY_STORE':
         return this.#inEngine(key, materialId);
       case 'AWS_CLOUDHSM':
         return this.#inStore(key, assertDefined(key.inStore, 'key store of a key'), materialId);
@@ -100,13 +101,14 @@ export class Materials {
   #handle(key: KeyRecord, materialId: string, stored: Stored<MaterialRow>): MaterialHandle {
     const known = this.#handles.get(stored.value);
     if (known !== undefined) return known;
-    const handle: MaterialHandle = {
+    const inEngine: TokenMaterial = {
       backend: 'engine',
       keyArn: arnOf(key),
       materialId,
       binding: encodeBinding(materialBinding(key, materialId)),
       token: Buffer.from(stored.value.token, 'base64'),
     };
+    const handle = key.origin === 'EXTERNAL_KEY_STORE' ? withExternalKey(key, inEngine) : inEngine;
     this.#handles.set(stored.value, handle);
     return handle;
   }
@@ -127,6 +129,14 @@ export class Materials {
     this.#inStores.set(key, handle);
     return handle;
   }
+}
+
+function withExternalKey(key: KeyRecord, inner: TokenMaterial): ExternalMaterial {
+  const { id, xksKeyId } = assertDefined(key.inExternalStore, 'external key of a key');
+  const { account, region } = key;
+  const { keyArn, materialId } = inner;
+  const name = encodeName(SCHEME_EXTERNAL, { account, keyId: key.id, materialId });
+  return { backend: 'external', keyArn, materialId, inner, store: { account, region, id }, xksKeyId, name };
 }
 
 function present(key: KeyRecord, handle: MaterialHandle | undefined): MaterialHandle {

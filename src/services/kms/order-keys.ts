@@ -1,6 +1,6 @@
 /**
  * Decrypts for a legal order. Policies, grants, quotas and the key's state do not apply, so only the job of an
- * approved order may call `decrypt`. It never reaches an HSM or a key of another account.
+ * approved order may call `decrypt`. It never reaches an HSM, an XKS proxy or a key of another account.
  */
 
 import type { KeyUse } from '../../core/call.ts';
@@ -34,6 +34,11 @@ const statements = {
     kind: 'impossible',
     reason:
       'The key is in a custom key store that is disconnected, so the server cannot use it. The custody report shows who can reach the store.',
+  },
+  externalStore: {
+    kind: 'refused',
+    reason:
+      'The key is in an external key store, which orders never use. The server has the credential of its proxy, even while the store is disconnected, so a changed program could have it decrypt for as long as the proxy allows that.',
   },
   destroyed: {
     kind: 'impossible',
@@ -100,8 +105,9 @@ export class OrderKeys {
     const stored = id && (await this.#kms.keys.get(arn, id));
     if (stored === undefined) return statements.destroyed;
     const { value: key, store } = stored;
+    if (key.origin === 'EXTERNAL_KEY_STORE') return statements.externalStore;
     if (key.origin !== 'AWS_KMS' && key.origin !== 'EXTERNAL')
-      return store && !holdsCredential(store) ? statements.disconnectedStore : statements.connectedStore;
+      return store?.type === 'AWS_CLOUDHSM' && !holdsCredential(store) ? statements.disconnectedStore : statements.connectedStore;
     const wanted = key.materials.find((each) =>
       materialId ? each.id === materialId : each.state === 'CURRENT',
     );

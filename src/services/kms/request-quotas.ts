@@ -141,6 +141,6 @@ function quotasOf(
   const family = key === undefined ? 'symmetric' : supportedSpec(key.keySpec)?.family;
   if (family !== 'symmetric' && family !== 'hmac') return [{ name: `${family}`, perSecond: KEY_PAIR_TYPE }];
   const shared = { name: 'symmetric', perSecond: symmetricByRegion[region] ?? SYMMETRIC };
-  const store = key?.inStore;
+  const store = key?.inStore ?? key?.inExternalStore;
   return store === undefined ? [shared] : [shared, { name: store.id, perSecond: KEY_STORE }];
 }

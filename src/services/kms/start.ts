@@ -1,5 +1,7 @@
 /** Connects KMS with engine, database, journal and timers. */
 
+import { resolveHost } from './key-stores/external/addresses.ts';
+import { externalBackend } from './key-stores/external/backend.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import {
@@ -48,7 +50,9 @@ export interface KmsParts
 export function bindKms(parts: KmsParts): Kms {
   const { rows, engine, keyStores: bound } = parts;
   const aliases = new Aliases(rows);
-  const { keyStores } = bound;
+  const { keyStores, proxies } = bound;
+  const inEngine = engineBackend(engine);
+  const external = externalBackend(inEngine, keyStores, proxies);
   const imports = engineImports(engine);
   const directory = new Directory(rows);
   const envelope: Kms['envelope'] = async (plaintext, recipient) => {
@@ -69,9 +73,10 @@ export function bindKms(parts: KmsParts): Kms {
     keyQuota: new KeyQuota(rows, aliases, parts.keyQuota),
     keys: new Keys(rows, aliases, keyStores),
     materials: new Materials(rows, parts.backup?.withheldMaterial),
-    backend: selectBackend(engineBackend(engine), bound.backend, envelope),
+    backend: selectBackend({ engine: inEngine, hsm: bound.backend, external }, envelope),
     generator: engineMaterialGenerator(engine),
     keyStores,
+    proxies,
     storeBackend: bound.backend,
     clusters: bound.stores.clusters,
     imports,
@@ -106,9 +111,11 @@ export async function startKms(platform: Platform) {
   const clusters: HsmClusters = {
     find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
   };
-  const keyStores = bindKeyStores({ rows, engine, events, clusters, clock, warn, erase });
+  const network = { allowList: () => live.current.xksAllowList, resolve: resolveHost, isDrill: () => platform.backup.isDrill() };
+  const keyStores = bindKeyStores({ network, rows, engine, events, clusters, clock, warn, erase });
   const { stores } = keyStores;
   platform.closing.defer(() => stores.connections.stop());
+  platform.closing.defer(() => keyStores.proxies.close());
   platform.onReady(() => void stores.connections.warm());
   const kms = bindKms({
     ...platform,

@@ -101,7 +101,7 @@ function StoreField({ draft, change, problem }: StepProps) {
       label="Key store"
       description="It must be connected. To create one, see Custom key stores."
       errorText={error?.message ?? problem}
-      choices={items.map(
+      choices={items.filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM').map(
         ({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({
           value,
           label,

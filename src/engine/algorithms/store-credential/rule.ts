@@ -1,5 +1,5 @@
 /**
- * Checks the binding of a key store's credential: it names account, Region, store and HSM user, and no key material.
+ * Checks the binding of a key store's credential: it names account, Region, store and login, and no key material.
  */
 import { parseAccountId, parseRegion } from '../../../core/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';
@@ -11,6 +11,9 @@ import { EngineError } from '../../protocol/messages.ts';
  */
 const PASSWORD = /^[\x20-\x7e]{7,32}$/;
 
+/** KMS API reference, "XksProxyAuthenticationCredentialType". */
+const SECRET_ACCESS_KEY = /^[a-zA-Z0-9/+=]{43,64}$/;
+
 /** Throws `refused` unless the binding describes the credential of a key store. */
 export function requireStoreCredential(binding: Binding): void {
   const { kind, account, region, keyId, materialId, keySpec, usage, origin } = binding;
@@ -19,14 +22,16 @@ export function requireStoreCredential(binding: Binding): void {
     parseAccountId(account) !== undefined &&
     parseRegion(region) !== undefined &&
     keyId !== '' &&
-    usage === 'kmsuser' &&
-    origin === 'AWS_CLOUDHSM' &&
+    ((usage === 'kmsuser' && origin === 'AWS_CLOUDHSM') || (usage === 'kms-xks-proxy' && origin === 'EXTERNAL_KEY_STORE')) &&
     materialId + keySpec === '';
   if (!allowed) throw new EngineError('refused', 'the binding does not describe a key store');
 }
 
-/** Throws `refused` unless the password has 7 to 32 printable ASCII characters. */
-export function requirePassword(password: string): void {
-  if (!PASSWORD.test(password))
+/** Throws `refused` unless the password has the format that this type of store needs. */
+export function requirePassword({ origin }: Binding, password: string): void {
+  if (origin === 'EXTERNAL_KEY_STORE') {
+    if (!SECRET_ACCESS_KEY.test(password))
+      throw new EngineError('refused', 'a secret access key must have 43 to 64 characters of base64');
+  } else if (!PASSWORD.test(password))
     throw new EngineError('refused', 'a password must have 7 to 32 printable characters');
 }

@@ -2,7 +2,7 @@
 
 import { addressText } from '../../../hsm/client/address.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../../platform/service/operator/shapes.ts';
-import type { KeyStoreRecord, KeyStores } from '../../kms/index.ts';
+import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { clusterState, isUsable } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
@@ -52,7 +52,7 @@ const keyStore = structure(
     Usable: flag,
     ...advice,
   },
-  ['Problem', 'Command'],
+  ['ClusterId', 'Problem', 'Command'],
 );
 export const hsmStatusMembers = { HsmClusters: listOf(cluster), KeyStores: listOf(keyStore) } as const;
 const hsmStatusShape = structure(hsmStatusMembers);
@@ -79,7 +79,7 @@ export async function hsmStatus({ cloudHsm, keyStores, clusterBackups }: HsmStat
       const found = clusters.get(saved.id);
       return found === undefined ? [] : [{ ...shownSavedCluster(saved), ...shownCluster(found, cloudHsm) }];
     }),
-    KeyStores: stores.map((store) => shownKeyStore(store, clusters.get(store.clusterId), cloudHsm)),
+    KeyStores: [...stores.map((store) => shownKeyStore(store, clusters.get(store.clusterId), cloudHsm)), ...(await keyStores.allExternal()).map(shownExternalStore)],
   };
 }
 
@@ -116,6 +116,18 @@ function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, par
     ...storeAdvice(store, of, isServed, parts),
   };
 }
+
+const shownExternalStore = ({ id, name, account, region, state, error }: ExternalStoreRecord): ShownKeyStore => ({
+  CustomKeyStoreId: id,
+  CustomKeyStoreName: name,
+  AccountId: account,
+  Region: region,
+  ConnectionState: state,
+  Usable: state === 'CONNECTED',
+  ...(state === 'FAILED' && {
+    Problem: `Its keys cannot be used: ${error}. Follow docs/use/external-key-store.md for that error code.`,
+  }),
+});
 
 /** A disconnected store needs no advice, because a user disconnected it on purpose. */
 function storeAdvice(

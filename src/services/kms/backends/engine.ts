@@ -29,7 +29,7 @@ export function materialBinding(
   };
 }
 
-/** Creates the generator of key material. Its `create` works only for keys of origin AWS_KMS. */
+/** Creates the generator of key material. Its `create` works only for keys of origin AWS_KMS or EXTERNAL_KEY_STORE. */
 export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
   async create(key) {
     const binding = encodeBinding(materialBinding(key, ''));

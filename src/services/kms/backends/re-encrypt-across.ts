@@ -1,4 +1,4 @@
-import type { DecryptionRequest, EncryptionRequest, KeyBackend } from '../backend.ts';
+import type { DecryptionRequest, EncryptionRequest, KeyBackend, UseCause } from '../backend.ts';
 
 type Uses<Handle> = Pick<KeyBackend<Handle>, 'use'>;
 
@@ -10,12 +10,17 @@ export async function reEncryptAcrossBackends<Source, Destination>(
   decryption: DecryptionRequest,
   destination: Destination,
   encryption: EncryptionRequest,
+  call: UseCause,
 ): ReturnType<KeyBackend['reEncrypt']> {
-  const decrypted = await from.use(source, decryption);
+  const decrypted = await from.use(source, decryption, call);
   const { plaintext } = decrypted.reply;
   try {
-    const encrypted = await to.use(destination, { ...encryption, plaintext });
+    const encrypted = await to.use(destination, { ...encryption, plaintext }, call);
     return { ciphertext: encrypted.reply.ciphertext, uses: [decrypted.use, encrypted.use] };
+  } catch (error) {
+    // The source has counted its use, so the journal would otherwise show a gap.
+    call.record.uses.push(decrypted.use);
+    throw error;
   } finally {
     plaintext.fill(0);
   }

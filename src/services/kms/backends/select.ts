@@ -1,25 +1,23 @@
-/** The only module that chooses between the engine and the HSMs. */
-import type { BackendName, HsmMaterial, KeyBackend, MaterialHandle, TokenMaterial } from '../backend.ts';
+/** The only module that chooses between the engine, the HSMs and external key stores. */
+import type { BackendName, KeyBackend, MaterialHandle } from '../backend.ts';
 import type { Kms } from '../kms.ts';
 import { reEncryptAcrossBackends } from './re-encrypt-across.ts';
 
 type Backends = { readonly [Name in BackendName]: KeyBackend<Extract<MaterialHandle, { backend: Name }>> };
 
 /** If a backend cannot encrypt its reply to a recipient, the engine does that for it. */
-const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = { engine: true, hsm: false };
+const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = { engine: true, hsm: false, external: true };
 
 /** Returns a backend that dispatches each call to the backend that holds the material. */
 export function selectBackend(
-  engine: KeyBackend<TokenMaterial>,
-  hsm: KeyBackend<HsmMaterial>,
+  backends: Backends,
   envelope: Kms['envelope'],
 ): KeyBackend {
-  const backends: Backends = { engine, hsm };
   /** The cast is safe because each backend is passed only material of its own kind. */
   const backendOf = (material: MaterialHandle) => backends[material.backend] as KeyBackend;
   return {
-    async use(material, request) {
-      const used = await backendOf(material).use(material, request);
+    async use(material, request, call) {
+      const used = await backendOf(material).use(material, request, call);
       if (
         canEncryptToRecipient[material.backend] ||
         !('recipient' in request) ||
@@ -30,8 +28,8 @@ export function selectBackend(
       return { ...used, reply: { ...used.reply, plaintext } };
     },
     destroy: (material) => backendOf(material).destroy(material),
-    reEncrypt(source, decryption, destination, encryption) {
-      const request = [source, decryption, destination, encryption] as const;
+    reEncrypt(source, decryption, destination, encryption, call) {
+      const request = [source, decryption, destination, encryption, call] as const;
       if (source.backend === destination.backend) return backendOf(source).reEncrypt(...request);
       return reEncryptAcrossBackends(backendOf(source), backendOf(destination), ...request);
     },

@@ -1,3 +1,5 @@
+import { XksProxies } from './external/proxies.ts';
+import type { Network } from './external/transport.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import { handlersOf } from '../../../platform/service/jobs.ts';
 import { KeyStores } from '../key-stores.ts';
@@ -14,10 +16,11 @@ import type { StoreParts } from './cloudhsm/stores.ts';
 export interface KeyStoreParts
   extends Pick<StoreParts, 'rows' | 'events' | 'clusters' | 'clock' | 'warn' | 'erase'> {
   readonly engine: Engine;
+  readonly network: Network;
 }
 
 /** Creates the dependencies of key store operations, and the KMS backend for keys held in HSMs. */
-export function bindKeyStores({ rows, engine, clusters, warn, ...parts }: KeyStoreParts) {
+export function bindKeyStores({ rows, engine, clusters, warn, network, ...parts }: KeyStoreParts) {
   const keyStores = new KeyStores(rows);
   const credentials = new Credentials(rows, engine, parts.clock);
   const connections = new Connections({ keyStores, clusters, credentials, warn });
@@ -32,7 +35,8 @@ export function bindKeyStores({ rows, engine, clusters, warn, ...parts }: KeySto
     warn,
   };
   connections.refused = (store, refusal) => markPasswordRefused(store, refusal, stores);
-  return { keyStores, stores, backend: hsmBackend({ connections, credentials, warn }) };
+  const proxies = new XksProxies({ engine, network, clock: parts.clock, warn });
+  return { keyStores, stores, proxies, backend: hsmBackend({ connections, credentials, warn }) };
 }
 export type BoundKeyStores = ReturnType<typeof bindKeyStores>;
 

@@ -1,3 +1,4 @@
+import { connectExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
@@ -7,6 +8,7 @@ import { requireConnectable, requireConnection } from '../rules/key-stores.ts';
 export const connectCustomKeyStore = onStore('ConnectCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],
+  runExternal: (_input, call, stored, kms) => connectExternalStore(call, stored, kms),
   async run(_input, call, stored, kms) {
     const { error: _, ...store } = stored.value;
     requireConnection(store, call.operation, ['DISCONNECTED', 'CONNECTING', 'CONNECTED']);

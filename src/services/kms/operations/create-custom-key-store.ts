@@ -1,5 +1,6 @@
+import { createExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { clusterInUse, limitExceeded, storeNameInUse } from '../errors.ts';
+import { clusterInUse } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import {
   credentialRowId,
@@ -12,8 +13,9 @@ import {
 import type { Kms, KmsCall } from '../kms.ts';
 import {
   activeCluster,
-  MAX_KEY_STORES,
-  requireClusterKind,
+  requireFreeName,
+  requireMembersOfType,
+  requireStoreQuota,
   requireMember,
   requireTrustAnchor,
   requireTwoZones,
@@ -23,20 +25,23 @@ import { requirePassword } from '../rules/store-password.ts';
 /** KMS API reference, "CreateCustomKeyStore". The new store is disconnected. */
 export const createCustomKeyStore = onAccount('CreateCustomKeyStore', {
   readOnly: false,
-  audit: ['CustomKeyStoreName', 'CustomKeyStoreType', 'CloudHsmClusterId'],
+  audit: ['CustomKeyStoreName', 'CustomKeyStoreType', 'CloudHsmClusterId', 'XksProxyUriEndpoint', 'XksProxyUriPath', 'XksProxyConnectivity'],
   async run(input, call, kms) {
-    requireClusterKind({ ...input });
+    if (input.CustomKeyStoreType === 'EXTERNAL_KEY_STORE')
+      return { CustomKeyStoreId: await createExternalStore(input, call, kms) };
+    requireMembersOfType(input, 'AWS_CLOUDHSM');
     const asked = {
       name: input.CustomKeyStoreName,
       clusterId: requireMember(input.CloudHsmClusterId, 'CloudHsmClusterId'),
       trustAnchor: requireMember(input.TrustAnchorCertificate, 'TrustAnchorCertificate'),
       password: requirePassword(requireMember(input.KeyStorePassword, 'KeyStorePassword')),
     };
-    const { stores, change } = await kms.keyStores.listWithGuard(call);
+    const { stores, ofBothTypes, change } = await kms.keyStores.listWithGuard(call);
     const present = stores.map(({ value }) => value);
     const same = await sameStore(asked, present, kms);
     if (same !== undefined) return { CustomKeyStoreId: same.id };
-    requireNameAndQuota(asked, present);
+    requireFreeName(asked, ofBothTypes);
+    requireStoreQuota(ofBothTypes);
     const store = await newStore(asked, present, call, kms);
     const credential = await kms.storeBackend.sealPassword(store, asked.password);
     call.record.responseElements = { customKeyStoreId: store.id };
@@ -75,15 +80,6 @@ async function sameStore(
       store.credential.state === 'given',
   );
   return same !== undefined && (await kms.storeBackend.hasPassword(same, asked.password)) ? same : undefined;
-}
-
-function requireNameAndQuota({ name }: StoreRequest, stores: readonly KeyStoreRecord[]): void {
-  if (stores.some((store) => store.name === name))
-    throw storeNameInUse(`There is a custom key store ${name} in this account and Region already.`);
-  if (stores.length >= MAX_KEY_STORES)
-    throw limitExceeded(
-      `There are ${MAX_KEY_STORES} custom key stores in this account and Region, which is the limit.`,
-    );
 }
 
 async function newStore(

@@ -4,14 +4,14 @@ import type { CreateKeyRequest, KeySpec } from '../../../core/shapes/kms.ts';
 import { unsupported, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import { arnOf } from '../key.ts';
-import type { KeyStoreRecord } from '../key-store.ts';
+import type { AnyKeyStore } from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
-import { type NewKeyTraits, newEmptyKey, newKey, newKeyInStore } from '../new-key.ts';
+import { type NewKey, type NewKeyTraits, newEmptyKey, newKey, newKeyInExternalStore, newKeyInStore } from '../new-key.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';
 import { chosenKeyId } from '../rules/chosen-id.ts';
 import { newKeyPolicy } from '../rules/key-policy.ts';
 import { requireKind, requireSpecOrigin } from '../rules/key-specs.ts';
-import { connectedStore, requireTwoHsms } from '../rules/key-stores.ts';
+import { connectedExternalStore, connectedStore, requireTwoHsms } from '../rules/key-stores.ts';
 import { newKeyTagTarget, requireValidTags } from '../rules/tags.ts';
 
 /** KMS API reference, "CreateKey". */
@@ -79,13 +79,19 @@ function requestedKey(input: CreateKeyRequest, { region }: KmsCall) {
 }
 
 async function buildKey(
-  { Origin: origin, CustomKeyStoreId: id }: CreateKeyRequest,
+  { Origin: origin, CustomKeyStoreId: id, XksKeyId: xksKeyId }: CreateKeyRequest,
   traits: NewKeyTraits,
   call: KmsCall,
   kms: Kms,
-): Promise<Awaited<ReturnType<typeof newKey>> & { readonly store?: KeyStoreRecord }> {
+): Promise<NewKey & { readonly store?: AnyKeyStore }> {
   if (origin === 'EXTERNAL') return newEmptyKey(traits, call);
   if (id === undefined) return newKey(kms, traits, call);
+  if (xksKeyId !== undefined) {
+    const stored = await connectedExternalStore(id, call, kms);
+    return { ...(await newKeyInExternalStore(kms, traits, { stored, xksKeyId }, call)), store: stored.value };
+  }
+  if (await kms.keyStores.getExternal(call, id))
+    throw validationError(`Keys in custom key store ${id} must have the origin EXTERNAL_KEY_STORE.`);
   const store = await connectedStore(id, call, kms);
   await requireTwoHsms(store.value, kms.clusters);
   return { ...(await newKeyInStore(kms, traits, store, call)), store: store.value };
@@ -120,7 +126,10 @@ function requireOrigin({
     throw validationError(`CustomKeyStoreId cannot be specified for keys with origin ${origin}.`);
   if (origin !== 'EXTERNAL_KEY_STORE' && xksKey !== undefined)
     throw validationError(`XksKeyId cannot be specified for keys with origin ${origin}.`);
-  if (origin === 'EXTERNAL_KEY_STORE') throw unsupported(`Keys with origin ${origin} are not supported yet.`);
+  if (origin === 'EXTERNAL_KEY_STORE' && xksKey === undefined)
+    throw validationError(`You must specify an XksKeyId for keys with origin ${origin}.`);
+  // In the path of a request to the proxy, these would name a folder.
+  if (xksKey === '.' || xksKey === '..') throw validationError(`XksKeyId cannot be "${xksKey}".`);
   if (inStore && multiRegion === true)
     throw unsupported('Keys in custom key stores cannot be multi-Region keys.');
 }

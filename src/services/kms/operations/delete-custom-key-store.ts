@@ -1,3 +1,4 @@
+import { deleteExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { storeHasKeys } from '../errors.ts';
 import { onStore } from '../handler.ts';
@@ -8,6 +9,7 @@ import { requireConnection } from '../rules/key-stores.ts';
 export const deleteCustomKeyStore = onStore('DeleteCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],
+  runExternal: (_input, call, stored, kms) => deleteExternalStore(call, stored, kms),
   async run(_input, call, stored, kms) {
     const store = stored.value;
     requireConnection(store, call.operation, ['DISCONNECTED']);

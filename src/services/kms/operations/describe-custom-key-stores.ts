@@ -1,7 +1,7 @@
 import type { CustomKeyStoresListEntry } from '../../../core/shapes/kms.ts';
 import { storeNotFound, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
-import type { KeyStoreRecord } from '../key-store.ts';
+import type { AnyKeyStore } from '../key-store.ts';
 import { listingIn, pageOf } from '../responses/paging.ts';
 
 /** KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is named. */
@@ -12,7 +12,8 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
     const { CustomKeyStoreId: id, CustomKeyStoreName: name } = input;
     if (id !== undefined && name !== undefined)
       throw validationError('CustomKeyStoreId and CustomKeyStoreName cannot both be specified.');
-    const all = (await kms.keyStores.all(call)).map(({ value }) => value);
+    const inClusters = (await kms.keyStores.all(call)).map(({ value }) => value);
+    const all = [...inClusters, ...(await kms.keyStores.allExternal(call))].sort((a, b) => (a.id < b.id ? -1 : 1));
     const found = all.filter((store) => store.id === (id ?? store.id) && store.name === (name ?? store.name));
     if ((id ?? name) !== undefined && found.length === 0) throw storeNotFound();
     const { items, ...rest } = await pageOf(
@@ -27,11 +28,12 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
 });
 
 /** A custom key store as DescribeCustomKeyStores returns it. */
-const keyStoreListEntry = (store: KeyStoreRecord): CustomKeyStoresListEntry => ({
+const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
   CustomKeyStoreId: store.id,
   CustomKeyStoreName: store.name,
-  CloudHsmClusterId: store.clusterId,
-  TrustAnchorCertificate: store.trustAnchor,
+  ...(store.type === 'AWS_CLOUDHSM'
+    ? { CloudHsmClusterId: store.clusterId, TrustAnchorCertificate: store.trustAnchor }
+    : { XksProxyConfiguration: { Connectivity: 'PUBLIC_ENDPOINT', AccessKeyId: store.accessKeyId, UriEndpoint: store.endpoint, UriPath: store.path } }),
   ConnectionState: store.state,
   ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
   CreationDate: store.created,

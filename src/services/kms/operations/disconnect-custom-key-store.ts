@@ -1,3 +1,4 @@
+import { disconnectExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
@@ -10,6 +11,7 @@ import { requireConnection } from '../rules/key-stores.ts';
 export const disconnectCustomKeyStore = onStore('DisconnectCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],
+  runExternal: (_input, call, stored) => disconnectExternalStore(call, stored),
   async run(_input, call, stored, kms) {
     const { error: _, ...store } = stored.value;
     requireConnection(store, call.operation, ['CONNECTED', 'CONNECTING', 'FAILED']);

@@ -21,7 +21,7 @@ export const encrypt = onKey('Encrypt', {
     requirePlaintextSize(key, algorithm, plaintext.length);
     if (input.DryRun === true) return throwDryRunSucceeded();
     const material = await kms.materials.current(key);
-    const { reply, use } = await kms.backend.use(material, { ...how, plaintext });
+    const { reply, use } = await kms.backend.use(material, { ...how, plaintext }, call);
     call.record.uses.push(use);
     return { CiphertextBlob: reply.ciphertext, KeyId: use.keyArn, EncryptionAlgorithm: algorithm };
   },

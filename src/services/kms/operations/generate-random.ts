@@ -1,4 +1,4 @@
-import { validationError } from '../errors.ts';
+import { unsupported, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import { connectedStore } from '../rules/key-stores.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
@@ -12,6 +12,8 @@ export const generateRandom = onAccount('GenerateRandom', {
     const recipient = await verifyRecipient(input.Recipient, call, kms);
     if (input.CustomKeyStoreId === undefined)
       return secretMember('Plaintext', await kms.random(input.NumberOfBytes, recipient.recipient), recipient);
+    if (await kms.keyStores.getExternal(call, input.CustomKeyStoreId))
+      throw unsupported('An external key store cannot generate random bytes.');
     const store = await connectedStore(input.CustomKeyStoreId, call, kms);
     const random = await kms.storeBackend.random(store.value, input.NumberOfBytes);
     const given = recipient.recipient ? await kms.envelope(random, recipient.recipient) : random;

@@ -79,13 +79,13 @@ export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
     const from = await requireMaterial(source, sourceKey, kms);
     const wanted = { algorithm: sourceAlgorithm, context: input.SourceEncryptionContext };
     if (input.DryRun === true) {
-      await hideDecryptionCause(kms.backend.use(from, decryptionRequest(wanted, source.ciphertext, true)));
+      await hideDecryptionCause(kms.backend.use(from, decryptionRequest(wanted, source.ciphertext, true), call));
       return throwDryRunSucceeded();
     }
     const to = await kms.materials.current(target);
     const opened = decryptionRequest(wanted, source.ciphertext, false);
     const { ciphertext, uses } = await hideDecryptionCause(
-      explainSizeLimit(kms.backend.reEncrypt(from, opened, to, how), target, algorithm),
+      explainSizeLimit(kms.backend.reEncrypt(from, opened, to, how, call), target, algorithm),
     );
     call.record.uses.push(...uses);
     return {

@@ -1,18 +1,20 @@
+import { updateExternalStore } from '../key-stores/external/stores.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { clusterNotRelated, storeNameInUse, validationError } from '../errors.ts';
+import { clusterNotRelated, validationError } from '../errors.ts';
 import { onStore } from '../handler.ts';
 import { dropCredentials, type KeyStoreRecord, putCredential, putKeyStore } from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
-import { activeCluster, requireClusterKind, requireConnection } from '../rules/key-stores.ts';
+import { activeCluster, requireConnection, requireFreeName, requireMembersOfType } from '../rules/key-stores.ts';
 import { requirePassword } from '../rules/store-password.ts';
 
 /** KMS API reference, "UpdateCustomKeyStore". The password is not tried before the next connect. */
 export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
   readOnly: false,
-  audit: ['CustomKeyStoreId', 'NewCustomKeyStoreName', 'CloudHsmClusterId'],
+  audit: ['CustomKeyStoreId', 'NewCustomKeyStoreName', 'CloudHsmClusterId', 'XksProxyUriEndpoint', 'XksProxyUriPath', 'XksProxyConnectivity'],
+  runExternal: updateExternalStore,
   async run(input, call, stored, kms) {
-    requireClusterKind({ ...input });
+    requireMembersOfType(input, 'AWS_CLOUDHSM');
     const { NewCustomKeyStoreName: name, CloudHsmClusterId: clusterId, KeyStorePassword: password } = input;
     if (name === undefined && clusterId === undefined && password === undefined)
       throw validationError('Specify NewCustomKeyStoreName, CloudHsmClusterId or KeyStorePassword.');
@@ -33,9 +35,8 @@ export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
 });
 
 async function freeName(store: KeyStoreRecord, name: string, call: KmsCall, kms: Kms): Promise<RowsChange> {
-  const { stores, change } = await kms.keyStores.listWithGuard(call);
-  if (stores.some(({ value }) => value.name === name && value.id !== store.id))
-    throw storeNameInUse(`There is a custom key store ${name} in this account and Region already.`);
+  const { ofBothTypes, change } = await kms.keyStores.listWithGuard(call);
+  requireFreeName({ id: store.id, name }, ofBothTypes);
   return change;
 }
 

@@ -5,7 +5,7 @@ import type {
   KeyUsageType,
   MultiRegionConfiguration,
 } from '../../../core/shapes/kms.ts';
-import { arnOf, currentMaterialIfAny, type KeyRecord } from '../key.ts';
+import { arnOf, currentMaterialIfAny, type KeyRecord, storeIdOf } from '../key.ts';
 import { isReplica, regionsOf } from '../related-keys.ts';
 import { isPermanent, isUsableMaterial } from '../rules/imported-material.ts';
 import { algorithmsOf } from '../rules/key-rule.ts';
@@ -45,8 +45,9 @@ export function keyMetadata(stored: KeyWithStore, time: number): KeyMetadata {
     KeyState: state,
     ...(key.deletionDate === undefined ? {} : { DeletionDate: key.deletionDate }),
     ...(key.deletionWindow !== undefined && { PendingDeletionWindowInDays: key.deletionWindow }),
-    ...(key.inStore !== undefined && { CustomKeyStoreId: key.inStore.id }),
-    ...(store !== undefined && { CloudHsmClusterId: store.clusterId }),
+    ...(storeIdOf(key) !== undefined && { CustomKeyStoreId: storeIdOf(key) }),
+    ...(store?.type === 'AWS_CLOUDHSM' && { CloudHsmClusterId: store.clusterId }),
+    ...(key.inExternalStore && { XksKeyConfiguration: { Id: key.inExternalStore.xksKeyId } }),
     Origin: key.origin,
     KeyManager: key.manager,
     ...keySpecMembers(key),

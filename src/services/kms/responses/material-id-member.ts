@@ -12,6 +12,6 @@ export const materialIdMember = <Name extends string>(
   materialId: string,
   name: Name,
 ): Partial<Readonly<Record<Name, string>>> =>
-  key.origin === 'AWS_CLOUDHSM' || !keySpecs[key.keySpec].rotates
+  key.origin === 'AWS_CLOUDHSM' || key.origin === 'EXTERNAL_KEY_STORE' || !keySpecs[key.keySpec].rotates
     ? {}
     : ({ [name]: materialId } as Record<Name, string>);

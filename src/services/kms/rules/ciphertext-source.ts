@@ -7,6 +7,7 @@ import {
   type ParsedHeader,
   parseHeader,
   SCHEME_ENGINE,
+  SCHEME_EXTERNAL,
   SCHEME_HSM,
 } from '../../../engine/protocol/ciphertext.ts';
 import type { MaterialHandle } from '../backend.ts';
@@ -153,6 +154,7 @@ export function requireUsableKey(
 const holders: Readonly<Record<number, MaterialHandle['backend']>> = {
   [SCHEME_ENGINE]: 'engine',
   [SCHEME_HSM]: 'hsm',
+  [SCHEME_EXTERNAL]: 'external',
 };
 
 /**

@@ -63,7 +63,7 @@ export async function generateDataKeyPairUnder(
   delivery: Delivery,
 ) {
   requireSymmetric(key);
-  if (key.origin === 'AWS_CLOUDHSM')
+  if (key.origin === 'AWS_CLOUDHSM' || key.origin === 'EXTERNAL_KEY_STORE')
     throw unsupported(`${arnOf(key)} origin is ${key.origin} which is not valid for this operation.`);
   if (supportedSpec(keyPairSpec) === undefined)
     throw unsupported(`Data key pairs of spec ${keyPairSpec} are not supported.`);

@@ -4,7 +4,7 @@
  */
 import type { ServiceError } from '../../../core/errors.ts';
 import { disabled, invalidState, keyUnavailable } from '../errors.ts';
-import { arnOf, isToBeDeleted, type KeyState } from '../key.ts';
+import { arnOf, isToBeDeleted, type KeyState, storeIdOf } from '../key.ts';
 import { isConnected } from '../key-store.ts';
 import type { StoredKey } from '../kms.ts';
 import { importedState } from './imported-material.ts';
@@ -58,7 +58,7 @@ export type KeyWithStore = Pick<StoredKey, 'value' | 'store'>;
  */
 export function stateOf({ value: key, store }: KeyWithStore, time: number): KeyState {
   const state = importedState(key, time);
-  if (key.inStore === undefined || isToBeDeleted(key)) return state;
+  if (storeIdOf(key) === undefined || isToBeDeleted(key)) return state;
   return store !== undefined && isConnected(store) ? state : 'Unavailable';
 }
 

@@ -1,4 +1,5 @@
 /** Preconditions on custom key stores and their clusters (KMS API reference, "CreateCustomKeyStore"). */
+import type { StoredExternalStore } from '../external-store.ts';
 import { X509Certificate } from 'node:crypto';
 import type { AccountRegion } from '../../../core/ids.ts';
 import {
@@ -7,38 +8,52 @@ import {
   clusterNotFound,
   incorrectTrustAnchor,
   storeInvalidState,
-  unsupported,
+  limitExceeded,
+  storeNameInUse,
   validationError,
 } from '../errors.ts';
 import type { HsmCluster, HsmClusters, HsmMember } from '../hsm-clusters.ts';
-import { isConnected, type KeyStoreRecord, type StoredKeyStore } from '../key-store.ts';
+import { type AnyKeyStore, isConnected, type KeyStoreRecord, type StoredKeyStore } from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 
-export const MAX_KEY_STORES = 10;
+const MAX_KEY_STORES = 10;
 
-/** A request that may contain members for either type of custom key store. */
-interface KindMembers {
-  readonly CustomKeyStoreType?: string | undefined;
-  readonly [member: string]: unknown;
+type StoreType = AnyKeyStore['type'];
+
+/** Matches the request members that belong to the other type of store. */
+const foreignMembers: Readonly<Record<StoreType, RegExp>> = {
+  AWS_CLOUDHSM: /^XksProxy/,
+  EXTERNAL_KEY_STORE: /^(?:CloudHsmClusterId|TrustAnchorCertificate|KeyStorePassword)$/,
+};
+
+/** Throws ValidationException if the request has a member for the other type of store. */
+export function requireMembersOfType(input: object, type: StoreType): void {
+  for (const [name, value] of Object.entries(input))
+    if (value !== undefined && foreignMembers[type].test(name))
+      throw validationError(`${name} cannot be specified for custom key stores of type ${type}.`);
 }
 
-/** The prefix of the request members for external key stores. */
-const XKS = 'XksProxy';
-
-/** Refuses external key stores, which are not implemented, and their members in a request for a CloudHSM store. */
-export function requireClusterKind(input: KindMembers): void {
-  if (input.CustomKeyStoreType === 'EXTERNAL_KEY_STORE')
-    throw unsupported('Custom key stores of type EXTERNAL_KEY_STORE are not supported yet.');
-  const foreign = Object.keys(input).find((name) => name.startsWith(XKS) && input[name] !== undefined);
-  if (foreign !== undefined)
-    throw validationError(`${foreign} cannot be specified for custom key stores of type AWS_CLOUDHSM.`);
-}
-
-/** Returns a member that CloudHSM key stores require, or throws ValidationException if it is missing. */
-export function requireMember<T>(value: T | undefined, name: string): T {
-  if (value === undefined)
-    throw validationError(`${name} is required for custom key stores of type AWS_CLOUDHSM.`);
+/** Returns a member that this type of store requires, or throws ValidationException if it is missing. */
+export function requireMember<T>(value: T | undefined, name: string, type: StoreType = 'AWS_CLOUDHSM'): T {
+  if (value === undefined) throw validationError(`${name} is required for custom key stores of type ${type}.`);
   return value;
+}
+
+/** Throws CustomKeyStoreNameInUseException if a store other than `id` has the name. */
+export function requireFreeName(
+  { id, name }: { readonly id?: string; readonly name: string },
+  stores: readonly AnyKeyStore[],
+): void {
+  if (stores.some((store) => store.name === name && store.id !== id))
+    throw storeNameInUse(`There is a custom key store ${name} in this account and Region already.`);
+}
+
+/** Throws LimitExceededException unless the account and Region may have another store. */
+export function requireStoreQuota(stores: readonly AnyKeyStore[]): void {
+  if (stores.length >= MAX_KEY_STORES)
+    throw limitExceeded(
+      `There are ${MAX_KEY_STORES} custom key stores in this account and Region, which is the limit.`,
+    );
 }
 
 /** An active cluster, which always has its certificates. */
@@ -124,12 +139,22 @@ function certificate(pem: string): X509Certificate | undefined {
   }
 }
 
-/** Loads a custom key store. Rejects if it does not exist or is not connected. */
-export async function connectedStore(id: string, call: KmsCall, kms: Kms): Promise<StoredKeyStore> {
-  const store = await kms.keyStores.require(call, id);
-  if (!isConnected(store.value))
-    throw storeInvalidState(`Custom key store ${id} is not connected: its state is ${store.value.state}.`);
-  return store;
+/** Loads a CloudHSM key store. Rejects if it does not exist or is not connected. */
+export const connectedStore = async (id: string, call: KmsCall, kms: Kms): Promise<StoredKeyStore> =>
+  requireConnected(await kms.keyStores.require(call, id));
+
+/** Loads an external key store. Rejects if it does not exist, has the other type, or is not connected. */
+export async function connectedExternalStore(id: string, call: KmsCall, kms: Kms): Promise<StoredExternalStore> {
+  const store = await kms.keyStores.getExternal(call, id);
+  if (store !== undefined) return requireConnected(store);
+  await kms.keyStores.require(call, id);
+  throw validationError(`Keys in custom key store ${id} must have the origin AWS_CLOUDHSM.`);
+}
+
+function requireConnected<Store extends { readonly value: AnyKeyStore }>(store: Store): Store {
+  const { id, state } = store.value;
+  if (isConnected(store.value)) return store;
+  throw storeInvalidState(`Custom key store ${id} is not connected: its state is ${state}.`);
 }
 
 /**
@@ -137,7 +162,7 @@ export async function connectedStore(id: string, call: KmsCall, kms: Kms): Promi
  * "CustomKeyStoreInvalidStateException".
  */
 export function requireConnection(
-  { id, state }: KeyStoreRecord,
+  { id, state }: AnyKeyStore,
   operation: string,
   allowed: readonly KeyStoreRecord['state'][],
 ): void {

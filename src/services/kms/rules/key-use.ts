@@ -13,7 +13,7 @@ export async function useCurrentMaterial<N extends UseName>(
   kms: Kms,
 ): Promise<UseReply<N>> {
   const material = await kms.materials.current(key);
-  const used = await kms.backend.use(material, request);
+  const used = await kms.backend.use(material, request, call);
   call.record.uses.push(used.use);
   return used;
 }

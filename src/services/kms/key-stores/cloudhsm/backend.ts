@@ -38,10 +38,10 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
   return {
     use: (material, request) =>
       using(material, (login) => useInHsm(material, login, request as unknown as UseRequest) as never),
-    async reEncrypt(source, decryption, destination, encryption) {
+    async reEncrypt(source, decryption, destination, encryption, call) {
       // No HSM has both keys, so the plaintext passes through this process.
       if (!sameStore(source, destination))
-        return reEncryptAcrossBackends(this, this, source, decryption, destination, encryption);
+        return reEncryptAcrossBackends(this, this, source, decryption, destination, encryption, call);
       if (decryption.use !== 'decrypt' || encryption.use !== 'encrypt') throw notInStores(decryption.use);
       const request = {
         handle: source.handle,

@@ -1,0 +1,98 @@
+/** External key stores: docs/use/external-key-store.md. */
+import { readFile } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { messageOf } from '../../core/errors.ts';
+import { assertDefined } from '../../core/ids.ts';
+import * as kms from '../../core/shapes/kms.ts';
+import { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { print, printJson } from '../output.ts';
+import { parsePath } from '../path-argument.ts';
+import { addTaskOptions, ignoreError, type TaskOptions } from '../task.ts';
+
+type ExternalStore = kms.CustomKeyStoresListEntry & { readonly CustomKeyStoreId: string };
+
+interface Options extends TaskOptions {
+  readonly proxy: string;
+  readonly proxyFile: string;
+}
+
+export function registerCreateExternal(keyStore: Command): void {
+  const command = keyStore
+    .command('create-external')
+    .argument('<name>', 'the name of the key store')
+    .description('create a connected key store whose keys also need a key behind an XKS proxy')
+    .requiredOption('--proxy <url>', 'the endpoint of the proxy, without port and path: https://xks.example.com')
+    .requiredOption('--proxy-file <file>', 'its path and credential, in the JSON format of AWS’s console', parsePath);
+  addTaskOptions(command).action(async (name: string, options: Options) => {
+    const request = {
+      CustomKeyStoreName: name,
+      CustomKeyStoreType: 'EXTERNAL_KEY_STORE',
+      XksProxyConnectivity: 'PUBLIC_ENDPOINT',
+      XksProxyUriEndpoint: options.proxy,
+      ...(await readProxyFile(options.proxyFile)),
+    } as const;
+    const api = await ApiClient.open(options);
+    await api.call(kms, 'CreateCustomKeyStore', request).catch(explainUnreachable);
+    const store = await connectExternal(api, await describe(api, name));
+    const next = commandLine(options, 'key', 'create', 'my-key', '--key-store', name, '--external-key', 'ID');
+    printStore(options, store, `To create a key in it:\n  ${next}`);
+  });
+}
+
+function explainUnreachable(error: unknown): never {
+  if (!messageOf(error).includes('cannot communicate')) throw error;
+  throw new Failure(
+    `${messageOf(error)}\nA private address, or a port other than 443, needs an entry in the server's xks-allow-list.`,
+  );
+}
+
+async function readProxyFile(file: string) {
+  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+    throw new Failure(`${file} cannot be read: ${messageOf(error)}`, EXIT_USAGE);
+  });
+  try {
+    const { XksProxyUriPath, XksProxyAuthenticationCredential }: kms.CreateCustomKeyStoreRequest = JSON.parse(text);
+    if (XksProxyUriPath && XksProxyAuthenticationCredential) return { XksProxyUriPath, XksProxyAuthenticationCredential };
+  } catch {
+    // The parser's message can quote the secret.
+  }
+  throw new Failure(`${file} must be JSON with XksProxyUriPath and XksProxyAuthenticationCredential.`, EXIT_USAGE);
+}
+
+/** Returns undefined if there is no such store, or if it is a CloudHSM key store. */
+export async function findExternalStore(api: ApiClient, name: string): Promise<ExternalStore | undefined> {
+  const answer = await api
+    .call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreName: name })
+    .catch(ignoreError('CustomKeyStoreNotFoundException'));
+  const store = answer?.CustomKeyStores?.[0];
+  if (store?.CustomKeyStoreType !== 'EXTERNAL_KEY_STORE') return undefined;
+  return { ...store, CustomKeyStoreId: assertDefined(store.CustomKeyStoreId, 'key store id') };
+}
+
+const describe = async (api: ApiClient, name = ''): Promise<ExternalStore> =>
+  assertDefined(await findExternalStore(api, name), 'key store');
+
+/** A failed store is disconnected first, as KMS requires. */
+export async function connectExternal(api: ApiClient, before: ExternalStore): Promise<ExternalStore> {
+  if (before.ConnectionState === 'FAILED') await disconnectExternal(api, before);
+  await api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId: before.CustomKeyStoreId });
+  const store = await describe(api, before.CustomKeyStoreName);
+  if (store.ConnectionState === 'CONNECTED') return store;
+  throw new Failure(
+    `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See docs/use/external-key-store.md.`,
+  );
+}
+
+export async function disconnectExternal(api: ApiClient, store: ExternalStore): Promise<ExternalStore> {
+  if (store.ConnectionState === 'DISCONNECTED') return store;
+  await api.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId: store.CustomKeyStoreId });
+  return describe(api, store.CustomKeyStoreName);
+}
+
+/** No custody answer follows, because the report judges the keys of such a store, and not the store. */
+export function printStore({ json }: TaskOptions, store: ExternalStore, next: string): void {
+  if (json) printJson(store);
+  else print(`The key store ${store.CustomKeyStoreName} (${store.CustomKeyStoreId}) is ${store.ConnectionState}. ${next}`);
+}

@@ -1,0 +1,61 @@
+/** Decides which addresses the server may connect to for an endpoint that a tenant chose. */
+import { lookup, Resolver } from 'node:dns/promises';
+import { BlockList, isIP } from 'node:net';
+import type { AllowedProxy } from '../../../../platform/service/platform.ts';
+import { ProxyFailure } from './failures.ts';
+
+const familyOf = (address: string) => (isIP(address) === 6 ? 'ipv6' : 'ipv4');
+
+function listOf(networks: readonly string[]): BlockList {
+  const list = new BlockList();
+  for (const network of networks) {
+    const [address = '', bits] = network.split('/');
+    if (bits === undefined) list.addAddress(address, familyOf(address));
+    else list.addSubnet(address, Number(bits), familyOf(address));
+  }
+  return list;
+}
+
+/** IANA's special-purpose address registries (RFC 6890), multicast, and the address of Azure's host services. */
+const special = listOf([
+  ...['0.0.0.0/8', '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '168.63.129.16', '169.254.0.0/16'],
+  ...['172.16.0.0/12', '192.0.0.0/24', '192.0.2.0/24', '192.88.99.0/24', '192.168.0.0/16', '198.18.0.0/15'],
+  ...['198.51.100.0/24', '203.0.113.0/24', '224.0.0.0/3'],
+  ...['2001::/23', '2001:db8::/32', '2002::/16', '3fff::/20'],
+]);
+/** This range excludes the IPv6 addresses that stand for IPv4 ones: mapped, compatible and NAT64. */
+const globalUnicast = listOf(['2000::/3']);
+
+/** Returns whether an address belongs to the public internet. */
+export function isPublicAddress(address: string): boolean {
+  const family = familyOf(address);
+  if (isIP(address) === 0 || special.check(address, family)) return false;
+  return family === 'ipv4' || globalUnicast.check(address, family);
+}
+
+/** Returns the addresses that are public or in the entry's networks. Throws ProxyFailure if there is none. */
+export function allowedAddresses(
+  addresses: readonly string[],
+  entry: AllowedProxy | undefined,
+): readonly string[] {
+  const listed = listOf(entry?.networks ?? []);
+  const allowed = addresses.filter((each) => isPublicAddress(each) || listed.check(each, familyOf(each)));
+  if (allowed.length > 0) return allowed;
+  const [first] = addresses;
+  throw new ProxyFailure(
+    'unreachable',
+    first === undefined ? 'its name has no address' : `xks-allow-list does not allow its address ${first}`,
+  );
+}
+
+const resolver = new Resolver({ timeout: 1000, tries: 1 });
+
+/**
+ * Resolves a host name. The system's resolver blocks one of a few shared threads, so only the names that the operator
+ * listed may use it. Others are sent to the name servers directly.
+ */
+export async function resolveHost(host: string, isListed: boolean): Promise<readonly string[]> {
+  if (isListed) return (await lookup(host, { all: true, order: 'ipv4first' })).map(({ address }) => address);
+  const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
+  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
+}

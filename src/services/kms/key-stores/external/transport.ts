@@ -1,0 +1,175 @@
+/** HTTPS requests to proxies that may stall or lie. Each has one deadline and a bounded reply, and follows no redirect. */
+import { hash } from 'node:crypto';
+import type { OutgoingHttpHeaders } from 'node:http';
+import { Agent, type RequestOptions, request } from 'node:https';
+import { isIP, type LookupFunction } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import type { AllowedProxy } from '../../../../platform/service/platform.ts';
+import { allowedAddresses } from './addresses.ts';
+import { ProxyFailure } from './failures.ts';
+
+/** AWS's deadline for one call. It includes resolving the name, connecting and the TLS handshake. */
+const DEADLINE_MS = 250;
+/** The longest valid reply, that of an encryption, has about 6 KiB. */
+const MAX_REPLY_BYTES = 16 * 1024;
+const IDLE_MS = 30_000;
+const MAX_IDLE_CONNECTIONS = 1024;
+
+export interface Network {
+  /** Returns the current value of the setting `xks-allow-list`. */
+  allowList(): readonly AllowedProxy[];
+  resolve(host: string, isListed: boolean): Promise<readonly string[]>;
+  /** A server that was restored for a drill calls no proxy. */
+  isDrill(): boolean;
+}
+
+export interface ProxyRequest {
+  /** In lower case. */
+  readonly host: string;
+  readonly path: string;
+  readonly body: string;
+  /** Requests with the same value share connections. Without one, the request has a connection of its own. */
+  readonly pool: string | undefined;
+  /** Returns the signed headers for the value of the Host header. */
+  sign(authority: string): OutgoingHttpHeaders;
+}
+
+export interface ProxyReply {
+  readonly status: number;
+  readonly body: Buffer;
+}
+
+type Options = RequestOptions & { readonly pool: string; readonly secureContext: SecureContext };
+
+/** It never queues a request, so a slow proxy or key delays no other. */
+class Pools extends Agent {
+  override getName({ pool }: Options): string {
+    return pool;
+  }
+
+  override keepSocketAlive(socket: Duplex) {
+    const idle = Object.values(this.freeSockets).reduce((sum, each) => sum + (each?.length ?? 0), 0);
+    return idle < MAX_IDLE_CONNECTIONS && super.keepSocketAlive(socket);
+  }
+}
+
+/** The proxy closed an idle connection just as it was reused. */
+class StaleConnection extends Error {}
+
+const UNLISTED = {};
+
+export class ProxyTransport {
+  readonly #network: Network;
+  // A resumed TLS session would skip the check of the certificate.
+  readonly #pools = new Pools({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 });
+  readonly #trust = new WeakMap<object, { readonly id: string; readonly secureContext: SecureContext }>();
+
+  constructor(network: Network) {
+    this.#network = network;
+  }
+
+  /** Returns the reply, whatever its status. Rejects with ProxyFailure, at the latest at the deadline. */
+  async post(asked: ProxyRequest): Promise<ProxyReply> {
+    if (this.#network.isDrill()) throw new ProxyFailure('unreachable', 'the server is not promoted');
+    const entry = this.#network.allowList().find(({ host }) => host === asked.host);
+    const options = this.#options(asked, entry);
+    const deadline = performance.now() + (entry?.timeoutMs ?? DEADLINE_MS);
+    try {
+      return await exchange(options, asked.body, deadline);
+    } catch (error) {
+      if (!(error instanceof StaleConnection)) throw error;
+      // No call of the specification changes anything, so a second attempt is safe.
+      return exchange({ ...options, agent: false }, asked.body, deadline);
+    }
+  }
+
+  close(): void {
+    this.#pools.destroy();
+  }
+
+  #options({ host, path, pool, sign }: ProxyRequest, entry: AllowedProxy | undefined): Options {
+    // Node does not call `lookup` for an address.
+    if (isIP(host) !== 0) allowedAddresses([host], entry);
+    const port = entry?.port ?? 443;
+    const { id, secureContext } = this.#trustOf(entry);
+    return {
+      method: 'POST',
+      host,
+      port,
+      path,
+      headers: sign(port === 443 ? host : `${host}:${port}`),
+      lookup: this.#checkedLookup(entry),
+      secureContext,
+      rejectUnauthorized: true,
+      agent: pool === undefined ? false : this.#pools,
+      // A connection is not reused after the entry that allowed it has changed.
+      pool: `${pool} ${host} ${id}`,
+    };
+  }
+
+  /** The socket connects to the addresses that were checked, so a name that changes its address gains nothing. */
+  #checkedLookup(entry: AllowedProxy | undefined): LookupFunction {
+    return (host, { all }, done) =>
+      void this.#network
+        .resolve(host, entry !== undefined)
+        .then((found) => allowedAddresses(found, entry).map((address) => ({ address, family: isIP(address) })))
+        .then(
+          (found) => (all ? done(null, found) : done(null, found[0]?.address ?? '', found[0]?.family)),
+          (error) => done(error, []),
+        );
+  }
+
+  #trustOf(entry: AllowedProxy | undefined) {
+    const trust = this.#trust.get(entry ?? UNLISTED) ?? {
+      id: hash('sha256', JSON.stringify(entry ?? UNLISTED)),
+      secureContext: createSecureContext({ minVersion: 'TLSv1.2', ca: entry?.ca }),
+    };
+    this.#trust.set(entry ?? UNLISTED, trust);
+    return trust;
+  }
+}
+
+/** Makes one attempt. `deadline` is a value of `performance.now()`. */
+function exchange(options: Options, body: string, deadline: number): Promise<ProxyReply> {
+  return new Promise((resolve, reject) => {
+    const call = request(options);
+    /** The failure that an error of the connection means at this stage. */
+    let stage: 'unreachable' | 'tls' | 'malformed' = 'unreachable';
+    const fail = (error: Error): void => {
+      clearTimeout(timer);
+      call.destroy();
+      reject(error);
+    };
+    const timer = setTimeout(() => fail(new ProxyFailure('timeout')), deadline - performance.now());
+    const broke = (error: NodeJS.ErrnoException): void => {
+      const isUnparsable = error.code?.startsWith('HPE_') === true;
+      if (call.reusedSocket && stage === 'unreachable' && !isUnparsable) fail(new StaleConnection());
+      else fail(new ProxyFailure(isUnparsable ? 'malformed' : stage, error.message));
+    };
+    call.on('error', broke).on('socket', (socket) => {
+      if (call.reusedSocket) return;
+      socket.once('connect', () => {
+        stage = 'tls';
+      });
+      socket.once('secureConnect', () => {
+        stage = 'unreachable';
+      });
+    });
+    call.on('response', (reply) => {
+      stage = 'malformed';
+      const chunks: Buffer[] = [];
+      let size = 0;
+      reply.on('error', broke).on('data', (chunk: Buffer) => {
+        size += chunk.length;
+        if (size > MAX_REPLY_BYTES) fail(new ProxyFailure('malformed', 'the reply is too large'));
+        else chunks.push(chunk);
+      });
+      reply.on('end', () => {
+        clearTimeout(timer);
+        resolve({ status: reply.statusCode ?? 0, body: Buffer.concat(chunks) });
+      });
+    });
+    call.end(body);
+  });
+}
