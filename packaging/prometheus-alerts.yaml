@@ -125,7 +125,16 @@ groups:
         annotations:
           summary: A custom key store has failed to connect, so its keys cannot be used.
           description: "`lockholm status` shows the error code. The tenant disconnects the store, follows
-            docs/use/custom-key-store.md for that code, and connects it again."
+            docs/use/custom-key-store.md or external-key-store.md for that code, and connects it again."
+      - alert: LockholmExternalKeyStoreFailing
+        expr: lockholm_problem{kind="ExternalKeyStoreFailing"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The latest call to the proxy of a connected external key store has failed.
+          description: The log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who
+            runs the proxy.
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m

@@ -1,8 +1,8 @@
-import { registerCreateExternal } from './key-store/external.ts';
 import type { Command } from 'commander';
 import { registerConnect } from './key-store/connect.ts';
 import { registerCreate } from './key-store/create.ts';
 import { registerDisconnect } from './key-store/disconnect.ts';
+import { registerCreateExternal } from './key-store/external.ts';
 import { registerList } from './key-store/list.ts';
 
 export function registerKeyStore(program: Command): void {

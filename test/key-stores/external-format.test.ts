@@ -5,7 +5,11 @@ import { canonicalContext } from '../../src/core/encryption-context.ts';
 import { openMessage } from '../../src/engine/algorithms/symmetric/message.ts';
 import { NAME_SIZE, parseHeader } from '../../src/engine/protocol/ciphertext.ts';
 import { isPublicAddress } from '../../src/services/kms/key-stores/external/addresses.ts';
-import { associatedData, encodeCiphertext, parseCiphertext } from '../../src/services/kms/key-stores/external/ciphertext.ts';
+import {
+  associatedData,
+  encodeCiphertext,
+  parseCiphertext,
+} from '../../src/services/kms/key-stores/external/ciphertext.ts';
 import { gcmAad } from '../support/xks-proxy.ts';
 import file from '../vectors/ciphertext-external.json' with { type: 'json' };
 
@@ -19,11 +23,22 @@ test('the vectors of scheme 3 parse, decrypt and encode again', () => {
     const context = canonicalContext(vector.context as Record<string, string>);
     const outer = parseCiphertext(name, blob) ?? assert.fail(vector.description);
     assert.equal(parseHeader(blob)?.scheme, 3);
-    assert.deepEqual([outer.metadata, outer.iv, associatedData(name, context)], [vector.metadata, vector.iv, vector.aad].map(hex));
+    assert.deepEqual(
+      [outer.metadata, outer.iv, associatedData(name, context)],
+      [vector.metadata, vector.iv, vector.aad].map(hex),
+    );
     const decipher = createDecipheriv('aes-256-gcm', hex(vector.externalKey), outer.iv);
     decipher.setAAD(gcmAad(hex(vector.aad), outer.metadata)).setAuthTag(outer.tag);
-    const inner = Buffer.concat([Buffer.of(1), name.subarray(1), decipher.update(outer.ciphertext), decipher.final()]);
-    assert.deepEqual(openMessage(createSecretKey(hex(vector.material)), inner, context), hex(vector.plaintext));
+    const inner = Buffer.concat([
+      Buffer.of(1),
+      name.subarray(1),
+      decipher.update(outer.ciphertext),
+      decipher.final(),
+    ]);
+    assert.deepEqual(
+      openMessage(createSecretKey(hex(vector.material)), inner, context),
+      hex(vector.plaintext),
+    );
     assert.deepEqual(encodeCiphertext(name, outer), blob);
     for (let length = 0; length < blob.length - hex(vector.plaintext).length + 1; length++)
       assert.equal(parseCiphertext(name, blob.subarray(0, length)), undefined);
@@ -35,5 +50,6 @@ test('only addresses of the public internet count as public, in any notation', (
     255.255.255.255 :: ::1 ::ffff:127.0.0.1 ::ffff:a00:1 ::10.0.0.1 64:ff9b::a00:1 2002:a00:1:: 2001::1 fc00::1
     fd00:ec2::254 fe80::1 fe80::1%eth0 ff02::1 localhost 2130706433`;
   assert.deepEqual(others.split(/\s+/).filter(isPublicAddress), []);
-  for (const address of ['1.1.1.1', '172.32.0.1', '100.128.0.1', '2606:4700::1111']) assert.ok(isPublicAddress(address), address);
+  for (const address of ['1.1.1.1', '172.32.0.1', '100.128.0.1', '2606:4700::1111'])
+    assert.ok(isPublicAddress(address), address);
 });

@@ -21,7 +21,13 @@ let CustomKeyStoreId: string;
 let KeyId: string;
 
 function reset(): void {
-  entry = { host: HOST, networks: ['127.0.0.1'], port: proxy.port, ca: proxy.certificate.cert, timeoutMs: 60_000 };
+  entry = {
+    host: HOST,
+    networks: ['127.0.0.1'],
+    port: proxy.port,
+    ca: proxy.certificate.cert,
+    timeoutMs: 60_000,
+  };
   [addresses, isDrill, proxy.fault] = [['127.0.0.1'], false, undefined];
 }
 before(async () => {
@@ -49,18 +55,26 @@ const storeRequest = (more: object = {}) => ({
   XksProxyAuthenticationCredential: proxy.credentials[0],
   ...more,
 });
-const keyRequest = (XksKeyId: string, store = CustomKeyStoreId) => ({ Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: store, XksKeyId });
+const keyRequest = (XksKeyId: string, store = CustomKeyStoreId) => ({
+  Origin: 'EXTERNAL_KEY_STORE',
+  CustomKeyStoreId: store,
+  XksKeyId,
+});
 async function connectedStore(): Promise<string> {
   const store = await kms.call('CreateCustomKeyStore', storeRequest());
   await kms.call('ConnectCustomKeyStore', store);
   return store.CustomKeyStoreId;
 }
-const describe = async (id: string) => (await kms.call('DescribeCustomKeyStores', { CustomKeyStoreId: id })).CustomKeyStores[0];
+const describe = async (id: string) =>
+  (await kms.call('DescribeCustomKeyStores', { CustomKeyStoreId: id })).CustomKeyStores[0];
 const codeOf = async (operation: string, input: object) => (await kms.error(operation, input)).code;
 const Plaintext = Buffer.from('a secret of the tenant');
-const encrypt = async (key = KeyId): Promise<Buffer> => Buffer.from((await kms.call('Encrypt', { KeyId: key, Plaintext })).CiphertextBlob);
-const answer = (change: object, status = 200): FakeProxy['fault'] => (reply, response) =>
-  void response.writeHead(status).end(JSON.stringify({ ...reply, ...change }));
+const encrypt = async (key = KeyId): Promise<Buffer> =>
+  Buffer.from((await kms.call('Encrypt', { KeyId: key, Plaintext })).CiphertextBlob);
+const answer =
+  (change: object, status = 200): FakeProxy['fault'] =>
+  (reply, response) =>
+    void response.writeHead(status).end(JSON.stringify({ ...reply, ...change }));
 async function assertFails(operation: string, input: object, reason: RegExp): Promise<void> {
   const { code, message } = await kms.error(operation, input);
   assert.equal(code, 'KMSInvalidStateException');
@@ -115,14 +129,21 @@ test('data keys and ReEncrypt work, and what AWS does not support is refused', a
     CreateKey: { ...keyRequest('other'), MultiRegion: true },
   }))
     assert.equal(await codeOf(operation, input), 'UnsupportedOperationException', operation);
-  for (const wrong of [{ XksKeyId: undefined }, { XksKeyId: '..' }, { XksKeyId: undefined, Origin: 'AWS_CLOUDHSM' }])
+  for (const wrong of [
+    { XksKeyId: undefined },
+    { XksKeyId: '..' },
+    { XksKeyId: undefined, Origin: 'AWS_CLOUDHSM' },
+  ])
     assert.equal(await codeOf('CreateKey', { ...keyRequest('other'), ...wrong }), 'ValidationException');
 });
 
 test('a Deny by kms:KeyOrigin stops a call before the proxy is asked', async () => {
   const rule = { Principal: { AWS: `arn:aws:iam::${ACCOUNT}:root` }, Resource: '*' };
   const Condition = { StringEquals: { 'kms:KeyOrigin': 'EXTERNAL_KEY_STORE' } };
-  const Statement = [{ ...rule, Effect: 'Allow', Action: 'kms:*' }, { ...rule, Effect: 'Deny', Action: 'kms:Encrypt', Condition }];
+  const Statement = [
+    { ...rule, Effect: 'Allow', Action: 'kms:*' },
+    { ...rule, Effect: 'Deny', Action: 'kms:Encrypt', Condition },
+  ];
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
   const { KeyMetadata } = await kms.call('CreateKey', { ...keyRequest('denied'), Policy });
   const calls = proxy.requests.length;
@@ -138,8 +159,14 @@ test('a store goes through its states, and is deleted after its last key', async
   assert.deepEqual(await kms.call('CreateCustomKeyStore', request), store);
   const changed = (more: object) => codeOf('CreateCustomKeyStore', { ...request, ...more });
   assert.equal(await changed({ CustomKeyStoreName: 'other' }), 'XksProxyUriInUseException');
-  assert.equal(await changed({ XksProxyAuthenticationCredential: newCredential() }), 'CustomKeyStoreNameInUseException');
-  assert.equal(await changed({ XksProxyConnectivity: 'VPC_ENDPOINT_SERVICE' }), 'XksProxyVpcEndpointServiceNotFoundException');
+  assert.equal(
+    await changed({ XksProxyAuthenticationCredential: newCredential() }),
+    'CustomKeyStoreNameInUseException',
+  );
+  assert.equal(
+    await changed({ XksProxyConnectivity: 'VPC_ENDPOINT_SERVICE' }),
+    'XksProxyVpcEndpointServiceNotFoundException',
+  );
   assert.deepEqual((await describe(id)).XksProxyConfiguration, {
     Connectivity: 'PUBLIC_ENDPOINT',
     AccessKeyId: proxy.credentials[0]?.AccessKeyId,
@@ -149,7 +176,10 @@ test('a store goes through its states, and is deleted after its last key', async
   assert.equal(await codeOf('CreateKey', keyRequest('k', id)), 'CustomKeyStoreInvalidStateException');
   await kms.call('ConnectCustomKeyStore', store);
   const { KeyMetadata: key } = await kms.call('CreateKey', keyRequest('k', id));
-  assert.deepEqual([key.Origin, key.CustomKeyStoreId, key.XksKeyConfiguration], ['EXTERNAL_KEY_STORE', id, { Id: 'k' }]);
+  assert.deepEqual(
+    [key.Origin, key.CustomKeyStoreId, key.XksKeyConfiguration],
+    ['EXTERNAL_KEY_STORE', id, { Id: 'k' }],
+  );
   const moved = { ...store, XksProxyUriEndpoint: 'https://other.test' };
   assert.equal(await codeOf('UpdateCustomKeyStore', moved), 'CustomKeyStoreInvalidStateException');
   assert.equal(await codeOf('DeleteCustomKeyStore', store), 'CustomKeyStoreInvalidStateException');
@@ -168,16 +198,34 @@ test('a store goes through its states, and is deleted after its last key', async
 
 test('of two calls that claim the same external key or URI at once, one wins', async () => {
   const race = async (operation: string, inputs: readonly object[]) =>
-    (await Promise.all(inputs.map((input) => kms.call(operation, input).then(() => 'ok', ({ code }) => code)))).sort();
-  assert.deepEqual(await race('CreateKey', [keyRequest('raced'), keyRequest('raced')]), ['XksKeyAlreadyInUseException', 'ok']);
+    (
+      await Promise.all(
+        inputs.map((input) =>
+          kms.call(operation, input).then(
+            () => 'ok',
+            ({ code }) => code,
+          ),
+        ),
+      )
+    ).sort();
+  assert.deepEqual(await race('CreateKey', [keyRequest('raced'), keyRequest('raced')]), [
+    'XksKeyAlreadyInUseException',
+    'ok',
+  ]);
   const same = { XksProxyUriPath: '/raced/kms/xks/v1' };
-  assert.deepEqual(await race('CreateCustomKeyStore', [storeRequest(same), storeRequest(same)]), ['XksProxyUriInUseException', 'ok']);
+  assert.deepEqual(await race('CreateCustomKeyStore', [storeRequest(same), storeRequest(same)]), [
+    'XksProxyUriInUseException',
+    'ok',
+  ]);
 });
 
 test('the credential is replaced while the store is connected, and is in no file', async () => {
   const [first, next] = [proxy.credentials[0], newCredential()];
   const update = { CustomKeyStoreId, XksProxyAuthenticationCredential: next };
-  assert.equal(await codeOf('UpdateCustomKeyStore', update), 'XksProxyIncorrectAuthenticationCredentialException');
+  assert.equal(
+    await codeOf('UpdateCustomKeyStore', update),
+    'XksProxyIncorrectAuthenticationCredentialException',
+  );
   const CiphertextBlob = await encrypt();
   proxy.credentials = [next];
   await assertFails('Decrypt', { CiphertextBlob }, /did not accept the credential/);
@@ -191,7 +239,11 @@ test('the credential is replaced while the store is connected, and is in no file
 
 test('each error of a proxy becomes the error that AWS gives', async () => {
   const store = await kms.call('CreateCustomKeyStore', storeRequest());
-  const [invalid, unreachable, state] = ['XksProxyInvalidResponse', 'XksProxyUriUnreachable', 'CustomKeyStoreInvalidState'];
+  const [invalid, unreachable, state] = [
+    'XksProxyInvalidResponse',
+    'XksProxyUriUnreachable',
+    'CustomKeyStoreInvalidState',
+  ];
   for (const [errorName, ofStore, ofKey, connection] of [
     ['Validation', invalid, state, 'XKS_PROXY_INVALID_RESPONSE'],
     ['InvalidState', invalid, 'XksKeyInvalidConfiguration', 'XKS_PROXY_INVALID_RESPONSE'],
@@ -232,7 +284,8 @@ test('a proxy that closes, sends too much, redirects or lies gives an error, and
     'not JSON': (_reply, response) => void response.end('null'),
     'not HTTP': (_reply, response) => void response.socket?.end('nonsense\r\n\r\n'),
     'half a reply': (_reply, response) => void response.write('{', () => response.socket?.destroy()),
-    'a redirect': (reply, response, path) => void response.writeHead(307, { location: path }).end(JSON.stringify(reply)),
+    'a redirect': (reply, response, path) =>
+      void response.writeHead(307, { location: path }).end(JSON.stringify(reply)),
   };
   for (const [name, fault] of Object.entries(faults)) {
     proxy.fault = fault;
@@ -303,7 +356,9 @@ test('a certificate that has expired, names another host or has an unknown issue
   ] as const) {
     const other = await new FakeProxy(certificate).start();
     entry = { ...entry, port: other.port, ca: isTrusted ? certificate.cert : undefined };
-    const logged = await loggedFor(() => assertFails('Encrypt', { KeyId, Plaintext }, /TLS connection/)).finally(() => other.stop());
+    const logged = await loggedFor(() =>
+      assertFails('Encrypt', { KeyId, Plaintext }, /TLS connection/),
+    ).finally(() => other.stop());
     assert.match(logged, cause);
     assert.equal(other.requests.length, 0);
   }
@@ -314,8 +369,12 @@ test('a private address is never dialled unless the allow-list has it for that h
   const allowed = entry;
   const { connections } = proxy;
   const create = (host: string) => async () =>
-    assert.equal(await codeOf('CreateCustomKeyStore', storeRequest({ XksProxyUriEndpoint: `https://${host}` })), 'XksProxyUriUnreachableException');
-  for (const host of ['unlisted.test', '127.0.0.1']) assert.match(await loggedFor(create(host)), /does not allow its address/);
+    assert.equal(
+      await codeOf('CreateCustomKeyStore', storeRequest({ XksProxyUriEndpoint: `https://${host}` })),
+      'XksProxyUriUnreachableException',
+    );
+  for (const host of ['unlisted.test', '127.0.0.1'])
+    assert.match(await loggedFor(create(host)), /does not allow its address/);
   // The open connection is not used any more either.
   entry = { ...allowed, networks: ['10.0.0.0/8'] };
   const use = () => assertFails('Encrypt', { KeyId, Plaintext }, /cannot communicate/);

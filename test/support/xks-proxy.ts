@@ -1,5 +1,12 @@
 /** An XKS proxy written from the specification, which tests can make misbehave. It shares no code with the server's. */
-import { createCipheriv, createDecipheriv, createHmac, generateKeyPairSync, hash, randomBytes } from 'node:crypto';
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHmac,
+  generateKeyPairSync,
+  hash,
+  randomBytes,
+} from 'node:crypto';
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
@@ -99,8 +106,10 @@ export class FakeProxy {
 
   #answer(path: string, body: Json): object {
     const [, keyId = '', action] = path.split('/kms/xks/v1/')[1]?.split('/') ?? [];
-    if (path.endsWith('/v1/health')) return { ekmFleetDetails: [{ id: '1', model: 'fake', healthStatus: 'ACTIVE' }] };
-    if (action === 'metadata') return { keySpec: 'AES_256', keyUsage: ['ENCRYPT', 'DECRYPT'], keyStatus: 'ENABLED' };
+    if (path.endsWith('/v1/health'))
+      return { ekmFleetDetails: [{ id: '1', model: 'fake', healthStatus: 'ACTIVE' }] };
+    if (action === 'metadata')
+      return { keySpec: 'AES_256', keyUsage: ['ENCRYPT', 'DECRYPT'], keyStatus: 'ENABLED' };
     const key = createHmac('sha256', this.#secret).update(keyId).digest();
     const bytes = (name: string) => Buffer.from(body[name] ?? '', 'base64');
     const aad = bytes('additionalAuthenticatedData');
@@ -108,7 +117,9 @@ export class FakeProxy {
     try {
       const decipher = createDecipheriv('aes-256-gcm', key, bytes('initializationVector'));
       decipher.setAAD(gcmAad(aad, bytes('ciphertextMetadata'))).setAuthTag(bytes('authenticationTag'));
-      return { plaintext: Buffer.concat([decipher.update(bytes('ciphertext')), decipher.final()]).toString('base64') };
+      return {
+        plaintext: Buffer.concat([decipher.update(bytes('ciphertext')), decipher.final()]).toString('base64'),
+      };
     } catch {
       return { errorName: 'InvalidCiphertextException' };
     }
@@ -125,6 +136,10 @@ function encrypt(key: Buffer, plaintext: Buffer, aad: Buffer): object {
     ciphertextMetadata: metadata.toString('base64'),
     initializationVector: iv.toString('base64'),
     authenticationTag: tag.toString('base64'),
-    ciphertextDataIntegrityValue: hash('sha256', Buffer.concat([aad, metadata, iv, ciphertext, tag]), 'base64'),
+    ciphertextDataIntegrityValue: hash(
+      'sha256',
+      Buffer.concat([aad, metadata, iv, ciphertext, tag]),
+      'base64',
+    ),
   };
 }

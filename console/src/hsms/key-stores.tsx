@@ -1,7 +1,7 @@
 import Alert from '@cloudscape-design/components/alert';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
-import { lockholmCommand } from '../api/command.ts';
+import { lockholmCommand, quote } from '../api/command.ts';
 import { type CustomKeyStoresListEntry, kms } from '../api/kms.ts';
 import { type List, useCall, usePolling } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
@@ -178,7 +178,12 @@ function ExternalStoreActions({ store }: { readonly store: Store }) {
         <ConfirmButton
           text="Disconnect"
           title={`Disconnect ${CustomKeyStoreName}`}
-          {...calling(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId }, 'The key store was disconnected.')}
+          {...calling(
+            kms,
+            'DisconnectCustomKeyStore',
+            { CustomKeyStoreId },
+            'The key store was disconnected.',
+          )}
         >
           <Alert type="warning">
             KMS then refuses to use the keys of this store, but keeps the credential. To lock out the operator
@@ -190,7 +195,7 @@ function ExternalStoreActions({ store }: { readonly store: Store }) {
         <CommandButton
           text="Create key"
           title={`Create a key in ${CustomKeyStoreName}`}
-          command={lockholmCommand('key create', 'my-key', '--key-store', CustomKeyStoreName, '--external-key', 'ID')}
+          command={lockholmCommand(`key create --key-store=${quote(CustomKeyStoreName)} --external-key ID`, 'my-key')}
         >
           Replace ID with the id of an AES-256 key behind your proxy.
         </CommandButton>

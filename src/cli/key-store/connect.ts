@@ -1,4 +1,3 @@
-import { connectExternal, findExternalStore, printStore } from './external.ts';
 import type { Command } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -6,6 +5,7 @@ import { Failure } from '../failure.ts';
 import { ADMIN } from '../hsm/cluster-profile.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { type AdminOptions, type AsAdmin, adminSessions, PASSWORD_HELP, resetKmsUser } from './cluster.ts';
+import { connectExternal, findExternalStore, printStore } from './external.ts';
 import { disconnectStore, requireStore, type Store, settledStore, storeResult } from './store.ts';
 
 export function registerConnect(keyStore: Command): void {
@@ -19,7 +19,11 @@ export function registerConnect(keyStore: Command): void {
     const api = await ApiClient.open(options);
     const external = await findExternalStore(api, name);
     if (external !== undefined)
-      return printStore(options, await connectExternal(api, external), 'KMS can use its keys while its proxy allows that.');
+      return printStore(
+        options,
+        await connectExternal(api, external),
+        'KMS can use its keys while its proxy allows that.',
+      );
     const asAdmin = adminSessions(api, name, (await requireStore(api, name)).CloudHsmClusterId, options);
     const store = await withTaskLock(api, `the key store ${name}`, () => connectStore(api, name, asAdmin));
     await abandonTask(api, `the key store ${name}`);

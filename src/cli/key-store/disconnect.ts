@@ -1,8 +1,8 @@
-import { disconnectExternal, findExternalStore, printStore } from './external.ts';
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { abandonTask, addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
+import { disconnectExternal, findExternalStore, printStore } from './external.ts';
 import { disconnectStore, requireStore, storeResult } from './store.ts';
 
 const KEEPS_CREDENTIAL =
@@ -19,7 +19,8 @@ export function registerDisconnect(keyStore: Command): void {
   addTaskOptions(command).action(async (name: string, options: TaskOptions) => {
     const api = await ApiClient.open(options);
     const external = await findExternalStore(api, name);
-    if (external !== undefined) return printStore(options, await disconnectExternal(api, external), KEEPS_CREDENTIAL);
+    if (external !== undefined)
+      return printStore(options, await disconnectExternal(api, external), KEEPS_CREDENTIAL);
     // An interrupted `create` would connect the store when it is repeated. An unusable home folder must not stop this.
     await abandonTask(api, `the key store ${name}`).catch(() => undefined);
     const store = await disconnectStore(api, await requireStore(api, name));

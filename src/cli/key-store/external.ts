@@ -23,8 +23,15 @@ export function registerCreateExternal(keyStore: Command): void {
     .command('create-external')
     .argument('<name>', 'the name of the key store')
     .description('create a connected key store whose keys also need a key behind an XKS proxy')
-    .requiredOption('--proxy <url>', 'the endpoint of the proxy, without port and path: https://xks.example.com')
-    .requiredOption('--proxy-file <file>', 'its path and credential, in the JSON format of AWS’s console', parsePath);
+    .requiredOption(
+      '--proxy <url>',
+      'the endpoint of the proxy, without port and path: https://xks.example.com',
+    )
+    .requiredOption(
+      '--proxy-file <file>',
+      'its path and credential, in the JSON format of AWS’s console',
+      parsePath,
+    );
   addTaskOptions(command).action(async (name: string, options: Options) => {
     const request = {
       CustomKeyStoreName: name,
@@ -53,12 +60,17 @@ async function readProxyFile(file: string) {
     throw new Failure(`${file} cannot be read: ${messageOf(error)}`, EXIT_USAGE);
   });
   try {
-    const { XksProxyUriPath, XksProxyAuthenticationCredential }: kms.CreateCustomKeyStoreRequest = JSON.parse(text);
-    if (XksProxyUriPath && XksProxyAuthenticationCredential) return { XksProxyUriPath, XksProxyAuthenticationCredential };
+    const { XksProxyUriPath, XksProxyAuthenticationCredential }: kms.CreateCustomKeyStoreRequest =
+      JSON.parse(text);
+    if (XksProxyUriPath && XksProxyAuthenticationCredential)
+      return { XksProxyUriPath, XksProxyAuthenticationCredential };
   } catch {
     // The parser's message can quote the secret.
   }
-  throw new Failure(`${file} must be JSON with XksProxyUriPath and XksProxyAuthenticationCredential.`, EXIT_USAGE);
+  throw new Failure(
+    `${file} must be JSON with XksProxyUriPath and XksProxyAuthenticationCredential.`,
+    EXIT_USAGE,
+  );
 }
 
 /** Returns undefined if there is no such store, or if it is a CloudHSM key store. */
@@ -94,5 +106,8 @@ export async function disconnectExternal(api: ApiClient, store: ExternalStore): 
 /** No custody answer follows, because the report judges the keys of such a store, and not the store. */
 export function printStore({ json }: TaskOptions, store: ExternalStore, next: string): void {
   if (json) printJson(store);
-  else print(`The key store ${store.CustomKeyStoreName} (${store.CustomKeyStoreId}) is ${store.ConnectionState}. ${next}`);
+  else
+    print(
+      `The key store ${store.CustomKeyStoreName} (${store.CustomKeyStoreId}) is ${store.ConnectionState}. ${next}`,
+    );
 }

@@ -18,7 +18,8 @@ export async function findStore(api: ApiClient, name: string): Promise<Store | u
     .call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreName: name })
     .catch(ignoreError('CustomKeyStoreNotFoundException'));
   const store = answer?.CustomKeyStores?.[0];
-  if (store?.CustomKeyStoreType === 'EXTERNAL_KEY_STORE') throw new Failure(`${name} is an external key store.`);
+  if (store?.CustomKeyStoreType === 'EXTERNAL_KEY_STORE')
+    throw new Failure(`${name} is an external key store.`);
   return (
     store && {
       ...store,

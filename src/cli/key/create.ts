@@ -1,8 +1,8 @@
-import { EXIT_USAGE, Failure } from '../failure.ts';
-import { findExternalStore } from '../key-store/external.ts';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../core/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { findExternalStore } from '../key-store/external.ts';
 import { requireStore } from '../key-store/store.ts';
 import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
 import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
@@ -42,9 +42,16 @@ function parseDays(given: string): number {
 async function originOf(api: ApiClient, { keyStore, externalKey }: Options): Promise<KeyPlan['request']> {
   const external = keyStore === undefined ? undefined : await findExternalStore(api, keyStore);
   if ((external === undefined) !== (externalKey === undefined))
-    throw new Failure('--external-key and the --key-store of an external key store need each other.', EXIT_USAGE);
+    throw new Failure(
+      '--external-key and the --key-store of an external key store need each other.',
+      EXIT_USAGE,
+    );
   if (external !== undefined)
-    return { Origin: 'EXTERNAL_KEY_STORE', CustomKeyStoreId: external.CustomKeyStoreId, XksKeyId: externalKey };
+    return {
+      Origin: 'EXTERNAL_KEY_STORE',
+      CustomKeyStoreId: external.CustomKeyStoreId,
+      XksKeyId: externalKey,
+    };
   if (keyStore === undefined) return { Origin: 'AWS_KMS' };
   return { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: (await requireStore(api, keyStore)).CustomKeyStoreId };
 }

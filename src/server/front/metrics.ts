@@ -78,7 +78,9 @@ const rows: Readonly<Record<string, Row>> = {
   key_stores: by('state', 'Custom key stores of all accounts.', ({ state }) =>
     countStates(STORE_STATES, state?.keyStores),
   ),
-  xks_client_calls_total: by('outcome', 'Calls to the proxies of external key stores.', ({ services }) => [...services.kms.proxies.outcomes.counts]),
+  xks_client_calls_total: by('outcome', 'Calls to the proxies of external key stores.', ({ services }) => [
+    ...services.kms.proxies.outcomes.counts,
+  ]),
   volume_size_bytes: by(
     'kind',
     'Provisioned size of the volumes and snapshots of all accounts.',

@@ -98,7 +98,10 @@ function detectorsOf(
       listed(stored?.seal.Slots.filter(({ Problem }) => Problem !== undefined).map(({ Id }) => Id) ?? []),
     KeyStoreUnusable: (stored) => idsWhere(stored?.keyStores, ({ state }) => state === 'FAILED'),
     ExternalKeyStoreFailing: (stored) =>
-      idsWhere(stored?.keyStores, ({ id, state }) => state === 'CONNECTED' && services.kms.proxies.outcomes.isFailing(id)),
+      idsWhere(
+        stored?.keyStores,
+        ({ id, state }) => state === 'CONNECTED' && services.kms.proxies.outcomes.isFailing(id),
+      ),
     DeviceUnusable: (stored) => idsWhere(stored?.devices, ({ state }) => state === 'unusable'),
     UploadsRefused: () => services.s3.disk.problem,
     ObjectBucketFailing: () => services.s3Upkeep?.failure,

@@ -5,7 +5,6 @@
  * JSON.
  */
 
-import { xksAllowList } from './xks-allow-list.ts';
 import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
@@ -42,6 +41,7 @@ import {
 } from './sources.ts';
 import { storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
+import { xksAllowList } from './xks-allow-list.ts';
 
 export type { DeclaredFact } from './facts.ts';
 export type { ListenAddress } from './parsers.ts';
@@ -263,7 +263,8 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('xksAllowList', {
     takes: '<file>',
-    description: 'the private addresses, ports and CAs that external key stores may use: docs/use/external-key-store.md',
+    description:
+      'the private addresses, ports and CAs that external key stores may use: docs/use/external-key-store.md',
     default: '',
     defaultText: 'public addresses only',
     parse: xksAllowList,

@@ -31,9 +31,11 @@ function requireMap(value: unknown, what: string): Readonly<Record<string, unkno
 }
 
 function parseEntry(host: string, entry: Readonly<Record<string, unknown>>, folder: string): AllowedProxy {
-  if (!/^[a-z0-9.-]+$/.test(host)) throw new Error(`${host} must be a host in lower case, without scheme and port`);
+  if (!/^[a-z0-9.-]+$/.test(host))
+    throw new Error(`${host} must be a host in lower case, without scheme and port`);
   const unknown = Object.keys(entry).find((key) => !KEYS.includes(key));
-  if (unknown !== undefined) throw new Error(`${host} has no setting "${unknown}"${didYouMean(unknown, KEYS)}`);
+  if (unknown !== undefined)
+    throw new Error(`${host} has no setting "${unknown}"${didYouMean(unknown, KEYS)}`);
   const member = <T>(key: string, parser: Parser<T>): T | undefined => {
     try {
       return entry[key] === undefined ? undefined : parser(entry[key], folder);

@@ -4,7 +4,6 @@
  * it may be used, and which request parameters the journal shows.
  */
 
-import type { StoredExternalStore } from './external-store.ts';
 import type { Target } from '../../core/call.ts';
 import type { Json } from '../../core/json.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
@@ -14,6 +13,7 @@ import type { InputOf, NameIn, OutputOf } from '../../core/shapes/operation-mode
 import type { Fields } from '../../platform/api/services.ts';
 import type { OperationRow } from '../../platform/service/operation.ts';
 import { kmsBehaviour } from './behaviour.ts';
+import type { StoredExternalStore } from './external-store.ts';
 import type { StoredKeyStore } from './key-store.ts';
 import type { KeyForms } from './keys.ts';
 import type { Kms, KmsCall, StoredKey } from './kms.ts';

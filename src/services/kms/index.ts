@@ -1,12 +1,12 @@
 /** AWS KMS. */
 
-import { externalKeyTable, externalStoreTable } from './external-store.ts';
 import * as model from '../../core/shapes/kms.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import { aliasesByKey, aliasTable } from './aliases.ts';
 import { effects } from './effects.ts';
 import { unsupported } from './errors.ts';
 import { exportReceiptTable } from './export-receipts.ts';
+import { externalKeyTable, externalStoreTable } from './external-store.ts';
 import { granteeTable, grantsByRetirer, grantTable } from './grants.ts';
 import { importKeyTable } from './import-keys.ts';
 import { keyTable } from './key.ts';

@@ -3,13 +3,13 @@
  * `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the engine opens.
  */
 
-import type { ExternalStoreRecord } from './external-store.ts';
 import { createHash, randomUUID } from 'node:crypto';
 import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../core/ids.ts';
 import type { ConnectionErrorCodeType, ConnectionStateType } from '../../core/shapes/kms.ts';
 import { type Binding, encodeBinding } from '../../engine/protocol/binding.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
+import type { ExternalStoreRecord } from './external-store.ts';
 
 /** The crypto user that Lockholm logs in as. It is reserved for Lockholm. */
 export const KMS_USER = 'kmsuser';

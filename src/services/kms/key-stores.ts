@@ -1,6 +1,5 @@
 /** Finds custom key stores. An account has only a few per Region, so they are listed without paging. */
 
-import { type ExternalStoreRecord, externalStoreTable, type StoredExternalStore } from './external-store.ts';
 import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { MaybePromise } from '../../core/maybe-promise.ts';
@@ -8,8 +7,15 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable } from '../../platform/database/table.ts';
 import { storeNotFound } from './errors.ts';
+import { type ExternalStoreRecord, externalStoreTable, type StoredExternalStore } from './external-store.ts';
 import { keyTable } from './key.ts';
-import { type AnyKeyStore, type KeyStoreRecord, keyStoreRowId, keyStoreTable, type StoredKeyStore } from './key-store.ts';
+import {
+  type AnyKeyStore,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+  type StoredKeyStore,
+} from './key-store.ts';
 
 /** Written with every change of the set of custom key stores in `<account>/<region>`. */
 export const storeLimitTable = defineTable<Record<string, never>>({

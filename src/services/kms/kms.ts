@@ -1,6 +1,5 @@
 /** The dependencies of KMS operations. */
 
-import type { XksProxies } from './key-stores/external/proxies.ts';
 import type { Call } from '../../core/call.ts';
 import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../engine/protocol/log.ts';
@@ -17,6 +16,7 @@ import type { ImportKeys } from './import-keys.ts';
 import type { KeyRecord } from './key.ts';
 import type { KeyQuota } from './key-quota.ts';
 import type { AnyKeyStore } from './key-store.ts';
+import type { XksProxies } from './key-stores/external/proxies.ts';
 import type { KeyStores } from './key-stores.ts';
 import type { Keys } from './keys.ts';
 import type { Materials } from './materials.ts';

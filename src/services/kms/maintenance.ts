@@ -1,11 +1,11 @@
 /** Handles the timers of keys. Each handler rereads its rows, so a cancelled action is not carried out. */
 
-import { releaseExternalKey } from './external-store.ts';
 import { assertDefined, parseKeyId } from '../../core/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { dropAlias } from './aliases.ts';
 import { putKey, replaceKey } from './change.ts';
+import { releaseExternalKey } from './external-store.ts';
 import { arnOf, currentMaterial, type KeyRecord, keyTable } from './key.ts';
 import type { Kms, StoredKey } from './kms.ts';
 import { isReplica, regionsOf, relatedArns, relatedKeys, withoutRegion } from './related-keys.ts';

@@ -1,15 +1,20 @@
 /** Builds the rows of a new key: its own and, unless its material will be imported, its first material and lineage. */
 
-import { externalKeyInUse } from './errors.ts';
-import { externalKeyRowId, externalKeyTable, externalStoreTable, type StoredExternalStore } from './external-store.ts';
-import { rethrowFor } from './key-stores/external/failures.ts';
 import { type AccountRegion, type KeyId, keyArn, newKeyId } from '../../core/ids.ts';
 import type { KeyKind } from '../../core/key-specs.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { putNewKey } from './change.ts';
+import { externalKeyInUse } from './errors.ts';
+import {
+  externalKeyRowId,
+  externalKeyTable,
+  externalStoreTable,
+  type StoredExternalStore,
+} from './external-store.ts';
 import type { KeyRecord } from './key.ts';
 import { keyStoreTable, type StoredKeyStore } from './key-store.ts';
+import { rethrowFor } from './key-stores/external/failures.ts';
 import type { Kms, KmsCall } from './kms.ts';
 import { recordGeneratedInHsm } from './lineage.ts';
 import { materialIdOf, putMaterial, type When } from './new-material.ts';
@@ -34,12 +39,7 @@ export interface NewKey {
 const ORPHAN_MS = 10 * 60_000;
 
 /** Generates a key of origin AWS_KMS, and returns the change that stores it. `rotate` enables automatic rotation. */
-export function newKey(
-  kms: Kms,
-  traits: NewKeyTraits,
-  when: When,
-  rotate = false,
-): Promise<NewKey> {
+export function newKey(kms: Kms, traits: NewKeyTraits, when: When, rotate = false): Promise<NewKey> {
   return generateKey(kms, { id: newKeyId(traits.multiRegion), ...traits, origin: 'AWS_KMS' }, when, rotate);
 }
 
@@ -111,7 +111,9 @@ export async function newKeyInExternalStore(
   const store = stored.value;
   const rowId = externalKeyRowId(store, xksKeyId);
   if ((await kms.rows.get(externalKeyTable, rowId)) !== undefined)
-    throw externalKeyInUse(`Another KMS key of custom key store ${store.id} has the external key ${xksKeyId}.`);
+    throw externalKeyInUse(
+      `Another KMS key of custom key store ${store.id} has the external key ${xksKeyId}.`,
+    );
   const id = traits.id ?? newKeyId(false);
   await kms.proxies.checkKey({ store, xksKeyId, keyArn: keyArn(store, id), call }).catch(rethrowFor('key'));
   const place = { origin: 'EXTERNAL_KEY_STORE', inExternalStore: { id: store.id, xksKeyId } } as const;

@@ -107,7 +107,9 @@ export class OrderKeys {
     const { value: key, store } = stored;
     if (key.origin === 'EXTERNAL_KEY_STORE') return statements.externalStore;
     if (key.origin !== 'AWS_KMS' && key.origin !== 'EXTERNAL')
-      return store?.type === 'AWS_CLOUDHSM' && !holdsCredential(store) ? statements.disconnectedStore : statements.connectedStore;
+      return store?.type === 'AWS_CLOUDHSM' && !holdsCredential(store)
+        ? statements.disconnectedStore
+        : statements.connectedStore;
     const wanted = key.materials.find((each) =>
       materialId ? each.id === materialId : each.state === 'CURRENT',
     );

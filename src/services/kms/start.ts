@@ -1,7 +1,5 @@
 /** Connects KMS with engine, database, journal and timers. */
 
-import { resolveHost } from './key-stores/external/addresses.ts';
-import { externalBackend } from './key-stores/external/backend.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import {
@@ -22,6 +20,8 @@ import { Grants } from './grants.ts';
 import type { HsmClusters } from './hsm-clusters.ts';
 import { ImportKeys } from './import-keys.ts';
 import { KeyQuota } from './key-quota.ts';
+import { resolveHost } from './key-stores/external/addresses.ts';
+import { externalBackend } from './key-stores/external/backend.ts';
 import { type BoundKeyStores, bindKeyStores } from './key-stores/start.ts';
 import { Keys } from './keys.ts';
 import type { Kms } from './kms.ts';
@@ -111,7 +111,11 @@ export async function startKms(platform: Platform) {
   const clusters: HsmClusters = {
     find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
   };
-  const network = { allowList: () => live.current.xksAllowList, resolve: resolveHost, isDrill: () => platform.backup.isDrill() };
+  const network = {
+    allowList: () => live.current.xksAllowList,
+    resolve: resolveHost,
+    isDrill: () => platform.backup.isDrill(),
+  };
   const keyStores = bindKeyStores({ network, rows, engine, events, clusters, clock, warn, erase });
   const { stores } = keyStores;
   platform.closing.defer(() => stores.connections.stop());

@@ -101,13 +101,13 @@ function StoreField({ draft, change, problem }: StepProps) {
       label="Key store"
       description="It must be connected. To create one, see Custom key stores."
       errorText={error?.message ?? problem}
-      choices={items.filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM').map(
-        ({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({
+      choices={items
+        .filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM')
+        .map(({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({
           value,
           label,
           description: inWords(ConnectionState),
-        }),
-      )}
+        }))}
       value={draft.storeId}
       onChange={(storeId) => change({ storeId })}
     />

@@ -22,7 +22,8 @@ export function requireStoreCredential(binding: Binding): void {
     parseAccountId(account) !== undefined &&
     parseRegion(region) !== undefined &&
     keyId !== '' &&
-    ((usage === 'kmsuser' && origin === 'AWS_CLOUDHSM') || (usage === 'kms-xks-proxy' && origin === 'EXTERNAL_KEY_STORE')) &&
+    ((usage === 'kmsuser' && origin === 'AWS_CLOUDHSM') ||
+      (usage === 'kms-xks-proxy' && origin === 'EXTERNAL_KEY_STORE')) &&
     materialId + keySpec === '';
   if (!allowed) throw new EngineError('refused', 'the binding does not describe a key store');
 }

@@ -34,7 +34,10 @@ export async function hsmInventory(
     devices: all
       .filter(({ device, state }) => device !== undefined && state === 'ACTIVE')
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
-    keyStores: [...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)), ...(await keyStores.allExternal())].map(({ id, state }) => ({ id, state })),
+    keyStores: [
+      ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)),
+      ...(await keyStores.allExternal()),
+    ].map(({ id, state }) => ({ id, state })),
     clusters: all.flatMap(({ id, state, initialization }) =>
       state === 'ACTIVE' && initialization !== undefined ? [{ id, expires: expiryOf(initialization) }] : [],
     ),

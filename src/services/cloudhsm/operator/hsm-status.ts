@@ -79,7 +79,10 @@ export async function hsmStatus({ cloudHsm, keyStores, clusterBackups }: HsmStat
       const found = clusters.get(saved.id);
       return found === undefined ? [] : [{ ...shownSavedCluster(saved), ...shownCluster(found, cloudHsm) }];
     }),
-    KeyStores: [...stores.map((store) => shownKeyStore(store, clusters.get(store.clusterId), cloudHsm)), ...(await keyStores.allExternal()).map(shownExternalStore)],
+    KeyStores: [
+      ...stores.map((store) => shownKeyStore(store, clusters.get(store.clusterId), cloudHsm)),
+      ...(await keyStores.allExternal()).map(shownExternalStore),
+    ],
   };
 }
 
@@ -117,7 +120,14 @@ function shownKeyStore(store: KeyStoreRecord, of: ClusterRecord | undefined, par
   };
 }
 
-const shownExternalStore = ({ id, name, account, region, state, error }: ExternalStoreRecord): ShownKeyStore => ({
+const shownExternalStore = ({
+  id,
+  name,
+  account,
+  region,
+  state,
+  error,
+}: ExternalStoreRecord): ShownKeyStore => ({
   CustomKeyStoreId: id,
   CustomKeyStoreName: name,
   AccountId: account,

@@ -6,13 +6,14 @@ import { reEncryptAcrossBackends } from './re-encrypt-across.ts';
 type Backends = { readonly [Name in BackendName]: KeyBackend<Extract<MaterialHandle, { backend: Name }>> };
 
 /** If a backend cannot encrypt its reply to a recipient, the engine does that for it. */
-const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = { engine: true, hsm: false, external: true };
+const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = {
+  engine: true,
+  hsm: false,
+  external: true,
+};
 
 /** Returns a backend that dispatches each call to the backend that holds the material. */
-export function selectBackend(
-  backends: Backends,
-  envelope: Kms['envelope'],
-): KeyBackend {
+export function selectBackend(backends: Backends, envelope: Kms['envelope']): KeyBackend {
   /** The cast is safe because each backend is passed only material of its own kind. */
   const backendOf = (material: MaterialHandle) => backends[material.backend] as KeyBackend;
   return {

@@ -1,5 +1,3 @@
-import { XksProxies } from './external/proxies.ts';
-import type { Network } from './external/transport.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import { handlersOf } from '../../../platform/service/jobs.ts';
 import { KeyStores } from '../key-stores.ts';
@@ -12,6 +10,8 @@ import { Credentials } from './cloudhsm/credentials.ts';
 import { disconnectStore } from './cloudhsm/disconnect.ts';
 import { dropOrphan } from './cloudhsm/erase-key.ts';
 import type { StoreParts } from './cloudhsm/stores.ts';
+import { XksProxies } from './external/proxies.ts';
+import type { Network } from './external/transport.ts';
 
 export interface KeyStoreParts
   extends Pick<StoreParts, 'rows' | 'events' | 'clusters' | 'clock' | 'warn' | 'erase'> {

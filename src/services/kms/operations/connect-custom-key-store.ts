@@ -1,7 +1,7 @@
-import { connectExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
+import { connectExternalStore } from '../key-stores/external/stores.ts';
 import { requireConnectable, requireConnection } from '../rules/key-stores.ts';
 
 /** KMS API reference, "ConnectCustomKeyStore". Returns at once; the connection state shows the outcome. */

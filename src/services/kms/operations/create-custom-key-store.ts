@@ -1,4 +1,3 @@
-import { createExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { clusterInUse } from '../errors.ts';
 import { onAccount } from '../handler.ts';
@@ -10,13 +9,14 @@ import {
   keyStoreTable,
   newKeyStoreId,
 } from '../key-store.ts';
+import { createExternalStore } from '../key-stores/external/stores.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import {
   activeCluster,
   requireFreeName,
+  requireMember,
   requireMembersOfType,
   requireStoreQuota,
-  requireMember,
   requireTrustAnchor,
   requireTwoZones,
 } from '../rules/key-stores.ts';
@@ -25,7 +25,14 @@ import { requirePassword } from '../rules/store-password.ts';
 /** KMS API reference, "CreateCustomKeyStore". The new store is disconnected. */
 export const createCustomKeyStore = onAccount('CreateCustomKeyStore', {
   readOnly: false,
-  audit: ['CustomKeyStoreName', 'CustomKeyStoreType', 'CloudHsmClusterId', 'XksProxyUriEndpoint', 'XksProxyUriPath', 'XksProxyConnectivity'],
+  audit: [
+    'CustomKeyStoreName',
+    'CustomKeyStoreType',
+    'CloudHsmClusterId',
+    'XksProxyUriEndpoint',
+    'XksProxyUriPath',
+    'XksProxyConnectivity',
+  ],
   async run(input, call, kms) {
     if (input.CustomKeyStoreType === 'EXTERNAL_KEY_STORE')
       return { CustomKeyStoreId: await createExternalStore(input, call, kms) };

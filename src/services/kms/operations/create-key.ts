@@ -6,7 +6,14 @@ import { onAccount } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import type { AnyKeyStore } from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
-import { type NewKey, type NewKeyTraits, newEmptyKey, newKey, newKeyInExternalStore, newKeyInStore } from '../new-key.ts';
+import {
+  type NewKey,
+  type NewKeyTraits,
+  newEmptyKey,
+  newKey,
+  newKeyInExternalStore,
+  newKeyInStore,
+} from '../new-key.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';
 import { chosenKeyId } from '../rules/chosen-id.ts';
 import { newKeyPolicy } from '../rules/key-policy.ts';

@@ -1,8 +1,8 @@
-import { deleteExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { storeHasKeys } from '../errors.ts';
 import { onStore } from '../handler.ts';
 import { dropCredentials, keyStoreTable } from '../key-store.ts';
+import { deleteExternalStore } from '../key-stores/external/stores.ts';
 import { requireConnection } from '../rules/key-stores.ts';
 
 /** KMS API reference, "DeleteCustomKeyStore". The cluster and its contents are not affected. */

@@ -13,7 +13,9 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
     if (id !== undefined && name !== undefined)
       throw validationError('CustomKeyStoreId and CustomKeyStoreName cannot both be specified.');
     const inClusters = (await kms.keyStores.all(call)).map(({ value }) => value);
-    const all = [...inClusters, ...(await kms.keyStores.allExternal(call))].sort((a, b) => (a.id < b.id ? -1 : 1));
+    const all = [...inClusters, ...(await kms.keyStores.allExternal(call))].sort((a, b) =>
+      a.id < b.id ? -1 : 1,
+    );
     const found = all.filter((store) => store.id === (id ?? store.id) && store.name === (name ?? store.name));
     if ((id ?? name) !== undefined && found.length === 0) throw storeNotFound();
     const { items, ...rest } = await pageOf(
@@ -33,7 +35,14 @@ const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
   CustomKeyStoreName: store.name,
   ...(store.type === 'AWS_CLOUDHSM'
     ? { CloudHsmClusterId: store.clusterId, TrustAnchorCertificate: store.trustAnchor }
-    : { XksProxyConfiguration: { Connectivity: 'PUBLIC_ENDPOINT', AccessKeyId: store.accessKeyId, UriEndpoint: store.endpoint, UriPath: store.path } }),
+    : {
+        XksProxyConfiguration: {
+          Connectivity: 'PUBLIC_ENDPOINT',
+          AccessKeyId: store.accessKeyId,
+          UriEndpoint: store.endpoint,
+          UriPath: store.path,
+        },
+      }),
   ConnectionState: store.state,
   ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
   CreationDate: store.created,

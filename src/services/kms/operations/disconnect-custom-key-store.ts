@@ -1,7 +1,7 @@
-import { disconnectExternalStore } from '../key-stores/external/stores.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { onStore } from '../handler.ts';
 import { replaceKeyStore } from '../key-store.ts';
+import { disconnectExternalStore } from '../key-stores/external/stores.ts';
 import { requireConnection } from '../rules/key-stores.ts';
 
 /**

@@ -79,7 +79,9 @@ export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
     const from = await requireMaterial(source, sourceKey, kms);
     const wanted = { algorithm: sourceAlgorithm, context: input.SourceEncryptionContext };
     if (input.DryRun === true) {
-      await hideDecryptionCause(kms.backend.use(from, decryptionRequest(wanted, source.ciphertext, true), call));
+      await hideDecryptionCause(
+        kms.backend.use(from, decryptionRequest(wanted, source.ciphertext, true), call),
+      );
       return throwDryRunSucceeded();
     }
     const to = await kms.materials.current(target);

@@ -1,17 +1,29 @@
-import { updateExternalStore } from '../key-stores/external/stores.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { clusterNotRelated, validationError } from '../errors.ts';
 import { onStore } from '../handler.ts';
 import { dropCredentials, type KeyStoreRecord, putCredential, putKeyStore } from '../key-store.ts';
+import { updateExternalStore } from '../key-stores/external/stores.ts';
 import type { Kms, KmsCall } from '../kms.ts';
-import { activeCluster, requireConnection, requireFreeName, requireMembersOfType } from '../rules/key-stores.ts';
+import {
+  activeCluster,
+  requireConnection,
+  requireFreeName,
+  requireMembersOfType,
+} from '../rules/key-stores.ts';
 import { requirePassword } from '../rules/store-password.ts';
 
 /** KMS API reference, "UpdateCustomKeyStore". The password is not tried before the next connect. */
 export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
   readOnly: false,
-  audit: ['CustomKeyStoreId', 'NewCustomKeyStoreName', 'CloudHsmClusterId', 'XksProxyUriEndpoint', 'XksProxyUriPath', 'XksProxyConnectivity'],
+  audit: [
+    'CustomKeyStoreId',
+    'NewCustomKeyStoreName',
+    'CloudHsmClusterId',
+    'XksProxyUriEndpoint',
+    'XksProxyUriPath',
+    'XksProxyConnectivity',
+  ],
   runExternal: updateExternalStore,
   async run(input, call, stored, kms) {
     requireMembersOfType(input, 'AWS_CLOUDHSM');

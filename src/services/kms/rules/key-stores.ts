@@ -1,5 +1,5 @@
 /** Preconditions on custom key stores and their clusters (KMS API reference, "CreateCustomKeyStore"). */
-import type { StoredExternalStore } from '../external-store.ts';
+
 import { X509Certificate } from 'node:crypto';
 import type { AccountRegion } from '../../../core/ids.ts';
 import {
@@ -7,11 +7,12 @@ import {
   clusterNotActive,
   clusterNotFound,
   incorrectTrustAnchor,
-  storeInvalidState,
   limitExceeded,
+  storeInvalidState,
   storeNameInUse,
   validationError,
 } from '../errors.ts';
+import type { StoredExternalStore } from '../external-store.ts';
 import type { HsmCluster, HsmClusters, HsmMember } from '../hsm-clusters.ts';
 import { type AnyKeyStore, isConnected, type KeyStoreRecord, type StoredKeyStore } from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
@@ -35,7 +36,8 @@ export function requireMembersOfType(input: object, type: StoreType): void {
 
 /** Returns a member that this type of store requires, or throws ValidationException if it is missing. */
 export function requireMember<T>(value: T | undefined, name: string, type: StoreType = 'AWS_CLOUDHSM'): T {
-  if (value === undefined) throw validationError(`${name} is required for custom key stores of type ${type}.`);
+  if (value === undefined)
+    throw validationError(`${name} is required for custom key stores of type ${type}.`);
   return value;
 }
 
@@ -144,7 +146,11 @@ export const connectedStore = async (id: string, call: KmsCall, kms: Kms): Promi
   requireConnected(await kms.keyStores.require(call, id));
 
 /** Loads an external key store. Rejects if it does not exist, has the other type, or is not connected. */
-export async function connectedExternalStore(id: string, call: KmsCall, kms: Kms): Promise<StoredExternalStore> {
+export async function connectedExternalStore(
+  id: string,
+  call: KmsCall,
+  kms: Kms,
+): Promise<StoredExternalStore> {
   const store = await kms.keyStores.getExternal(call, id);
   if (store !== undefined) return requireConnected(store);
   await kms.keyStores.require(call, id);

@@ -2,8 +2,9 @@
  * KMS keys in external key stores (docs/formats/ciphertext.md, scheme 3). The engine encrypts first, and the proxy
  * encrypts the result, so neither can decrypt alone.
  */
-import { EngineError } from '../../../../engine/protocol/messages.ts';
+
 import { NAME_SIZE, SCHEME_ENGINE } from '../../../../engine/protocol/ciphertext.ts';
+import { EngineError } from '../../../../engine/protocol/messages.ts';
 import type { ExternalMaterial, KeyBackend, TokenMaterial, UseCause, UseRequest } from '../../backend.ts';
 import { reEncryptAcrossBackends } from '../../backends/re-encrypt-across.ts';
 import { invalidCiphertext, keyUnavailable } from '../../errors.ts';
@@ -63,7 +64,8 @@ export function externalBackend(
   async function use(material: ExternalMaterial, request: UseRequest, call: UseCause | undefined) {
     if (call === undefined) throw new TypeError('only a call of KMS can use a key in an external key store');
     if (request.use === 'decrypt') return decrypt(material, request, call);
-    if (request.use === 'encrypt' || request.use === 'generateDataKey') return encrypt(material, request, call);
+    if (request.use === 'encrypt' || request.use === 'generateDataKey')
+      return encrypt(material, request, call);
     throw new TypeError(`a key in an external key store has no ${request.use}`);
   }
 

@@ -10,7 +10,9 @@ const LOG_INTERVAL_MS = 60_000;
 
 export class ProxyOutcomes {
   /** The number of calls by outcome, since the start. */
-  readonly counts = new Map<FailureKind | 'ok', number>(['ok' as const, ...failureKinds].map((each) => [each, 0]));
+  readonly counts = new Map<FailureKind | 'ok', number>(
+    ['ok' as const, ...failureKinds].map((each) => [each, 0]),
+  );
   readonly #clock: Clock;
   readonly #warn: Log;
   /** The time of the failure, by the id of each store whose latest call failed. */

@@ -7,8 +7,8 @@ import { encodeBinding } from '../../../../engine/protocol/binding.ts';
 import type { Log } from '../../../../engine/protocol/log.ts';
 import type { Engine } from '../../../../engine/protocol/messages.ts';
 import { decodeBase64 } from '../../../../platform/api/json/base64.ts';
-import { type ExternalStoreRecord, proxyCredentialBinding, type StoreName } from '../../external-store.ts';
 import { viaService } from '../../../../platform/auth/request-context.ts';
+import { type ExternalStoreRecord, proxyCredentialBinding, type StoreName } from '../../external-store.ts';
 import { hasValidSizes, type OuterLayer } from './ciphertext.ts';
 import { failuresByErrorName, ProxyFailure } from './failures.ts';
 import { ProxyOutcomes } from './outcomes.ts';
@@ -33,7 +33,12 @@ export class XksProxies {
   /** Caches the secret access key for each version of a store's row. */
   readonly #secrets = new WeakMap<ExternalStoreRecord, string>();
 
-  constructor({ engine, network, clock, warn }: { engine: Engine; network: Network; clock: Clock; warn: Log }) {
+  constructor({
+    engine,
+    network,
+    clock,
+    warn,
+  }: { engine: Engine; network: Network; clock: Clock; warn: Log }) {
     this.#engine = engine;
     this.#transport = new ProxyTransport(network);
     this.outcomes = new ProxyOutcomes(clock, warn);
@@ -140,7 +145,8 @@ export class XksProxies {
     const [path, body] = [store.path + suffix, JSON.stringify(members)];
     const signed = { service: 'kms-xks-proxy', region: store.region, method: 'POST', path, body };
     const sign = (host: string) =>
-      aws4.sign({ ...signed, host, headers: { 'Content-Type': 'application/json' } }, credentials).headers ?? {};
+      aws4.sign({ ...signed, host, headers: { 'Content-Type': 'application/json' } }, credentials).headers ??
+      {};
     const host = store.endpoint.slice('https://'.length).toLowerCase();
     return membersOf(await this.#transport.post({ host, path, body, pool, sign }));
   }

@@ -39,7 +39,11 @@ export async function createExternalStore(
   requireMember(input.XksProxyConnectivity, 'XksProxyConnectivity', TYPE);
   requirePublicEndpoint(input);
   const name = { account: call.account, region: call.region, id: newKeyStoreId() };
-  const credential = requireMember(input.XksProxyAuthenticationCredential, 'XksProxyAuthenticationCredential', TYPE);
+  const credential = requireMember(
+    input.XksProxyAuthenticationCredential,
+    'XksProxyAuthenticationCredential',
+    TYPE,
+  );
   const store: ExternalStoreRecord = {
     ...name,
     name: input.CustomKeyStoreName,
@@ -151,7 +155,10 @@ async function isRetryOf(first: ExternalStoreRecord, again: ExternalStoreRecord,
 function requireFreeUri(store: ExternalStoreRecord, stores: readonly ExternalStoreRecord[]): void {
   const other = stores.find((each) => each.id !== store.id && uriOf(each) === uriOf(store));
   if (other !== undefined)
-    throw new ServiceError('XksProxyUriInUseException', `Custom key store ${other.id} has this endpoint and path.`);
+    throw new ServiceError(
+      'XksProxyUriInUseException',
+      `Custom key store ${other.id} has this endpoint and path.`,
+    );
 }
 
 function requirePublicEndpoint(input: CreateCustomKeyStoreRequest | UpdateCustomKeyStoreRequest): void {

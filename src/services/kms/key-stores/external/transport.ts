@@ -113,7 +113,9 @@ export class ProxyTransport {
     return (host, { all }, done) =>
       void this.#network
         .resolve(host, entry !== undefined)
-        .then((found) => allowedAddresses(found, entry).map((address) => ({ address, family: isIP(address) })))
+        .then((found) =>
+          allowedAddresses(found, entry).map((address) => ({ address, family: isIP(address) })),
+        )
         .then(
           (found) => (all ? done(null, found) : done(null, found[0]?.address ?? '', found[0]?.family)),
           (error) => done(error, []),
