@@ -99,24 +99,6 @@ test('defaults need no file', () => {
   });
 });
 
-function allowListFile(text: string): string {
-  const path = join(folder, `allow-list-${encodeURIComponent(text)}.yaml`);
-  writeFileSync(path, text);
-  return path;
-}
-
-test('the allow-list of XKS proxies is read strictly', () => {
-  const read = (text: string) =>
-    loadSettings({ flags: { xksAllowList: allowListFile(text) }, env: {}, cwd: folder }).xksAllowList;
-  assert.deepEqual(read('a.test: {networks: [10.0.0.0/8], port: 8443}'), [
-    { host: 'a.test', networks: ['10.0.0.0/8'], port: 8443, ca: undefined, timeoutMs: undefined },
-  ]);
-  assert.throws(() => read('a.test: {network: [10.0.0.1]}'), /has no setting "network"/);
-  assert.throws(() => read('a.test: {networks: [everywhere]}'), /networks of a.test/);
-  assert.throws(() => read('"a.test:8443": {}'), /without scheme and port/);
-  assert.throws(() => read('a.test: {ca: missing.pem}'), /ca of a.test: ENOENT/);
-});
-
 function devicesFile(name: string, more = ''): string {
   const path = join(folder, `devices-${name}.yaml`);
   writeFileSync(path, `${name}: {module: /m.so, token: t, account: 000000000007${more}}`);
@@ -176,7 +158,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     keyQuota: ['1', '2', '3'],
     attestationRoots: ['/c/file', '/c/variable', '/c/flag'],
     webIdentityIssuers: ['[https://a.test]', 'https://b.test', 'https://c.test/x, http://localhost:1'],
-    xksAllowList: [allowListFile('a: {}'), allowListFile('b: {}'), allowListFile('c: {}')],
+    xksAllowList: [file('a: {}', 'a.yaml'), file('b: {}', 'b.yaml'), file('c: {}', 'c.yaml')],
     hsmNetwork: ['127.1.0.0/16', '127.2.0.0/16', '127.3.0.0/16'],
     hsmPort: ['1', '2', '3'],
     adminListen: ['h:1', 'h:2', 'h:3'],

@@ -9,7 +9,7 @@ import { temporaryFolder } from '../operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
-import { freeAddress } from '../';
+import { freeAddress } from '../support/free-address.ts';
 import { startServer } from '../support/server.ts';
 import { certificateFor, FakeProxy } from '../support/xks-proxy.ts';
 
@@ -23,11 +23,19 @@ let arn = '';
 let CiphertextBlob: Uint8Array | undefined;
 
 const allow = (networks: string) =>
-  writeFile(path('allow.yaml'), `localhost: {networks: [${networks}], port: ${proxy.port}, ca: ca.pem, timeout-ms: 60000}`);
+  writeFile(
+    path('allow.yaml'),
+    `localhost: {networks: [${networks}], port: ${proxy.port}, ca: ca.pem, timeout-ms: 60000}`,
+  );
 const shell = (script: string) =>
   runShell(`${lockholmFunction}\n${script}`, {
     cwd: folder.path,
-    env: { ...programEnvironment, HOME: folder.path, AWS_CONFIG_FILE: server.configFile, AWS_SHARED_CREDENTIALS_FILE: server.credentialsFile },
+    env: {
+      ...programEnvironment,
+      HOME: folder.path,
+      AWS_CONFIG_FILE: server.configFile,
+      AWS_SHARED_CREDENTIALS_FILE: server.credentialsFile,
+    },
   });
 async function succeeds(outcome: ReturnType<typeof lockholm>): Promise<string> {
   const { code, stdout, stderr } = await outcome;
@@ -40,7 +48,10 @@ const decrypt = async (kms = server.kms) =>
 before(async () => {
   await proxy.start();
   await writeFile(path('ca.pem'), proxy.certificate.cert);
-  const file = { XksProxyUriPath: '/home/kms/xks/v1', XksProxyAuthenticationCredential: proxy.credentials[0] };
+  const file = {
+    XksProxyUriPath: '/vault/kms/xks/v1',
+    XksProxyAuthenticationCredential: proxy.credentials[0],
+  };
   await writeFile(path('proxy.json'), JSON.stringify(file));
   await allow('');
   server = await startRunning(commandOnly, () => [allowList, `--admin-listen=${admin}`]);
@@ -52,7 +63,9 @@ after(async () => {
 });
 
 test('the commands of the page work once the operator has allowed the address', async () => {
-  const script = shellBlocks('docs/use/external-key-store.md').join('\n').replace('xks.example.com', 'localhost');
+  const script = shellBlocks('docs/use/external-key-store.md')
+    .join('\n')
+    .replace('xks.example.com', 'localhost');
   assert.match((await shell(script)).stderr, /needs an entry in the server's xks-allow-list/);
   assert.equal(proxy.connections, 0);
   await allow('127.0.0.1');
@@ -60,7 +73,9 @@ test('the commands of the page work once the operator has allowed the address', 
   const shown = await succeeds(shell(`${script}\nlockholm key-store list`));
   assert.match(shown, /is DISCONNECTED. KMS refuses to use its keys, but keeps the credential/);
   assert.match(shown, /home +cks-\w+ +https:\/\/localhost +CONNECTED/);
-  const made = await server.kms.send(new EncryptCommand({ KeyId: 'alias/records', Plaintext: Buffer.from('text') }));
+  const made = await server.kms.send(
+    new EncryptCommand({ KeyId: 'alias/records', Plaintext: Buffer.from('text') }),
+  );
   [arn, CiphertextBlob] = [made.KeyId ?? '', made.CiphertextBlob];
   assert.equal(await decrypt(), 'text');
 });
@@ -69,11 +84,17 @@ test('the custody report gives no credit for the proxy, or for a disconnect', as
   const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
   const { KeyMetadata } = await server.kms.send(new CreateKeyCommand());
   const ordinary = await server.cells(KeyMetadata?.Arn ?? '', actors);
-  for (const [command, state] of [['disconnect', 'Unavailable'], ['connect', 'Enabled']]) {
+  for (const [command, state] of [
+    ['disconnect', 'Unavailable'],
+    ['connect', 'Enabled'],
+  ]) {
     await succeeds(shell(`lockholm key-store ${command} home`));
     const [subject] = (await server.report(arn)).subjects;
     assert.deepEqual([subject?.arrangements, subject?.state], [['external key store'], state]);
-    assert.match(subject?.notes.join(' ') ?? '', /my-external-key behind https:\/\/localhost.*does not take back/);
+    assert.match(
+      subject?.notes.join(' ') ?? '',
+      /my-external-key behind https:\/\/localhost.*does not take back/,
+    );
     assert.deepEqual(await server.cells(arn, actors), ordinary);
   }
 });
@@ -93,13 +114,21 @@ test('the store works after a rotation of the domain key and a restore, but not 
   assert.equal(await decrypt(), 'text');
   await succeeds(server.command('backup', 'create', path('backup')));
   const data = path('restored');
-  const seal = `--seal-file=${join(server.data, 'seal')}`;
+  const seal = `--seal=${join(server.data, 'seal')}`;
   await succeeds(lockholm(['backup', 'restore', path('backup'), '--data', data, seal]));
   const restored = await startServer({ data, args: [allowList, seal] });
   const account = arn.split(':')[4] ?? '';
-  const created = await succeeds(lockholm(['account', 'create-access-key', account, '--json', '--data', data]));
-  const [accessKeyId = '', secretAccessKey = ''] = ['AccessKeyId', 'SecretAccessKey'].map((name) => new RegExp(`"${name}": ?"([^"]+)"`).exec(created)?.[1]);
-  const kms = new KMSClient({ endpoint: restored.endpoint, region: 'us-east-1', credentials: { accessKeyId, secretAccessKey } });
+  const created = await succeeds(
+    lockholm(['account', 'create-access-key', account, '--json', '--data', data]),
+  );
+  const [accessKeyId = '', secretAccessKey = ''] = ['AccessKeyId', 'SecretAccessKey'].map(
+    (name) => new RegExp(`"${name}": ?"([^"]+)"`).exec(created)?.[1],
+  );
+  const kms = new KMSClient({
+    endpoint: restored.endpoint,
+    region: 'us-east-1',
+    credentials: { accessKeyId, secretAccessKey },
+  });
   try {
     await assert.rejects(decrypt(kms), { name: 'KMSInvalidStateException' });
     await succeeds(lockholm(['backup', 'promote', '--up-to-date', '--data', data]));

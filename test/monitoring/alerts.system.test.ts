@@ -1,4 +1,5 @@
 /** Causes faults on one running server, and waits for their alerts in a Prometheus set up as in docs/operate/monitoring.md. */
+
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,6 +20,7 @@ import { HsmUser, waitFor, ZONES } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { killHsm } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { endpointOf, startServer } from '../support/server.ts';
@@ -58,14 +60,6 @@ function installCertificate(expiresInMs: number): void {
   now.mock.restore();
   writeFileSync(key, made.key);
   writeFileSync(cert, made.cert);
-}
-
-async function freeAddress(): Promise<string> {
-  const probe = createServer().listen(0, '127.0.0.1');
-  await once(probe, 'listening');
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), 'close');
-  return `127.0.0.1:${port}`;
 }
 
 before(async () => {

@@ -195,7 +195,10 @@ function ExternalStoreActions({ store }: { readonly store: Store }) {
         <CommandButton
           text="Create key"
           title={`Create a key in ${CustomKeyStoreName}`}
-          command={lockholmCommand(`key create --key-store=${quote(CustomKeyStoreName)} --external-key ID`, 'my-key')}
+          command={lockholmCommand(
+            `key create --key-store=${quote(CustomKeyStoreName)} --external-key ID`,
+            'my-key',
+          )}
         >
           Replace ID with the id of an AES-256 key behind your proxy.
         </CommandButton>

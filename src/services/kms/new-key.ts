@@ -40,10 +40,15 @@ const ORPHAN_MS = 10 * 60_000;
 
 /** Generates a key of origin AWS_KMS, and returns the change that stores it. `rotate` enables automatic rotation. */
 export function newKey(kms: Kms, traits: NewKeyTraits, when: When, rotate = false): Promise<NewKey> {
-  return generateKey(kms, { id: newKeyId(traits.multiRegion), ...traits, origin: 'AWS_KMS' }, when, rotate);
+  return newKeyInEngine(
+    kms,
+    { id: newKeyId(traits.multiRegion), ...traits, origin: 'AWS_KMS' },
+    when,
+    rotate,
+  );
 }
 
-async function generateKey(
+async function newKeyInEngine(
   kms: Kms,
   base: NewKeyTraits & Pick<KeyRecord, 'id' | 'origin' | 'inExternalStore'>,
   when: When,
@@ -117,7 +122,7 @@ export async function newKeyInExternalStore(
   const id = traits.id ?? newKeyId(false);
   await kms.proxies.checkKey({ store, xksKeyId, keyArn: keyArn(store, id), call }).catch(rethrowFor('key'));
   const place = { origin: 'EXTERNAL_KEY_STORE', inExternalStore: { id: store.id, xksKeyId } } as const;
-  const { record, change } = await generateKey(kms, { ...traits, id, ...place }, call, false);
+  const { record, change } = await newKeyInEngine(kms, { ...traits, id, ...place }, call, false);
   const claim = externalKeyTable.insert(rowId, { keyId: id });
   return { record, change: joinChanges(change, claim, externalStoreTable.expect(stored)) };
 }
