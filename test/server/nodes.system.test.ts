@@ -1,15 +1,19 @@
 /** Two nodes on one PostgreSQL database. `NODE_WRITES=10000` makes the test of stale answers long. */
+
 import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { AwsClient } from 'aws4fetch';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startNodes } from '../support/nodes.ts';
-import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
+import { POSTGRES_PASSWORD, sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
 
@@ -19,7 +23,7 @@ const init = join(folder, 'init.yaml');
 writeFileSync(init, 'keys:\n  - aliases: [alias/first]\n  - aliases: [alias/second]\n');
 const postgres = await startPostgres();
 const url = await postgres.createDatabase();
-const cluster = await startNodes(url, 2, { args: ['--init', init] });
+const cluster = await startNodes(url, 2, { args: ['--init', init, '--admin-listen', '127.0.0.1:0'] });
 after(async () => {
   await cluster.stop();
   await postgres.destroy();
@@ -99,6 +103,7 @@ test('a node never creates a seal, and refuses another one', async () => {
 });
 
 test('without the database, calls get 503 and readiness fails, until it is back', async () => {
+  const admin = (await callOperator<Status>(a.data, 'GetStatus', {})).AdminEndpoint;
   await postgres.stop('immediate');
   await assert.rejects(
     onA.encrypt({ KeyId: 'alias/first', Plaintext }),
@@ -108,6 +113,10 @@ test('without the database, calls get 503 and readiness fails, until it is back'
     },
   );
   assert.equal((await fetch(`${a.endpoint}/healthz`)).status, 503);
+  assert.deepEqual(
+    [(await fetch(`${admin}/readyz`)).status, (await fetch(`${admin}/livez`)).status],
+    [503, 200],
+  );
   await postgres.start();
   await onA.encrypt({ KeyId: 'alias/first', Plaintext });
   assert.equal((await fetch(`${a.endpoint}/healthz`)).status, 200);
@@ -120,5 +129,13 @@ test('a node keeps no secret on its disk or in its log', () => {
       [],
     );
     assert(!node.logged().includes(POSTGRES_PASSWORD));
+  }
+});
+
+test('nodes stop when the database has lost commits that they have seen', async () => {
+  await sql(url, 'DELETE FROM lockholm.commit_mark; UPDATE lockholm.head SET mark = gen_random_uuid()');
+  for (const node of [a, b]) {
+    while (!/^lockholm: .*has lost acknowledged commits/m.test(node.logged())) await delay(50);
+    await assert.rejects(fetch(`${node.endpoint}/healthz`));
   }
 });

@@ -1,6 +1,6 @@
 /** A real server: `lockholm serve` as a process of its own, on a free port, with a data folder of its own. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { hash } from 'node:crypto';
+import { hash, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -45,7 +45,17 @@ function objectFlags(data: string, args: readonly string[] = []): readonly strin
   return ['--objects', url, '--objects-endpoint', STORE, '--objects-credentials', STORE_CREDENTIALS];
 }
 
-export const startServer = (options: ServerOptions = {}): Promise<TestServer> => startProcess(options);
+/** `npm run test:nodes` sets this to the URL of a database on the PostgreSQL server to use. */
+const DATABASE = process.env.LOCKHOLM_TEST_DATABASE;
+
+/** Under `npm run test:nodes`, starts two nodes instead, unless the options need a single server. */
+export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
+  const { data, listen, args = [] } = options;
+  const isSingle = (data ?? listen) !== undefined || args.some((arg) => /^--(?:dev|tls|backup)/.test(arg));
+  if (DATABASE === undefined || isSingle) return startProcess(options);
+  const { startAlternatingNodes } = await import('./alternating-nodes.ts');
+  return startAlternatingNodes(DATABASE, { ...options, args: [...args, ...objectFlags(randomUUID(), args)] });
+}
 
 /** Starts exactly one `lockholm serve`. */
 export async function startProcess(options: ServerOptions): Promise<TestServer> {

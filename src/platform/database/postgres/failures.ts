@@ -12,6 +12,7 @@ interface Rule {
 
 const transient: Rule = { code: 'unavailable', kind: 'transient' };
 const refused: Rule = { code: 'unavailable', kind: 'refused' };
+const badTls: Rule = { ...refused, advice: 'Check sslmode and sslrootcert in the URL' };
 const damaged: Rule = { code: 'corrupt', kind: 'refused', advice: 'Restore the last backup' };
 
 /** Rules for a whole code, or for the class that its first two characters name. */
@@ -44,10 +45,14 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
 
 /** Converts an error of the driver. The message never has a row's content or the password. */
 export function diagnose(cause: unknown, name: string): { error: StoreError; kind: Rule['kind'] } {
-  const state = cause instanceof pg.DatabaseError ? (cause.code ?? '') : undefined;
-  const rule =
-    state === undefined ? transient : (rules.get(state) ?? rules.get(state.slice(0, 2)) ?? refused);
+  const rule = ruleFor(cause);
   const detail = messageOf(cause instanceof AggregateError ? cause.errors[0] : cause);
   const message = `database ${name}: ${detail}${rule.advice === undefined ? '' : `. ${rule.advice}`}`;
   return { error: new StoreError(rule.code, message), kind: rule.kind };
+}
+
+function ruleFor(cause: unknown): Rule {
+  const { code = '', message = '' } = cause as Partial<NodeJS.ErrnoException>;
+  if (cause instanceof pg.DatabaseError) return rules.get(code) ?? rules.get(code.slice(0, 2)) ?? refused;
+  return /CERT|SIGNATURE/.test(code) || message.includes('does not support SSL') ? badTls : transient;
 }

@@ -1,0 +1,230 @@
+/** The store on PostgreSQL with several nodes, through PgBouncer and TLS, and when the database fails. */
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { after, type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
+import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
+import { connectToPostgres } from '../../src/server/front/postgres.ts';
+import {
+  POSTGRES_PASSWORD,
+  sql,
+  startPostgres,
+  unprivileged,
+  unusedPort,
+  waitForDatabase,
+} from '../support/postgres.ts';
+import { postgresFolder, requirePrograms } from '../support/programs.ts';
+import { ids, isCode, row } from './fixtures.ts';
+
+await requirePrograms('postgres', 'pgbouncer', 'openssl');
+const postgres = await startPostgres();
+after(() => postgres.destroy());
+
+async function open(t: TestContext, url: string, keepChanges?: number) {
+  const store = await openPostgresStore(parsePostgresUrl(url), keepChanges ? { keepChanges } : {});
+  t.after(() => store.close());
+  return store;
+}
+const withPort = (url: string, port: number) => url.replace(`:${postgres.port}/`, `:${port}/`);
+
+/** Four nodes create the tables at once, and then each adds 1 to a row ten times. */
+async function assertNodesAgree(t: TestContext, url: string) {
+  const stores = await Promise.all([1, 2, 3, 4].map(() => open(t, url)));
+  await Promise.all(
+    stores.map(async (store) => {
+      for (let done = 0; done < 10; ) {
+        const version = ((await store.get('key', 'counter'))?.version ?? 0) + 1;
+        await store.commit({ put: [row('counter', version)] }).then(
+          () => done++,
+          (error) => assert(isCode('conflict')(error), error),
+        );
+      }
+    }),
+  );
+  for (const store of stores) {
+    const versions = (await store.changes('0', 100)).map(({ position, version }) => [
+      Number(position),
+      version,
+    ]);
+    assert.deepEqual(
+      versions,
+      Array.from({ length: 40 }, (_, i) => [i + 1, i + 1]),
+    );
+    const cut = await store.cut();
+    assert.deepEqual(ids(await cut.next()), ['counter']);
+    await cut.close();
+  }
+}
+
+test('nodes that race lose no update', async (t) => assertNodesAgree(t, await postgres.createDatabase()));
+
+test('the same holds through PgBouncer, with two connections in transaction mode', async (t) => {
+  const port = await unusedPort();
+  const settings = `[databases]\n* = host=127.0.0.1 port=${postgres.port}\n[pgbouncer]
+listen_addr = 127.0.0.1\nlisten_port = ${port}\nunix_socket_dir =\npool_mode = transaction\ndefault_pool_size = 2
+server_reset_query = DISCARD ALL\nserver_reset_query_always = 1
+auth_type = scram-sha-256\nauth_file = ${postgres.writeFile('users', `"lockholm" "${POSTGRES_PASSWORD}"\n`)}\n`;
+  const bouncer = spawn('/usr/sbin/pgbouncer', [postgres.writeFile('pgbouncer.ini', settings)], {
+    ...unprivileged,
+    cwd: '/',
+  });
+  t.after(() => void bouncer.kill('SIGKILL'));
+  const url = withPort(await postgres.createDatabase(), port);
+  await waitForDatabase(url, bouncer);
+  await assertNodesAgree(t, url);
+});
+
+test('a commit whose answer is lost succeeds, and is applied once', async (t) => {
+  let lost = 0;
+  const proxy = createServer((client) => {
+    const server = connect(postgres.port, '127.0.0.1');
+    let isLosing = false;
+    client.on('data', (chunk) => {
+      isLosing ||= lost < 2 && chunk.includes('commit_group');
+    });
+    // The last message of an answer is ReadyForQuery, which follows the commit.
+    server.on('data', (chunk: Buffer) => {
+      if (!isLosing) return void client.write(chunk);
+      if (chunk.subarray(-6).toString('latin1') !== 'Z\0\0\0\x05I') return;
+      lost++;
+      client.destroy();
+    });
+    client.on('error', () => undefined).on('close', () => server.destroy());
+    client.pipe(server).on('error', () => client.destroy());
+  }).listen(0, '127.0.0.1');
+  await once(proxy, 'listening');
+  t.after(() => void proxy.close());
+  const store = await open(
+    t,
+    withPort(await postgres.createDatabase(), (proxy.address() as AddressInfo).port),
+  );
+  assert.deepEqual(await store.commit({ put: [row('a')] }), { position: '1' });
+  assert.deepEqual([lost, await store.position()], [2, '1']);
+});
+
+test('a commit waits for a database that restarts', async (t) => {
+  const store = await open(t, await postgres.createDatabase());
+  await store.commit({ put: [row('a')] });
+  await postgres.stop('immediate');
+  await Promise.all([store.commit({ put: [row('b')] }), postgres.start()]);
+  assert.deepEqual(ids(await store.scan('key', '', { limit: 9 })), ['a', 'b']);
+});
+
+test('lost commits are detected, even after another node has reused their positions', async (t) => {
+  const url = await postgres.createDatabase();
+  const [reader, writer] = [await open(t, url), await open(t, url)];
+  await writer.commit({ put: [row('kept')] });
+  await postgres.stop();
+  execFileSync('cp', ['-a', postgres.data, `${postgres.data}-standby`]);
+  await postgres.start();
+  await writer.commit({ put: [row('lost')] });
+  assert.equal(await reader.position(), '2');
+  await postgres.stop();
+  execFileSync('mv', [postgres.data, `${postgres.data}-primary`]);
+  execFileSync('mv', [`${postgres.data}-standby`, postgres.data]);
+  await postgres.start();
+  const newcomer = await open(t, url);
+  for (const id of ['x', 'y']) await newcomer.commit({ put: [row(id)] });
+
+  await assert.rejects(reader.position(), /has lost acknowledged commits/);
+  await assert.rejects(writer.commit({ put: [row('late')] }), isCode('corrupt'));
+  await assert.rejects(reader.get('key', 'kept'), isCode('corrupt'));
+  assert.equal((await reader.database.failed).code, 'corrupt');
+  assert.deepEqual(ids(await newcomer.scan('key', '', { limit: 9 })), ['kept', 'x', 'y']);
+});
+
+test('a node that slept through the pruning of the feed must drop its cache, and continues', async (t) => {
+  const url = await postgres.createDatabase();
+  const [sleeper, writer] = [await open(t, url), await open(t, url, 10)];
+  await Promise.all(Array.from({ length: 1000 }, (_, i) => writer.commit({ put: [row(`r/${i}`)] })));
+  await assert.rejects(sleeper.changes('0', 10), isCode('pruned'));
+  assert.equal(await sleeper.position(), '1000');
+  assert.equal((await sleeper.changes('990', 100)).length, 10);
+});
+
+test('a node neither reads nor writes under another schema', async (t) => {
+  const url = await postgres.createDatabase();
+  const [reader, writer] = [await open(t, url), await open(t, url)];
+  await sql(url, 'UPDATE lockholm.head SET schema = schema + 1');
+  await assert.rejects(reader.position(), isCode('newer-schema'));
+  await assert.rejects(writer.commit({ put: [row('a')] }), isCode('newer-schema'));
+  await assert.rejects(open(t, url), isCode('newer-schema'));
+});
+
+test('a commit that gets the error of a full disk reports it, and writes nothing', async (t) => {
+  const url = await postgres.createDatabase();
+  const store = await open(t, url);
+  await sql(
+    url,
+    `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
+     CREATE TRIGGER no_space BEFORE INSERT ON lockholm.change EXECUTE FUNCTION fail()`,
+  );
+  await assert.rejects(store.commit({ put: [row('a')] }), isCode('full'));
+  await sql(url, 'DROP FUNCTION fail CASCADE');
+  assert.deepEqual(await store.commit({ put: [row('a')] }), { position: '1' });
+});
+
+test('an asynchronous standby is reported', async (t) => {
+  const url = await postgres.createDatabase();
+  const store = await open(t, url);
+  assert.equal(await store.isReplicationAsynchronous(), false);
+  const standby = spawn(join(postgresFolder(), 'pg_receivewal'), [
+    '-n',
+    '-d',
+    url,
+    '-D',
+    dirname(postgres.data),
+  ]);
+  t.after(() => void standby.kill('SIGKILL'));
+  while (!(await store.isReplicationAsynchronous())) {
+    assert.equal(standby.exitCode, null);
+    await delay(50);
+  }
+});
+
+test('the password can come from a file, and no error shows it', async (t) => {
+  const url = await postgres.createDatabase();
+  const file = postgres.writeFile('store-password', `${POSTGRES_PASSWORD}\n`);
+  await (await connectToPostgres(url.replace(`:${POSTGRES_PASSWORD}`, ''), file)).close();
+  await assert.rejects(open(t, url.replace(POSTGRES_PASSWORD, 'wrong-secret')), (error) => {
+    assert.match(inspect(error), /Check the user and the password/);
+    return !inspect(error).includes('wrong-secret');
+  });
+});
+
+test('TLS verifies the authority and the name of the server', async (t) => {
+  const url = await postgres.createDatabase();
+  const byName = url.replace('127.0.0.1', 'localhost');
+  await assert.rejects(open(t, `${url}?sslmode=require`), /does not support SSL/);
+  const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout - -subj /CN=db';
+  const certificate = (name: string) =>
+    postgres.writeFile(
+      name,
+      execFileSync('openssl', `${request} -addext subjectAltName=DNS:localhost`.split(' '), {
+        encoding: 'utf8',
+        stdio: 'pipe',
+      }),
+    );
+  const [own, other] = [certificate('own.pem'), certificate('other.pem')];
+  await postgres.stop();
+  await postgres.start({ ssl: 'on', ssl_cert_file: own, ssl_key_file: own });
+
+  for (const good of [
+    `${byName}?sslrootcert=${own}`,
+    `${url}?sslmode=verify-ca&sslrootcert=${own}`,
+    `${url}?sslmode=require`,
+  ]) {
+    const { database } = await open(t, good);
+    assert.deepEqual(await database.query('SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()'), [
+      { ssl: true },
+    ]);
+  }
+  await assert.rejects(open(t, `${url}?sslrootcert=${own}`), /does not match/);
+  for (const query of [`sslrootcert=${other}`, `sslmode=require&sslrootcert=${other}`, 'sslmode=verify-full'])
+    await assert.rejects(open(t, `${byName}?${query}`), /self-signed/);
+});

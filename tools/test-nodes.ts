@@ -1,0 +1,32 @@
+/**
+ * Runs tests against two nodes on PostgreSQL, with calls alternating between them: `npm run test:nodes`, for the files
+ * below, or `npm run test:nodes -- FILE...`. The objects are in a bucket of another Lockholm.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { startLockholmStore } from '../test/support/buckets.ts';
+import { startPostgres } from '../test/support/postgres.ts';
+import { skipWithout } from '../test/support/programs.ts';
+
+/** These use only the APIs. Tests that look into the data folder, or need HSMs or volumes, cannot pass on nodes. */
+const API_TESTS = ['test/database/races.test.ts'];
+
+const missing = skipWithout('postgres');
+if (missing) throw new Error(`This ${missing}`);
+const args = process.argv.slice(2);
+const files = args.every((arg) => arg.startsWith('--')) ? API_TESTS : [];
+await using started = new AsyncDisposableStack();
+const postgres = started.adopt(await startPostgres(), (open) => open.destroy());
+const store = started.adopt(await startLockholmStore(), (open) => open.stop());
+const env = {
+  ...process.env,
+  LOCKHOLM_TEST_DATABASE: await postgres.createDatabase(),
+  LOCKHOLM_TEST_STORE: `${store.endpoint} ${store.newPrefix().credentials}`,
+};
+const tests = spawn(process.execPath, [join(import.meta.dirname, 'test.mjs'), ...files, ...args], {
+  env,
+  stdio: 'inherit',
+});
+const [code] = await once(tests, 'exit');
+process.exitCode = code ?? 1;
