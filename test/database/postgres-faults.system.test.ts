@@ -85,7 +85,7 @@ test('a commit whose answer is lost succeeds, and is applied once', async (t) =>
     const server = connect(postgres.port, '127.0.0.1');
     let isLosing = false;
     client.on('data', (chunk) => {
-      isLosing ||= lost < 2 && chunk.includes('commit_group');
+      isLosing ||= lost < 2 && chunk.includes('FROM lockholm.commit_group');
     });
     // The last message of an answer is ReadyForQuery, which follows the commit.
     server.on('data', (chunk: Buffer) => {
@@ -136,6 +136,27 @@ test('lost commits are detected, even after another node has reused their positi
   await assert.rejects(reader.get('key', 'kept'), isCode('corrupt'));
   assert.equal((await reader.database.failed).code, 'corrupt');
   assert.deepEqual(ids(await newcomer.scan('key', '', { limit: 9 })), ['kept', 'x', 'y']);
+});
+
+test('a standby is not read until it is promoted', async (t) => {
+  const url = await postgres.createDatabase();
+  const store = await open(t, url);
+  await store.commit({ put: [row('a')] });
+  await postgres.stop();
+  postgres.writeFile('data/standby.signal', '');
+  await postgres.start();
+  const calls = [
+    store.get('key', 'a'),
+    store.getTogether([row('a')]),
+    store.scan('key', '', { limit: 1 }),
+    store.count('key', ''),
+    store.changes('0', 1),
+    store.position(),
+    store.commit({ put: [row('b')] }),
+  ];
+  await Promise.all(calls.map((call) => assert.rejects(call, isCode('unavailable'))));
+  await sql(url, 'SELECT pg_promote()');
+  assert.deepEqual(await store.commit({ put: [row('b')] }), { position: '2' });
 });
 
 test('a node that slept through the pruning of the feed must drop its cache, and continues', async (t) => {

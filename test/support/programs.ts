@@ -1,7 +1,16 @@
 /** How a system test asks for the programs that it needs beside Node. */
 import { spawnSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
 import { test } from 'node:test';
 
 const cache = join(import.meta.dirname, '..', '.cache');
@@ -22,7 +31,8 @@ export function postgresFolder(): string {
     ...(process.env.PATH ?? '').split(delimiter),
     ...globSync('/usr/lib/postgresql/*/bin').sort().reverse(),
   ];
-  return folders.find((folder) => existsSync(join(folder, 'initdb'))) ?? installed;
+  const initdb = folders.map((folder) => join(folder, 'initdb')).find((file) => existsSync(file));
+  return initdb === undefined ? installed : dirname(realpathSync(initdb));
 }
 
 const sources = {

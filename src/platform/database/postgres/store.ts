@@ -32,14 +32,15 @@ interface Head extends Mark {
 }
 
 const ROWS = 'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row';
-const IN_PREFIX = 'tbl = $1 AND id >= $2 AND ($3::text IS NULL OR id < $3)';
+const ON_PRIMARY = 'lockholm.require_primary()';
+const IN_PREFIX = `${ON_PRIMARY} AND tbl = $1 AND id >= $2 AND ($3::text IS NULL OR id < $3)`;
 /** The join yields one row without an entry if nothing has changed, and no row if the position is out of reach. */
 const CHANGES = `
   SELECT c.position, c.tbl AS "table", c.id, c.version::float8 FROM lockholm.head h
   LEFT JOIN lockholm.change c ON c.position > $1 AND c.position <= coalesce(
     (SELECT position FROM lockholm.change WHERE position > $1 ORDER BY position, n LIMIT 1 OFFSET $2),
     9223372036854775807)
-  WHERE $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
+  WHERE ${ON_PRIMARY} AND $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
 
 /** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema` or `unavailable`. */
 export async function openPostgresStore(
@@ -75,7 +76,10 @@ export class PostgresStore implements Store {
   async get(table: TableName, id: string) {
     checkTable(table);
     checkId(id);
-    const [row] = await this.database.query<Row>(`${ROWS} WHERE tbl = $1 AND id = $2`, [table, id]);
+    const [row] = await this.database.query<Row>(`${ROWS} WHERE ${ON_PRIMARY} AND tbl = $1 AND id = $2`, [
+      table,
+      id,
+    ]);
     return row;
   }
 
@@ -85,7 +89,8 @@ export class PostgresStore implements Store {
       checkId(id);
     }
     return this.database.query<Row>(
-      `${ROWS} JOIN unnest($1::text[], $2::text[]) WITH ORDINALITY AS wanted (tbl, id, n) USING (tbl, id) ORDER BY n`,
+      `${ROWS} JOIN unnest($1::text[], $2::text[]) WITH ORDINALITY AS wanted (tbl, id, n) USING (tbl, id)
+       WHERE ${ON_PRIMARY} ORDER BY n`,
       [refs.map(({ table }) => table), refs.map(({ id }) => id)],
     );
   }

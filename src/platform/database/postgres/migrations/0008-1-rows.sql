@@ -49,6 +49,15 @@ CREATE TABLE lockholm.head (
 INSERT INTO lockholm.head VALUES (true, 0, 0, 0, gen_random_uuid());
 INSERT INTO lockholm.commit_mark SELECT mark, 0, '[]' FROM lockholm.head;
 
+-- Every read calls this, because any connection may lead to a standby, whose old rows would then stay in a cache.
+CREATE FUNCTION lockholm.require_primary() RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+  IF pg_is_in_recovery() THEN
+    RAISE 'the server is a standby, not the primary' USING ERRCODE = 'read_only_sql_transaction';
+  END IF;
+  RETURN true;
+END $$;
+
 -- Returns the head. Raises an error unless this is the primary, with the node's schema and the last commit it has seen.
 -- The mark reveals lost commits even after other nodes have reused their positions.
 CREATE FUNCTION lockholm.checked_head(node_schema integer, seen_position bigint, seen_mark uuid)
@@ -56,9 +65,7 @@ RETURNS lockholm.head LANGUAGE plpgsql STABLE SET enable_seqscan = off SET jit =
 DECLARE
   latest lockholm.head;
 BEGIN
-  IF pg_is_in_recovery() THEN
-    RAISE 'the server is a standby, not the primary' USING ERRCODE = 'read_only_sql_transaction';
-  END IF;
+  PERFORM lockholm.require_primary();
   SELECT * INTO STRICT latest FROM lockholm.head WHERE only_row;
   IF latest.schema <> node_schema THEN
     RAISE 'it has schema %, and this node needs schema %', latest.schema, node_schema USING ERRCODE = 'LH001';
