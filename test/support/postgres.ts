@@ -1,5 +1,5 @@
 /** Runs a real PostgreSQL for a test file. The file must first call `await requirePrograms('postgres')`. */
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
@@ -12,10 +12,10 @@ import { postgresFolder } from './programs.ts';
 
 export const POSTGRES_PASSWORD = 'secret-of-the-database';
 
-const idOfNobody = (flag: string) => Number(execFileSync('id', [flag, 'nobody'], { encoding: 'utf8' }));
+const NOBODY = 65_534;
 /** PostgreSQL and PgBouncer refuse to run as root. These are options for `spawn`. */
 export const unprivileged: { uid?: number; gid?: number } =
-  process.getuid?.() === 0 ? { uid: idOfNobody('-u'), gid: idOfNobody('-g') } : {};
+  process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : {};
 
 export interface TestPostgres {
   readonly port: number;
