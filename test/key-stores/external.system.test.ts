@@ -131,7 +131,7 @@ test('the store works after a rotation of the domain key and a restore, but not 
   });
   try {
     await assert.rejects(decrypt(kms), { name: 'KMSInvalidStateException' });
-    await succeeds(lockholm(['backup', 'promote', '--up-to-date', '--data', data]));
+    await succeeds(lockholm(['backup', 'promote', '--data', data]));
     assert.equal(await decrypt(kms), 'text');
   } finally {
     kms.destroy();
