@@ -54,6 +54,14 @@ groups:
           summary: PostgreSQL does not answer this node, so every call fails.
           description: "The log has the cause. Check the database, the network and the password. Do not restart the node: it
             resumes automatically."
+      - alert: LockholmClockOffset
+        expr: lockholm_problem{kind="ClockOffset"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The clock of this node differs from that of the database, so it refuses calls and does not lead.
+          description: Find out which of the two is wrong, and synchronise it. The node resumes automatically.
       - alert: LockholmJournalUnwritable
         expr: lockholm_problem{kind="JournalUnwritable"} == 1
         for: 1m
@@ -199,6 +207,15 @@ groups:
           summary: A volume or snapshot has not been backed up for more than a day.
           description: Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change
             in a day. The server retries every ten minutes.
+      - alert: LockholmNoLeader
+        expr: lockholm_problem{kind="NoLeader"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: No node is known to lead, so rotations, deletions and other background work may have stopped.
+          description: "`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the
+            database."
       - alert: LockholmJournalTruncated
         expr: lockholm_problem{kind="JournalTruncated"} == 1
         for: 0m
@@ -359,6 +376,15 @@ groups:
           summary: Some settings are not applied, because the custodians have not approved them.
           description: "Find out who changed them. Undo the change, or request it with `lockholm custodians settings`. Remove
             `init`: a server with custodians never applies it."
+      - alert: LockholmSettingsDiffer
+        expr: lockholm_problem{kind="SettingsDiffer"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: This node was started with other settings than those that all nodes share.
+          description: If its own values are right, run `lockholm reload` on it to apply them to all. Otherwise correct them.
+            Restart each node that still reports this.
       - alert: LockholmReviewsOverdue
         expr: lockholm_problem{kind="ReviewsOverdue"} == 1
         for: 0m

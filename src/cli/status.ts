@@ -60,6 +60,7 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['endpoint', status.Endpoint],
   ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],
   ['started', `${status.Started} (${duration(status.UptimeSeconds)} ago)`],
+  ['nodes', ...(status.Nodes ?? []).map(nodeText)],
   ['data', status.DataFolder],
   ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
@@ -73,6 +74,16 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['jobs', ...jobsText(status)],
   ['declared', ...status.Facts.map(declaredText)],
 ];
+
+const nodeText = ({
+  Name,
+  State,
+  Host,
+  Release,
+  LastSeen,
+  IsThis,
+}: NonNullable<Status['Nodes']>[number]): string =>
+  `${State}${IsThis ? ' (this one)' : ''}: ${Name} on ${Host}, release ${Release}, last seen ${LastSeen}`;
 
 const problemsText = ({ Problems }: Status): readonly string[] =>
   Problems.length === 0

@@ -63,6 +63,10 @@ export class OpenedTokens {
     this.#cache.delete(nonceOf(token));
   }
 
+  clear(): void {
+    this.#cache.clear();
+  }
+
   /** Evicts the tokens whose domain key is no longer in the state. */
   keepOnly(state: DomainState): void {
     this.#cache.deleteWhere(({ token }) => !state.keys.has(domainKeyOf(token)));

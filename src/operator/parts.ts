@@ -5,6 +5,7 @@ import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
 import type { Journal } from '../platform/audit/contract.ts';
 import type { ClockGuard } from '../platform/database/clock-guard.ts';
+import type { Election } from '../platform/database/election.ts';
 import type { JobRunner } from '../platform/database/job-runner.ts';
 import type { HsmStatus } from '../services/cloudhsm/index.ts';
 import type { BackupStatus } from './backup/status.ts';
@@ -45,6 +46,8 @@ export interface ServerFacts {
   readonly adminEndpoint: string | undefined;
   /** The URL and endpoint of the bucket that has the content of objects, if any. */
   readonly objectBucket?: string;
+  /** Present on one node of several. */
+  readonly node?: { readonly name: string; readonly election: Pick<Election, 'readRoster'> } | undefined;
   /** Returns everything that needs the operator now. */
   readonly problems: () => Promise<readonly Problem[]>;
   /** Describes a disk that is full, or too full for uploads. */

@@ -1,12 +1,15 @@
 /** All tables of a server. */
 
 import { declarationTable } from '../custody/declarations.ts';
+import { nodeHostTable } from '../custody/node-hosts.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
+import { consoleKeyTable } from '../platform/auth/console-sessions.ts';
 import { nameTable } from '../platform/auth/directory/directory.ts';
 import { iamTable } from '../platform/auth/directory/entity.ts';
 import type { TableName } from '../platform/database/contract.ts';
 import { jobTable } from '../platform/database/job-record.ts';
+import { endedSealTable, leaderTable, nodeTable } from '../platform/database/nodes.ts';
 import type { Table } from '../platform/database/table.ts';
 import { settingTable, untypedTable } from '../platform/database/table.ts';
 import { actionTable } from '../platform/service/custodians/actions.ts';
@@ -18,6 +21,7 @@ import { services } from '../services/index.ts';
 import { backupTable } from './backup/record.ts';
 import { captureTable } from './backup/volumes/capture.ts';
 import { itemTable, orderTable } from './orders/records.ts';
+import { sharedSettingsTable } from './shared-settings.ts';
 
 /** The tables that belong to no service. The first two are written without `Rows`. */
 export const serverTables: readonly Table<object>[] = [
@@ -40,6 +44,12 @@ export const serverTables: readonly Table<object>[] = [
   rulesTable,
   actionTable,
   recipientTable,
+  consoleKeyTable,
+  nodeTable,
+  leaderTable,
+  endedSealTable,
+  nodeHostTable,
+  sharedSettingsTable,
 ];
 
 export const allTables: readonly Table<object>[] = [

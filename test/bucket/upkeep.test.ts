@@ -1,10 +1,12 @@
 /** When a server deletes from its bucket, and when it does not. The store is a map. */
+
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { Leadership } from '../../src/platform/database/leader.ts';
 import { BodyThreads } from '../../src/services/s3/content/body-threads.ts';
 import { bucketStore } from '../../src/services/s3/content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../src/services/s3/content/bucket/content-bucket.ts';
@@ -34,23 +36,31 @@ async function setUp(t: TestContext) {
     settings,
     remove: async (key: string) => objects.delete(key),
   } as unknown as ContentBucket;
-  const ownership = new Ownership(bucket, rows, 'original');
-  const copy = new Ownership(bucket, rows, 'copy');
+  const ownership = new Ownership(bucket, rows, () => 'original');
+  const copy = new Ownership(bucket, rows, () => 'copy');
   await ownership.record(marker, marker.lease, 0);
   const content = bucketStore(bucket, rows, { now: () => clock.now() - DAY_MS }, new BodyThreads());
   await rows.commit(content.release(['unused']));
-  function upkeepWith({ isDrill = false, doubt = false, mayRemove = async () => true, as = ownership } = {}) {
+  function upkeepWith({
+    isDrill = false,
+    doubt = false,
+    mayRemove = async () => true,
+    as = ownership,
+    leader = Leadership.sole(),
+  } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { check: async () => doubt || undefined };
-    return new BucketUpkeep(bucket, content, as, {
+    const upkeep = new BucketUpkeep(bucket, content, as, {
       rows,
       clock,
       guard,
       backup,
       log: { error: () => undefined },
     } as unknown as UpkeepParts);
+    leader.whileLeading((term) => upkeep.lead(term));
+    return upkeep;
   }
-  /** Runs one round, as after a start, and returns whether the content is gone. */
+  /** Runs the rounds of a start, and returns whether the content is gone. */
   async function deletes(options?: Parameters<typeof upkeepWith>[0]) {
     const upkeep = upkeepWith(options);
     await upkeep.start();
@@ -66,6 +76,22 @@ test('nothing is deleted before a promotion, while the clock is in doubt, or whi
   assert.equal(await deletes({ doubt: true }), false);
   assert.equal(await deletes({ mayRemove: async () => false }), false);
   assert.equal(await deletes(), true);
+});
+
+test('a node that does not lead deletes nothing', async (t) => {
+  const { deletes } = await setUp(t);
+  assert.equal(await deletes({ leader: new Leadership() }), false);
+});
+
+test('a node does not mistake the renewal of the leader for a copy', async (t) => {
+  const { client, ownership } = await setUp(t);
+  const { get } = client;
+  const racing = t.mock.method(client, 'get', async (...args: Parameters<typeof get>) => {
+    racing.mock.restore();
+    await ownership.verify({ renew: true });
+    return get(...args);
+  });
+  assert.equal(await ownership.verify({ renew: false }), true);
 });
 
 test('nothing is deleted if the marker is missing or names another server', async (t) => {

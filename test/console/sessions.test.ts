@@ -4,8 +4,9 @@ import { test } from 'node:test';
 import type { Caller } from '../../src/core/call.ts';
 import type { Clock } from '../../src/core/clock.ts';
 import { FIRST_ACCOUNT as account, rootArn } from '../../src/core/ids.ts';
+import type { Engine } from '../../src/engine/protocol/messages.ts';
 import { ConsoleSessions } from '../../src/platform/auth/console-sessions.ts';
-import type { Rows } from '../../src/platform/database/rows-contract.ts';
+import type { Rows, RowsChange, Stored } from '../../src/platform/database/rows-contract.ts';
 
 const MINUTE = 60_000;
 const root: Caller = {
@@ -16,10 +17,26 @@ const root: Caller = {
   accessKeyId: 'test',
 };
 
+/** A real store would make the test with 1,100 sessions slow. */
+function rowsInMemory(): Rows {
+  const all = new Map<string, Stored<object>>();
+  return {
+    get: async (_table: unknown, id: string) => all.get(id),
+    scan: async (_table: unknown, _prefix: string, { after }: { after?: string }) =>
+      after ? [] : [...all.values()],
+    async commit({ put = [], delete: deleted = [] }: RowsChange) {
+      for (const { id, value } of put) all.set(id, { id, value, version: 1, mac: '' });
+      for (const { id } of deleted) all.delete(id);
+    },
+  } as unknown as Rows;
+}
+
 function setUp() {
   const state = { now: 0 };
   const sessions = new ConsoleSessions({
-    rows: { get: async () => undefined } as unknown as Rows,
+    rows: rowsInMemory(),
+    engine: { call: async () => ({ secret: '' }) } as unknown as Engine,
+    isShared: false,
     clock: { now: () => state.now } as Clock,
     sessionKeys: () => [{ id: 1, created: 0 }],
     isDev: true,
@@ -44,7 +61,7 @@ for (const [name, kind, caller, minutes] of [
 ] as const)
   test(name, async () => {
     const { state, sessions } = setUp();
-    const { id, expires } = sessions.create(kind, caller);
+    const { id, expires } = await sessions.create(kind, caller);
     assert.equal(expires, minutes * MINUTE);
     state.now = expires - 1;
     assert.deepEqual((await sessions.find(id))?.caller.session, caller.session);
@@ -55,20 +72,27 @@ for (const [name, kind, caller, minutes] of [
 
 test('a credential has 16 links', async () => {
   const { sessions } = setUp();
-  const [first = '', second = ''] = Array.from({ length: 17 }, () => sessions.create('link', root).id);
+  const [first = '', second = ''] = await Array.fromAsync(
+    { length: 17 },
+    async () => (await sessions.create('link', root)).id,
+  );
   assert.equal(await sessions.find(first), undefined);
   assert.ok(await sessions.find(second));
 });
 
 test('an account has 1,000 sessions, and the role with the most cannot keep out the others', async () => {
   const { sessions } = setUp();
-  const earlier = sessions.create('session', root).id;
-  const flood = Array.from({ length: 1100 }, (_, i) => {
+  const earlier = (await sessions.create('session', root)).id;
+  const flood = await Array.fromAsync({ length: 1100 }, async (_, i) => {
     const session = { ...temporary, source: 'AROAFLOOD' };
-    return sessions.create('session', { ...root, accessKeyId: `key${i}`, principalId: `name${i}`, session })
-      .id;
+    return (
+      await sessions.create('session', { ...root, accessKeyId: `key${i}`, principalId: `name${i}`, session })
+    ).id;
   });
-  assert.ok(await sessions.find(sessions.create('link', root).id));
+  assert.ok(await sessions.find((await sessions.create('link', root)).id));
   assert.ok(await sessions.find(earlier));
-  assert.equal(flood.filter((consoleKey) => sessions.end('session', { ...root, consoleKey })).length, 998);
+  const ended = await Array.fromAsync(flood, (consoleKey) =>
+    sessions.end('session', { ...root, consoleKey }),
+  );
+  assert.equal(ended.filter(Boolean).length, 998);
 });

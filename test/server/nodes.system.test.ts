@@ -84,11 +84,11 @@ test('calls that would need the disk of a node name the missing setting', async 
   );
 });
 
-test('a node refuses to write a backup and to rotate the seal', async () => {
+test('a node refuses to write a backup, and to rotate the seal while others run', async () => {
   const backup = await lockholm(['backup', 'create', join(folder, 'backup'), '--data', a.data]);
   assert.match(backup.stderr, /cannot back up PostgreSQL/);
   const rotation = await lockholm(['seal', 'rotate', '--yes', '--data', a.data]);
-  assert.match(rotation.stderr, /cannot be rotated/);
+  assert.match(rotation.stderr, /Other nodes are running/);
 });
 
 test('a node never creates a seal, and refuses another one', async () => {

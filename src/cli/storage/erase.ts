@@ -8,8 +8,12 @@ export function registerErase(storage: Command): void {
     .command('erase')
     .description('erase the keys of deleted and replaced objects from the database; writes wait meanwhile');
   addServerOptions(command).action(async ({ data, json }: { data: string; json?: boolean }) => {
-    await callOperator(data, 'EraseStorage', {});
-    if (json) printJson({});
+    const answer = await callOperator<{ HasHistory?: boolean }>(data, 'EraseStorage', {});
+    if (json) printJson(answer);
+    else if (answer.HasHistory)
+      print(
+        'Nothing was erased: PostgreSQL keeps deleted rows in its history. Custody reports count their keys until its declared retention has passed from now.',
+      );
     else print('The keys of deleted and replaced objects are erased. Earlier backups still have them.');
   });
 }

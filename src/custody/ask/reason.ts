@@ -119,6 +119,7 @@ function storedReason(steps: readonly Step[]): string {
 
 const places: readonly (readonly [prefix: string, words: string])[] = [
   ['data-folder', 'the server’s data folder'],
+  ['database', 'the database or its history'],
   ['seal-file', 'the file of the seal'],
   [SECRETS_FOLDER, 'the folder of the HSMs’ secrets'],
   [SECRETS_COPY, 'any copy that was made of the HSMs’ secrets'],

@@ -286,12 +286,18 @@ const ERASE_BUCKET = [
   'The provider of a backup in a bucket may keep what was pruned. Once there is a new snapshot, destroy every copy of the earlier seals. Reports cannot check that, and keep counting the backup.',
 ];
 
+const OUTLAST_HISTORY =
+  'Declare the fact retention for the database, and wait until its history of that time has expired.';
+
 /** A new backup comes first, so that the data is never without one. */
 function replaceBackups({ backups: groups }: Collected): readonly string[] {
-  const backups = groups.flatMap((group) => group.backups);
+  const all = groups.flatMap((group) => group.backups);
+  const backups = all.filter(({ kind }) => kind !== 'database');
+  const history = backups.length < all.length ? [OUTLAST_HISTORY] : [];
   const lone = backups.filter(({ kind }) => kind !== 'repository');
-  if (backups.length === 0) return [];
+  if (backups.length === 0) return history;
   return [
+    ...history,
     lone.length < backups.length ? 'lockholm backup prune --now' : 'lockholm backup create NEW_FOLDER',
     ...lone.flatMap(({ id, where }) =>
       where === 'moved'

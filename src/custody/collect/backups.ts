@@ -6,7 +6,7 @@
 import { assumed, enforced, recorded, withBasis } from '../basis.ts';
 import type { Fact, FactWithoutBasis } from '../facts.ts';
 import type { KeyHistory, StoragePeriod } from './key-history.ts';
-import { backupName, COMMAND, domainKeyName, FRONT, UNENCRYPTED } from './names.ts';
+import { backupName, COMMAND, DATABASE, domainKeyName, FRONT, UNENCRYPTED } from './names.ts';
 import type { People } from './people.ts';
 import { type StoredSecret, storedIn } from './secrets.ts';
 import type { KnownBackup, Machine } from './sources.ts';
@@ -42,6 +42,7 @@ export function groupBackups(
   return [...groups.values()].flatMap((alike, index) => {
     const [first] = alike;
     if (first === undefined) return [];
+    if (first.kind === 'database') return [{ place: DATABASE, backups: alike, secrets: heldBy(first) }];
     const isDeclared = declared.has(backupName(first.id));
     // The name has no backup id, so that keys of different ages, which are in different backups, get equal facts.
     const place = isDeclared ? backupName(first.id) : `${placeNames[first.where]} (${index + 1})`;
@@ -54,6 +55,7 @@ const placeNames: Readonly<Record<KnownBackup['where'], string>> = {
   'other disk': 'backups on another disk',
   moved: 'backups that were moved',
   bucket: 'backups in a bucket',
+  database: DATABASE,
 };
 
 /** Whether a backup counts as existing. One that was declared gone still does if it is found at its original path, or was in a bucket. */
@@ -86,19 +88,29 @@ function placeFacts(
     ...(first.where === 'data disk'
       ? withBasis(assumed('the backup lies on the disk of the data folder'), reader('thief-of-disk'))
       : []),
-    ...(first.where === 'bucket' ? providerFacts(place, people) : []),
+    ...(first.where === 'bucket' || first.where === 'database'
+      ? providerFacts(place, providers[first.where], people)
+      : []),
   ];
 }
 
-const PROVIDER = 'backup-provider';
+const providers = {
+  bucket: { kind: 'backup-provider', because: 'the provider of a bucket keeps whatever it ever saw' },
+  database: {
+    kind: 'database-provider',
+    because: 'whoever administers the database reads it and its history',
+  },
+} as const;
 
-const providerFacts = (place: string, people: People): readonly Fact[] =>
+const providerFacts = (
+  place: string,
+  { kind, because }: (typeof providers)[keyof typeof providers],
+  people: People,
+): readonly Fact[] =>
   withBasis(
-    assumed('the provider of a bucket keeps whatever it ever saw'),
-    ...(people.isDeclared(PROVIDER)
-      ? []
-      : [{ fact: 'party', party: PROVIDER, kind: PROVIDER, owner: PROVIDER } as const]),
-    ...people.of(PROVIDER).map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
+    assumed(because),
+    ...(people.isDeclared(kind) ? [] : [{ fact: 'party', party: kind, kind, owner: kind } as const]),
+    ...people.of(kind).map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
   );
 
 function contents({ place, backups: [first], secrets }: BackupGroup): readonly Fact[] {

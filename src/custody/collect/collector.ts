@@ -53,6 +53,7 @@ import { collectKnownNames } from './known-names.ts';
 import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
 import { ANY_ACCOUNT } from './names.ts';
+import { databaseHistory, machinesOf, withDistinctNodes } from './nodes.ts';
 import { People, peopleFacts } from './people.ts';
 import { Reach } from './reach.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
@@ -135,27 +136,30 @@ export class Collector {
   /** Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again. */
   static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
     const { rows } = sources;
-    const [machine, domainKeys, backups, credentials, accounts, erasurePending, history] = await Promise.all([
-      sources.machine(),
-      sources.domainKeys(),
-      sources.backups(),
-      activeCredentials(rows),
-      listAccounts(rows),
-      sources.erasurePending(),
-      sources.declarations(),
-    ]);
+    const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
+      await Promise.all([
+        sources.machine(),
+        sources.domainKeys(),
+        sources.backups(),
+        activeCredentials(rows),
+        listAccounts(rows),
+        sources.erasurePending(),
+        sources.declarations(),
+      ]);
+    const machine = withDistinctNodes(own, [sources.declared, ...history.map(({ facts }) => facts)].flat());
     const accountNames = new Map<string, string>(accounts.map(({ id, name }) => [id, name]));
     const silent = await sources.hsm.askExports(again);
     const hsms = await sources.hsm.names();
     const known = collectKnownNames({
       machine,
-      backups,
+      backups: recordedBackups,
       domainKeys,
       accounts,
       hsms,
     });
     const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);
     const people = new People(declared);
+    const backups = [...recordedBackups, ...databaseHistory(machine, people, domainKeys, sources.now())];
     const accessPeriods = accessPeriodsOf(history, known);
     const read = {
       custodians: await getRules(rows),
@@ -264,10 +268,11 @@ export class Collector {
       sessionKeysSince: this.#sources.sessionKeysSince(),
     });
     const groups = groupBackups(backups, secrets, people);
+    const machines = machinesOf(machine);
+    const tenants = [...new Set(accounts.map(({ tenant }) => tenant))];
     const unapproved = [
       ...declared,
-      ...peopleFacts(people, machine, [...new Set(accounts.map(({ tenant }) => tenant))]),
-      ...machineFacts(people, machine),
+      ...machines.flatMap((each) => [...peopleFacts(people, each, tenants), ...machineFacts(people, each)]),
       ...contentProviderFacts(this.#common.contentProviders, people, groups),
       ...secretFacts(context, secrets),
       ...accounts.flatMap((account) => credentialFacts(people, machine, account)),
@@ -278,8 +283,10 @@ export class Collector {
       ]),
       ...bucketKeyFacts(machine, bucketKeys, this.#sources.isBucketKeyOpen),
       ...diskFacts(context, question, groups),
-      ...backupFacts(groups, people, machine),
-      ...restoringFacts(groups, keys, people, machine),
+      ...machines.flatMap((each) => [
+        ...backupFacts(groups, people, each),
+        ...restoringFacts(groups, keys, people, each),
+      ]),
       ...holdings.flatMap((holding) =>
         hsmFacts({ ...context, tenant: this.#account(holding.key.account).tenant }, holding),
       ),

@@ -1,8 +1,10 @@
 /** Converts the declarations in the settings to facts, and checks them against the server's own observations. */
+
 import type { Declared } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
 import { type Fact, type FactName, factText, OPERATOR, partyKinds, TENANT, vocabulary } from '../facts.ts';
-import { DATA_FOLDER, FRONT, SEAL } from './names.ts';
+import { DATA_FOLDER, DATABASE, FRONT, SEAL } from './names.ts';
+import type { Machine } from './sources.ts';
 
 const isFactName = (name: string): name is FactName => Object.hasOwn(vocabulary, name);
 
@@ -34,6 +36,8 @@ export interface KnownNames extends Names {
   /** The name of the server's machine. */
   readonly host: string;
   readonly user: string;
+  /** The hosts and users of nodes, now and at any time. */
+  readonly nodes?: Pick<NonNullable<Machine['nodes']>, 'present' | 'ever'> | undefined;
   /** The ids and names of the accounts. */
   readonly accounts: readonly string[];
   /** The places that still exist at their original location. */
@@ -48,8 +52,8 @@ export interface CheckedDeclarations {
   readonly warnings: readonly string[];
 }
 
-/** The machine that the server runs on, whatever it is called. */
-const THIS = 'this';
+/** The machine that the server runs on, whatever it is called. With several nodes, it is each of their hosts. */
+export const THIS = 'this';
 
 /**
  * Validates declarations, which never override what the server observes. If a declaration gives a party access to
@@ -74,10 +78,23 @@ export function checkDeclarations(declared: readonly Fact[], known: KnownNames):
   const elsewhere = here.flatMap((fact) =>
     fact.fact === 'place' && known.places.includes(fact.place) ? [fact.host ?? known.host] : [],
   );
-  const names = { ...known, hosts: [known.host, ...known.hosts, ...elsewhere] };
+  const nodes = known.nodes?.present ?? [];
+  const names = {
+    ...known,
+    hosts: [known.host, ...known.hosts, ...elsewhere, ...nodes.map(({ host }) => host)],
+    users: [...known.users, ...nodes.map(({ user }) => user)],
+  };
+  const onEachNode = declared.flatMap((fact) =>
+    'host' in fact && fact.host === THIS && fact.fact !== 'place'
+      ? nodes.flatMap(({ host }) => (host === known.host ? [] : { ...fact, host }))
+      : [],
+  );
   const checked = here.map((fact) => checkedFact(fact, names, parties, declared));
   return {
-    facts: checked.flatMap(({ counts, because }) => (because === undefined ? (counts ?? []) : [])),
+    facts: [
+      ...checked.flatMap(({ counts, because }) => (because === undefined ? (counts ?? []) : [])),
+      ...onEachNode,
+    ],
     atWorst: checked.flatMap(({ counts, because }) => (because === undefined ? [] : (counts ?? []))),
     warnings: checked.flatMap(({ counts, because }, index) => {
       const given = declared[index];
@@ -112,6 +129,8 @@ function checkedFact(
       return parties.has(fact.party) ? { counts: fact } : { because: `no party is called ${fact.party}` };
     case 'place':
       return checkedPlace(fact, known);
+    case 'retention':
+      return fact.place === DATABASE ? checkedNames(fact, known) : { because: `only ${DATABASE} has one` };
     case 'share':
       return checkedShare(fact, known, all);
     default:

@@ -15,7 +15,7 @@ import type { Question } from './collector.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
 import { type KeyHistory, kmsKeyHistory } from './key-history.ts';
 import type { MaterialContext } from './materials.ts';
-import { DATA_FOLDER, FRONT, SEAL, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
+import { DATA_FOLDER, DATABASE, FRONT, SEAL, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
 import { keyNameOf, type ObjectsUnder, resolveMaterial } from './objects.ts';
 import type { KnownBackup } from './sources.ts';
 
@@ -151,7 +151,7 @@ export function diskFacts(
   const materials = own.flatMap((key) => key.materials);
   const clear = materials.find(({ id }) => id === UNENCRYPTED);
   const copies = backups
-    .filter(({ secrets }) => secrets.some(({ name }) => name === UNENCRYPTED))
+    .filter(({ place, secrets }) => place !== DATABASE && secrets.some(({ name }) => name === UNENCRYPTED))
     .map(({ place, backups: [first] }) => ({ place, under: first?.where === 'bucket' ? SEAL : CLEAR }));
   return [
     ...withBasis(

@@ -3,7 +3,7 @@ import { assumed, recorded, toIsoTime, withBasis } from '../basis.ts';
 import type { DeclaredSince } from '../declarations.ts';
 import { partiesIn } from '../defaults.ts';
 import { type Basis, type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../facts.ts';
-import { checkDeclarations, declaredFacts, type KnownNames } from './declared.ts';
+import { checkDeclarations, declaredFacts, type KnownNames, THIS } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
 import { DATA_FOLDER, SEAL } from './names.ts';
 import { People } from './people.ts';
@@ -50,10 +50,24 @@ export const accessPeriodsOf = (
 ): readonly AccessPeriod[] =>
   history
     .map(({ from, facts, host, user }, index) => {
-      const then = { ...known, host, user, users: [user, ...known.users], present: [] };
+      // Nodes record no host with their declarations, so every host that ever had a node counts.
+      const ever = host === THIS ? (known.nodes?.ever ?? []) : [];
+      const [own = { host, user }] = ever;
+      const nodes = { present: ever, ever };
+      const then = {
+        ...known,
+        host: own.host,
+        user: own.user,
+        nodes,
+        users: [own.user, ...known.users],
+        present: [],
+      };
       const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), then);
       const people = new People(declared);
-      const partiesWithAccess = [...partiesWithAccessTo(people, host, user), ...partiesIn(atWorst)];
+      const partiesWithAccess = [
+        ...new Set([own, ...ever].flatMap((each) => partiesWithAccessTo(people, each.host, each.user))),
+        ...partiesIn(atWorst),
+      ];
       return {
         from,
         to: history[index + 1]?.from,

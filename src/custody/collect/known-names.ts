@@ -1,4 +1,5 @@
 /** The names that declarations can refer to: docs/reference/custody.md, "Names". */
+
 import { backupExists } from './backups.ts';
 import type { KnownNames, Names } from './declared.ts';
 import {
@@ -6,6 +7,7 @@ import {
   COMMAND,
   credentialName,
   DATA_FOLDER,
+  DATABASE,
   domainKeyName,
   ENGINE,
   FRONT,
@@ -15,6 +17,7 @@ import {
   SESSION_KEY,
   s3RootName,
 } from './names.ts';
+import { machinesOf } from './nodes.ts';
 import type { KnownBackup, Machine } from './sources.ts';
 
 interface Inventory {
@@ -27,11 +30,14 @@ interface Inventory {
 
 /** Lists the hosts, users, processes, places and secrets against which declarations are checked. */
 export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms }: Inventory): KnownNames {
-  const { host, user, seal } = machine;
+  const { host, user, nodes } = machine;
+  const database = nodes === undefined ? [] : [DATABASE];
+  const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);
   const found = backups.filter((backup) => backup.where !== 'moved' && backupExists(backup));
   return {
     host,
     user,
+    nodes,
     accounts: accounts.flatMap(({ id, name }) => [id, `account ${id}`, name]),
     hosts: hsms.hosts,
     users: [user, ...hsms.users],
@@ -40,6 +46,7 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
       DATA_FOLDER,
       SEAL_FILE,
       OBJECT_BUCKET,
+      ...database,
       ...backups.map(({ id }) => backupName(id)),
       ...hsms.places,
     ],
@@ -51,6 +58,11 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
       ...accounts.flatMap(({ id }) => [credentialName(id), s3RootName(id)]),
       ...hsms.secrets,
     ],
-    present: [DATA_FOLDER, ...(seal.isThere ? [SEAL_FILE] : []), ...found.map(({ id }) => backupName(id))],
+    present: [
+      DATA_FOLDER,
+      ...database,
+      ...(hasSeal ? [SEAL_FILE] : []),
+      ...found.map(({ id }) => backupName(id)),
+    ],
   };
 }

@@ -15,7 +15,7 @@ export function machineFacts(people: People, machine: Machine): readonly Fact[] 
   ];
 }
 
-function processes({ host, user, endpoint, listensBeyondHost }: Machine): readonly Fact[] {
+function processes({ host, user, endpoint, listensBeyondHost, nodes }: Machine): readonly Fact[] {
   const isEncrypted = endpoint.startsWith('https:');
   const proc = (process: string): FactWithoutBasis => ({
     fact: 'proc',
@@ -28,7 +28,7 @@ function processes({ host, user, endpoint, listensBeyondHost }: Machine): readon
   return [
     ...withBasis(enforced('the operating system', host), proc(FRONT), proc(ENGINE)),
     // Plain HTTP from other machines gets no `tls` fact, so it counts as exposed unless a declaration adds one.
-    ...(listensBeyondHost && !isEncrypted
+    ...((listensBeyondHost && !isEncrypted) || nodes?.hasPlainHttp
       ? []
       : withBasis(
           enforced(

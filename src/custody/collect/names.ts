@@ -8,6 +8,8 @@ export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
 export const OBJECT_BUCKET = 'object-bucket';
+/** PostgreSQL, with its log, replicas and backups. */
+export const DATABASE = 'database';
 export const DATA_FOLDER = 'data-folder';
 /** The tenant's machine and cluster in a question that supposes them. */
 export const OWN_MACHINE = 'your own machine';

@@ -35,7 +35,19 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
+  /** Present if the data is in PostgreSQL, or has been. */
+  readonly nodes?: {
+    /** The hosts that have run a node with the present root key, and with any. */
+    readonly present: readonly NodeHost[];
+    readonly ever: readonly NodeHost[];
+    /** When the first node started, in milliseconds since the epoch. */
+    readonly since: number;
+    /** Whether other machines can call a running node without TLS. */
+    readonly hasPlainHttp: boolean;
+  };
 }
+
+export type NodeHost = Pick<Machine, 'host' | 'user' | 'seal'>;
 
 /** A backup, which may hold all that the server stored from `created` to `completed`. Times are milliseconds since the epoch. */
 export interface KnownBackup {
@@ -43,7 +55,7 @@ export interface KnownBackup {
   readonly path: string;
   readonly created: number;
   /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
-  readonly kind?: 'repository' | 'unknown';
+  readonly kind?: 'repository' | 'unknown' | 'database';
   /** A repository's retention. A state stays for up to a day longer, because whole days are pruned. */
   readonly days?: number;
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
@@ -55,7 +67,7 @@ export interface KnownBackup {
     | { readonly time: number; readonly how: 'removed' | 'declared'; readonly entry: string }
     | undefined;
   /** The disk that the backup is on, or `moved` if it is no longer at its original path. If it was ever in a `bucket`, the provider may keep all of it. */
-  readonly where: 'data disk' | 'other disk' | 'moved' | 'bucket';
+  readonly where: 'data disk' | 'other disk' | 'moved' | 'bucket' | 'database';
 }
 
 export interface Credentials {

@@ -165,6 +165,7 @@ function backupNotes(
         return [
           `The server was restored to ${toIsoTime(created)}. Later calls and backups are not known, and keys that were destroyed later are back.`,
         ];
+      if (kind === 'database') return databaseNotes(keys, created, days);
       if (kind !== 'repository') return [];
       const until = (deleted: number): string => {
         if (where === 'bucket')
@@ -196,6 +197,29 @@ function backupNotes(
     });
 }
 
+/** `since` is the start of the history that may still exist, and `days` its declared retention. */
+function databaseNotes(
+  keys: FoundSubject['keys'],
+  since: number,
+  days: number | undefined,
+): readonly string[] {
+  const until = (deleted: number): string =>
+    days === undefined
+      ? 'for as long as that is kept. To say how long, declare the fact retention for the place database'
+      : `until ${toIsoTime(deleted + days * DAY_MS)}, by the declared retention`;
+  return [
+    ...keys
+      .flatMap(({ materials }) => materials)
+      .flatMap(({ id, storagePeriods }) => {
+        const deleted = storagePeriods.at(-1)?.end?.time ?? 0;
+        return deleted < since
+          ? []
+          : `Material ${id} was deleted, but is recoverable with the seal from the database’s history, ${until(deleted)}.`;
+      }),
+    `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, but they can delete one or put back an older one, and so undo a revocation.`,
+  ];
+}
+
 /** Names the earlier keys of a bucket or object that still count, and where the copies under them are. */
 export function earlierKeyNotes(
   { earlier = [], materials = [] }: FoundSubject,
@@ -205,7 +229,9 @@ export function earlierKeyNotes(
   return earlier.flatMap((each) => {
     const places = [
       ...(each.lastStored === undefined ? ['the data folder'] : []),
-      ...backupsWith(each, backups).map(({ id }) => `backup ${id}`),
+      ...backupsWith(each, backups).map(({ id, kind }) =>
+        kind === 'database' ? 'the database’s history' : `backup ${id}`,
+      ),
     ];
     if (places.length === 0 || materials.includes(each.under?.material ?? '')) return [];
     const key = each.under?.key.nameInFacts ?? 'a key that is not on record';

@@ -143,9 +143,10 @@ async function viewerOf(
   ids: ReadonlySet<string>,
 ): Promise<Viewer> {
   const accounts = await listAccounts(all.rows);
-  const { host, user } = await all.machine();
+  const machine = await all.machine();
+  const own = [machine, ...(machine.nodes?.ever ?? [])].flatMap(({ host, user }) => [host, user]);
   const flat = (names: Names): readonly string[] => Object.values(names).flat();
-  const foreign = new Set(flat(await all.hsm.names())).difference(new Set([...flat(hsms), host, user]));
+  const foreign = new Set(flat(await all.hsm.names())).difference(new Set([...flat(hsms), ...own]));
   return {
     id,
     name: accounts.find((each) => each.id === id)?.name ?? '',

@@ -74,6 +74,10 @@ export function fastLane(
     unwrapS3DataKey: (request) => ({
       plaintext: unwrapDataKey(open(request), request.wrapped, request.context),
     }),
+    forgetAll() {
+      opened.clear();
+      return {};
+    },
     forget({ token }) {
       opened.forget(token);
       return {};

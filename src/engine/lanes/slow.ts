@@ -146,6 +146,10 @@ export function slowLane(
         throw incorrect(material, 'the material is not the one expected');
       return sealMaterial(binding, material);
     },
+    forgetAll() {
+      opened.clear();
+      return {};
+    },
     forget({ token }) {
       opened.forget(token);
       return {};

@@ -111,6 +111,8 @@ export const messages = {
   ),
   /** Drops an opened token from the memory of both engines; the front erases the token itself. */
   forget: define(18, 'both', struct(bound), empty),
+  /** Drops all opened tokens. The front uses it when another node has deleted a token that it cannot name. */
+  forgetAll: define(21, 'both', empty, empty),
   /** `message` has 1 to 4,096 bytes. */
   generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), struct({ mac: bytes, counter: u64 })),
   verifyMac: define(

@@ -7,13 +7,14 @@ import {
 } from '../../engine/protocol/messages.ts';
 
 /**
- * Wraps an engine so that a call that fails with `unknown-domain-key` is retried once, if `refresh` finds a new state.
+ * Wraps an engine so that a call that fails with `unknown-domain-key` is retried once, after `refresh`. A
+ * concurrent call may have loaded the new state, so it is retried even if `refresh` finds no change.
  */
-export function reloadingEngine(engine: Engine, refresh: () => Promise<boolean>): Engine {
+export function reloadingEngine(engine: Engine, refresh: () => Promise<unknown>): Engine {
   const again = async <N extends MessageName>(name: N, request: RequestOf<N>, error: unknown) => {
-    const unknown = error instanceof EngineError && error.code === 'unknown-domain-key';
-    if (unknown && (await refresh())) return engine.call(name, request);
-    throw error;
+    if (!(error instanceof EngineError && error.code === 'unknown-domain-key')) throw error;
+    await refresh();
+    return engine.call(name, request);
   };
   return {
     call: (name, request) =>

@@ -36,6 +36,13 @@ export const problemRows = {
       'The log has the cause. Check the database, the network and the password. Do not restart the node: ' +
       'it resumes automatically.',
   },
+  ClockOffset: {
+    level: 'unready',
+    minutes: 1,
+    summary:
+      'The clock of this node differs from that of the database, so it refuses calls and does not lead.',
+    advice: 'Find out which of the two is wrong, and synchronise it. The node resumes automatically.',
+  },
   JournalUnwritable: {
     level: 'unready',
     minutes: 1,
@@ -161,6 +168,13 @@ export const problemRows = {
     advice:
       'Look for `not captured` in the log, and check that the repository is fast enough for the blocks that change in a day. ' +
       'The server retries every ten minutes.',
+  },
+  NoLeader: {
+    level: 'critical',
+    minutes: 1,
+    summary: 'No node is known to lead, so rotations, deletions and other background work may have stopped.',
+    advice:
+      '`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the database.',
   },
   JournalTruncated: {
     level: 'critical',
@@ -295,6 +309,14 @@ export const problemRows = {
     advice:
       'Find out who changed them. Undo the change, or request it with `lockholm custodians settings`. ' +
       'Remove `init`: a server with custodians never applies it.',
+  },
+  SettingsDiffer: {
+    level: 'warning',
+    minutes: 15,
+    summary: 'This node was started with other settings than those that all nodes share.',
+    advice:
+      'If its own values are right, run `lockholm reload` on it to apply them to all. Otherwise correct them. ' +
+      'Restart each node that still reports this.',
   },
   ReviewsOverdue: {
     level: 'warning',

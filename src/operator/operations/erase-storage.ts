@@ -1,18 +1,22 @@
 import { eraseAndRecord } from '../../custody/erasures.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
-import { structure } from '../../platform/service/operator/shapes.ts';
+import { flag, structure } from '../../platform/service/operator/shapes.ts';
 
 /** Erases the rows of deleted and replaced objects, which have their wrapped keys, from the database's files. */
-export const eraseStorage = (...parts: Parameters<typeof eraseAndRecord>): OperatorOperation =>
+export const eraseStorage = (
+  hasHistory: boolean,
+  ...parts: Parameters<typeof eraseAndRecord>
+): OperatorOperation =>
   operatorOperation({
     name: 'EraseStorage',
     input: structure({}),
-    output: structure({}),
+    /** `HasHistory` is set on PostgreSQL, whose files and log the server cannot erase. */
+    output: structure({ HasHistory: flag }, ['HasHistory']),
     readOnly: false,
     approval: 'none',
     audit: [],
     async run() {
       await eraseAndRecord(...parts);
-      return {};
+      return hasHistory ? { HasHistory: true } : {};
     },
   });

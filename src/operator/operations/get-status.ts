@@ -2,6 +2,7 @@ import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { JobStatus } from '../../platform/database/job-runner.ts';
+import { isAlive } from '../../platform/database/nodes.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
@@ -14,7 +15,7 @@ import {
 } from '../../platform/service/operator/shapes.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
 import { backupStatusShape } from '../backup/status.ts';
-import type { OperatorParts } from '../parts.ts';
+import type { OperatorParts, ServerFacts } from '../parts.ts';
 import { hasKeyInClearIn, sealShape } from '../seal/state.ts';
 
 export type Status = ValueOf<typeof output>;
@@ -30,6 +31,17 @@ const fact = structure({
   DeclaredBy: text,
   DeclaredAt: text,
 });
+const node = structure({
+  Name: text,
+  Release: text,
+  Host: text,
+  Started: text,
+  LastSeen: text,
+  /** `leader`, `running`, `wrong clock`, or `silent` if its heartbeats have stopped. */
+  State: text,
+  /** Whether it gave this answer. */
+  IsThis: flag,
+});
 const output = structure(
   {
     Version: text,
@@ -39,6 +51,8 @@ const output = structure(
     UptimeSeconds: count,
     Endpoint: text,
     AdminEndpoint: text,
+    /** Absent for a server on SQLite. */
+    Nodes: listOf(node),
     /** Everything that needs the operator, the most urgent first. */
     Problems: listOf(structure({ Kind: text, Level: text, Summary: text, Detail: text, Advice: text })),
     /** The default Region in generated client profiles. */
@@ -84,7 +98,7 @@ const output = structure(
     Facts: listOf(fact),
     ...hsmStatusMembers,
   },
-  ['AdminEndpoint', 'DiskProblem', 'Domain', 'ObjectBucket'],
+  ['AdminEndpoint', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -115,6 +129,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         UptimeSeconds: Math.max(0, Math.floor((clock.now() - server.started) / 1000)),
         Endpoint: server.endpoint(),
         ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
+        ...(server.node && { Nodes: await describeNodes(server.node) }),
         Problems: problems.map(({ kind, level, summary, detail, advice }) => ({
           Kind: kind,
           Level: level,
@@ -163,6 +178,22 @@ async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | '
     if (!(error instanceof EngineError)) throw error;
     return { Sealed: error.code === 'sealed' };
   }
+}
+
+async function describeNodes({ name, election }: NonNullable<ServerFacts['node']>) {
+  const { nodes, leader, time } = await election.readRoster();
+  return nodes.map(({ id, value }) => {
+    const state = value.isClockOff ? 'wrong clock' : id === leader?.id ? 'leader' : 'running';
+    return {
+      Name: id,
+      Release: value.release,
+      Host: value.host,
+      Started: isoTime(value.started),
+      LastSeen: isoTime(value.seen),
+      State: isAlive(value, time) ? state : 'silent',
+      IsThis: id === name,
+    };
+  });
 }
 
 const jobs = ({ running, clock, held, failing, message }: JobStatus): Status['Jobs'] => ({

@@ -8,6 +8,8 @@ import type { EventParts } from '../server-event.ts';
 export interface OrderParts extends EventParts {
   readonly rows: Rows;
   readonly data: string;
+  /** With several nodes, this node's host and data folder. */
+  readonly place?: string | undefined;
   readonly services: readonly RunningService[];
   readonly keys: OrderKeys;
   /** The state of this process's productions, by order. It is only displayed. */

@@ -44,7 +44,17 @@ export async function produceArchive(parts: OrderParts, id: string, signal: Abor
     const archive = await writeArchive(parts, order, partial, signal);
     await rename(partial, path);
     for (const folder of [dirname(path), parts.data]) await syncFolder(folder);
-    await finish(parts, id, 'OrderProduced', { state: 'produced', archive });
+    await finish(parts, id, 'OrderProduced', {
+      state: 'produced',
+      archive,
+      ...(parts.place && { archivePlace: parts.place }),
+    });
+  } catch (error) {
+    // Another node may run the job next, and could not remove this node's file.
+    const [now] = await parts.rows.getTogether([[orderTable, id]]);
+    if (now?.value.state !== 'produced' || now.value.archivePlace !== parts.place)
+      await rm(path, { force: true });
+    throw error;
   } finally {
     await rm(partial, { force: true });
   }
@@ -75,11 +85,16 @@ const finish = (
   parts: OrderParts,
   id: string,
   event: `Order${string}`,
-  { state, ...details }: Pick<Order, 'state' | 'archive' | 'rejection'>,
+  { state, archivePlace, ...details }: Pick<Order, 'state' | 'archive' | 'archivePlace' | 'rejection'>,
 ) =>
   retryConflicts(async () => {
     const stored = await requireApproved(parts, id);
-    const change = orderTable.update(stored, { ...stored.value, state, ...details });
+    const change = orderTable.update(stored, {
+      ...stored.value,
+      state,
+      ...details,
+      ...(archivePlace && { archivePlace }),
+    });
     await commitOrder(parts, change, orderEvent(parts, stored.value, event, details));
   });
 

@@ -31,6 +31,8 @@ export interface Order {
   readonly noticed?: number;
   readonly rejection?: string;
   readonly archive?: Tally & { readonly sha256: string };
+  /** The host and data folder of the node that has the archive. It is absent with a single server. */
+  readonly archivePlace?: string;
 }
 
 /** An item as the approvers saw it. It never changes. */

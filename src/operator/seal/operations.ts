@@ -1,7 +1,9 @@
 /** The operator's operations on the seal: docs/operate/seals.md. */
+
 import { isAgeRecipient } from '../../core/age.ts';
 import { validationError } from '../../core/errors.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
+import { liveNodes } from '../../platform/database/nodes.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import {
   type Description,
@@ -25,25 +27,33 @@ import {
 export interface SealParts {
   readonly seal: CallSeal;
   readonly rows: Rows;
+  /** Present on a node. `recordHost` shows its seal to the custody reports of all nodes. */
+  readonly node?: { readonly name: string; recordHost(): Promise<void> } | undefined;
 }
 
 const MAX_SLOTS = 8;
+const ONE_COPY =
+  'Change only the seal file of this node. It must be on a lasting disk, and be copied to the other nodes.';
 
-export function sealOperations({ seal, rows }: SealParts): readonly OperatorOperation[] {
+export function sealOperations({ seal, rows, node }: SealParts): readonly OperatorOperation[] {
   const changes = new TaskQueue();
   const describe = async (change: SealChange): Promise<Description> => {
     // A drill may share its seal with the real server, and may have older rules.
     if ((await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no')
       throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
-    return { effects: await effectsOf(change, await seal({ call: 'describe' })), accounts: 'all' };
+    const effects = await effectsOf(change, await seal({ call: 'describe' }));
+    return { effects: node === undefined ? effects : [...effects, ONE_COPY], accounts: 'all' };
   };
   /** The change is journalled, and its approval is spent, before the seal is written. */
   const run = (change: SealChange, call: OperatorCall): Promise<SealState> =>
     changes.run(async () => {
       await describe(change);
+      if (node !== undefined) await requireOnlyNode(rows, node.name);
       await seal({ call: 'prepare', ...change });
       await call.commit({});
-      return seal({ call: 'apply' });
+      const state = await seal({ call: 'apply' });
+      if (!state.Rotating) await node?.recordHost();
+      return state;
     });
   return [
     operatorOperation({
@@ -96,6 +106,16 @@ export function sealOperations({ seal, rows }: SealParts): readonly OperatorOper
       },
     }),
   ];
+}
+
+/** A change reaches only this node's copy of the seal, so it could not hold on others that run. */
+async function requireOnlyNode(rows: Rows, name: string): Promise<void> {
+  const others = (await liveNodes(rows)).filter(({ id }) => id !== name);
+  if (others.length === 0) return;
+  throw validationError(
+    `Other nodes are running, on ${[...new Set(others.map(({ value }) => value.host))].join(', ')}. ` +
+      'Stop them, change the seal here, then start them with a copy of the changed seal.',
+  );
 }
 
 /** Throws ValidationException for a change that cannot be made. */

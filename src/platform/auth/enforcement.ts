@@ -3,7 +3,7 @@
  * evaluation may have untested policies, so the operator must first run `lockholm policy enforce`.
  */
 
-import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import type { ChangeFeed, Rows, RowsChange } from '../database/rows-contract.ts';
 import { settingTable } from '../database/table.ts';
 
 const ROW_ID = 'policy-enforcement';
@@ -21,9 +21,14 @@ export interface Enforcement {
   readonly isOn: boolean;
 }
 
-/** Loads the setting. `isOn` also reflects a later commit of the row by this process. */
-export async function openEnforcement(rows: Rows): Promise<Enforcement> {
-  let known = (await rows.get(enforcementTable, ROW_ID)) !== undefined;
+/** Loads the setting. `isOn` also reflects a later commit of the row by this process or, with `feed`, by any node. */
+export async function openEnforcement(rows: Rows, feed?: ChangeFeed): Promise<Enforcement> {
+  let known = false;
+  const load = async (): Promise<void> => {
+    if (!known && (await rows.get(enforcementTable, ROW_ID)) !== undefined) known = true;
+  };
+  feed?.watch(enforcementTable, load);
+  await load();
   return {
     get isOn() {
       // Enforcement is never turned off, so the row need not be reread after it is evicted from the cache.

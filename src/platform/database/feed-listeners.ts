@@ -24,3 +24,7 @@ export class FeedListeners implements ChangeFeed {
     }
   }
 }
+
+/** Whether a row may have been deleted. */
+export const hasDeletion = (changes: TableChanges): boolean =>
+  changes === 'unknown' || changes.some(({ version }) => version === 0);

@@ -45,6 +45,8 @@ export interface JobRunnerOptions {
   readonly owner: string;
   /** Jobs whose payload names a suspended account wait. */
   readonly isSuspended?: (account: string) => boolean;
+  /** Brings the cache up to date before a job runs, because another node may just have scheduled it. */
+  readonly beforeRun?: (() => Promise<unknown>) | undefined;
   readonly pollMs?: number;
   readonly leaseMs?: number;
   readonly concurrency?: number;
@@ -186,6 +188,7 @@ export class JobRunner {
       this.#options.log(event, { kind, id, failures, ...errorOrigin(error) });
     try {
       await lease.hold();
+      await this.#options.beforeRun?.();
     } catch (error) {
       // Another runner took the job, or the store cannot be written. The next poll reads the row again.
       if (!lease.signal.aborted) logFailure('job-not-begun')(error);

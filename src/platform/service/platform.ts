@@ -24,6 +24,8 @@ import type { OperationRequest } from './operation.ts';
 export interface SharedPlatform {
   readonly rows: Rows;
   readonly feed: ChangeFeed;
+  /** Undefined if the database has only one server. */
+  readonly peers?: Peers | undefined;
   readonly clock: Clock;
   /** Decides whether the clock can be trusted for deletions. */
   readonly guard: ClockGuard;
@@ -52,6 +54,14 @@ export interface SharedPlatform {
   onReady(work: () => void): void;
   /** Runs background work on the leader, from the same moment until the server stops. Jobs run there already. */
   whileLeading(work: LeaderWork): void;
+}
+
+/** What a node needs because other nodes use its database. */
+export interface Peers {
+  /** Resolves when the cache reflects every commit before this call. Each call and each job begins with it. */
+  readonly catchUp: () => Promise<unknown>;
+  /** Identifies the running database. The value survives neither a restart of PostgreSQL nor any kind of copy. */
+  readonly site: () => Promise<string>;
 }
 
 /** What services must respect so that backups and restores are exact. */

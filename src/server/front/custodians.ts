@@ -1,7 +1,6 @@
 /** Keeps settings, init files and an edited database from being ways around the custodians. */
 
 import { hash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { JsonObject } from '../../core/json.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
@@ -9,7 +8,9 @@ import { loadRules } from '../../operator/custodians/gate.ts';
 import type { CustodianParts } from '../../operator/custodians/parts.ts';
 import type { Domain } from '../../operator/domain-keys/domain.ts';
 import { type EventParts, encodeServerEvent } from '../../operator/server-event.ts';
-import type { Rows } from '../../platform/database/rows-contract.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { FrontRows } from '../../platform/database/rows-contract.ts';
+import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { settingRows } from '../settings/settings.ts';
 import type { StartContext } from './store-and-journal.ts';
 
@@ -19,16 +20,16 @@ const ROOTS = 'attestation-roots';
 
 /**
  * Replaces the settings that need approval with their approved values. It does not refuse to start, because only a
- * running server can take an approval. Rejects with DomainError if the rules were removed or rolled back.
+ * running server can take an approval. Rejects with DomainError if the rules were removed or rolled back. `roots`
+ * are the given attestation roots in PEM.
  */
 export async function openCustodians(
   { live, log }: StartContext,
-  rows: Rows,
+  rows: FrontRows,
   domain: Domain,
   events: EventParts,
+  roots: string | undefined,
 ) {
-  const { attestationRoots: path } = live.given;
-  const roots = path === null ? undefined : await readFile(path, 'utf8');
   const rootsHash = roots === undefined ? null : `sha256:${hash('sha256', roots, 'hex')}`;
   const adoptions = new TaskQueue();
   let approved: JsonObject | undefined;
@@ -41,19 +42,26 @@ export async function openCustodians(
       Object.fromEntries(
         guarded.map(({ key, name }) => [key, key === ROOTS ? rootsHash : live.given[name]]),
       ) as JsonObject,
-    adoptRules: () =>
-      adoptions.run(async () => {
-        const stored = await loadRules(parts);
-        if (stored === undefined) return;
-        const { settings: signed = {}, serial } = stored.value;
-        // Rules from before that setting existed have approved no device.
-        const settings: JsonObject = { ...signed, devices: signed.devices ?? [] };
-        approved = settings;
-        const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
-        live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));
-        await domain.sealRules(serial);
-      }),
+    async adoptRules() {
+      const serial = await applyApproved();
+      if (serial !== undefined) await retryConflicts(() => domain.sealRules(serial));
+    },
   };
+
+  /** Resolves with the serial number of the rules, if there are any. */
+  const applyApproved = (): Promise<number | undefined> =>
+    adoptions.run(async () => {
+      const stored = await loadRules(parts);
+      if (stored === undefined) return undefined;
+      const { settings: signed = {}, serial } = stored.value;
+      // Rules from before that setting existed have approved no device.
+      const settings: JsonObject = { ...signed, devices: signed.devices ?? [] };
+      approved = settings;
+      const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
+      live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));
+      return serial;
+    });
+  rows.watch(rulesTable, applyApproved);
 
   /** Returns the names of the given settings that are not applied. */
   function heldBack(): readonly string[] {

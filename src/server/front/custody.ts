@@ -3,6 +3,7 @@
 import { custodyApi } from '../../custody/api.ts';
 import { Clusters } from '../../custody/collect/clusters.ts';
 import { declarationsIn } from '../../custody/declarations.ts';
+import { withNodes } from '../../custody/node-hosts.ts';
 import { Reporter } from '../../custody/report/reporter.ts';
 import { tenantApi } from '../../custody/tenant/api.ts';
 import { Pacer } from '../../custody/tenant/pacer.ts';
@@ -54,7 +55,8 @@ function sourcesOf(
   const { cloudHsm } = services;
   const { clock } = events;
   const now = () => clock.now();
-  const machine = () => machineOf(server, listen.host);
+  const machine = async () =>
+    withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration);
   const clusters: ServerSources['clusters'] = {
     rows,
     now,

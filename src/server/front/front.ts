@@ -1,7 +1,6 @@
 /** Starts the parts of the front in the order of their dependencies, and closes them in reverse. */
 
 import { systemClock } from '../../core/clock.ts';
-import { validationError } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
@@ -12,6 +11,7 @@ import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';
+import { joinNodes } from './node.ts';
 import { recordOpening, rotateSeal } from './seal.ts';
 import { startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
@@ -67,8 +67,6 @@ export class Front {
     const unsealed = await unseal(opening, pairs, storage);
     const state = await seal({ call: 'describe' });
     if (state.Rotating) {
-      if (storage.postgres !== undefined)
-        throw validationError('The seal is in the middle of a rotation, which a node cannot complete.');
       const families = await rotateSeal(state, opening, storage, unsealed);
       await closing.disposeAsync();
       await seal({ call: 'finish-rotation', families });
@@ -78,7 +76,8 @@ export class Front {
     if (storage.postgres !== undefined) await ensureFirstAccount(unsealed.rows, storage.events);
     // The values that custodians approved are known only now.
     opening.settings = live.current;
-    const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost);
+    const joined = await joinNodes(opening, storage, unsealed);
+    const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost, joined);
     const { addresses, listeners } = await startListening(opening, storage, unsealed, services);
     return new Front(addresses, listeners, closing.move());
   }

@@ -28,6 +28,7 @@ import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
 import { withRowLock } from '../../platform/database/row-lock.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { hsmStatus } from '../../services/cloudhsm/index.ts';
@@ -60,7 +61,7 @@ export async function startListening(
   services: Services,
 ) {
   const { settings, live, log, clock, closing, started } = opening;
-  const { rows, engine } = unsealed;
+  const { rows, engine, sharedSettings } = unsealed;
   const { data, listen } = settings;
   const region = settings.regions[0] ?? HOME_REGION;
   let endpoint = '';
@@ -97,7 +98,13 @@ export async function startListening(
     : new SigV4Verifier({ rows, engine, clock, sessionKeys, ...served }, policies);
 
   const operator = operatorOf(
-    { settings, storage, unsealed, services, isBucketKeyOpen: s3.keys.isOpen },
+    {
+      settings,
+      storage,
+      unsealed,
+      services, // The caches of other nodes are not known.
+      isBucketKeyOpen: services.joined ? () => true : s3.keys.isOpen,
+    },
     {
       version: lockholmVersion(),
       // The supervisor's process, because signals must go there.
@@ -112,6 +119,7 @@ export async function startListening(
       ...(settings.objects !== null && {
         objectBucket: `${settings.objects} at ${settings.objectsEndpoint}`,
       }),
+      node: services.joined,
       problems: async () => (await monitor.inspect()).problems,
       diskProblem: () => disks.problem ?? s3.disk.problem,
       throttling: () => budget.problem,
@@ -162,10 +170,20 @@ export async function startListening(
   });
 
   const record = async (): Promise<void> => {
-    await recordDeclarations({ ...storage.events, rows, region }, live.current.facts);
+    await retryConflicts(async () => {
+      await sharedSettings?.load();
+      await recordDeclarations(
+        { ...storage.events, rows, region },
+        live.current.facts,
+        sharedSettings?.unchanged,
+      );
+    });
     await unsealed.custodians.recordHeldBack();
   };
-  live.onChange = record;
+  live.onChange = async () => {
+    await sharedSettings?.publish();
+    await record();
+  };
   await record();
   closing.defer(await placeOperatorSocket(data, (path) => local.listen({ path })));
   await initialise();
@@ -222,7 +240,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
   const operations = [
     rotateDomainKey({ domain, rows, clock }),
     revokeSessions(domain),
-    ...sealOperations({ seal: server.seal, rows }),
+    ...sealOperations({ seal: server.seal, rows, node: services.joined }),
     describeDomain({ domain, rows, clock }),
     createBackup(backups),
     describeBackup(backups),
@@ -232,7 +250,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     promoteServer(backups),
     resumeAccount(backups),
 
-    eraseStorage(rows, services.erase, () => events.clock.now()),
+    eraseStorage(storage.postgres !== undefined, rows, services.erase, () => events.clock.now()),
     reloadSettings(() => live.reload(), custodians.heldBack),
     putRules(custodians),
     approveSettings(custodians),

@@ -11,7 +11,8 @@ export class LiveSettings {
   /** Called with each new value. A reload is complete when it resolves. */
   onChange: (settings: Settings) => Promise<void> = () => Promise.resolve();
   #current: Settings;
-  #given: Settings;
+  #own: Settings;
+  #shared: Partial<Settings> = {};
   #overrides: Partial<Settings> = {};
   readonly #request: () => void;
   #waiting: PromiseWithResolvers<Reloaded>[] = [];
@@ -19,7 +20,7 @@ export class LiveSettings {
   /** `request` requests a reload from the supervisor, whose result is passed to `take`. */
   constructor(settings: Settings, request: () => void) {
     this.#current = settings;
-    this.#given = settings;
+    this.#own = settings;
     this.#request = request;
   }
 
@@ -29,13 +30,24 @@ export class LiveSettings {
 
   /** The settings as the operator gave them, without overrides. */
   get given(): Settings {
-    return this.#given;
+    return { ...this.#own, ...this.#shared };
+  }
+
+  /** The settings as this process read them, without those that nodes share. */
+  get own(): Settings {
+    return this.#own;
+  }
+
+  /** Replaces some of the given values by those of all nodes. */
+  share(values: Partial<Settings>): void {
+    this.#shared = values;
+    this.override(this.#overrides);
   }
 
   /** Fixes the values of some settings, also against later reloads. */
   override(values: Partial<Settings>): void {
     this.#overrides = values;
-    this.#current = freezeSettings({ ...this.#given, ...values });
+    this.#current = freezeSettings({ ...this.given, ...values });
   }
 
   reload(): Promise<Reloaded> {
@@ -52,7 +64,7 @@ export class LiveSettings {
       if ('problem' in reloaded) log.error('the settings were not reloaded', reloaded);
       else {
         const { settings, ...names } = reloaded;
-        this.#given = settings as unknown as Settings;
+        this.#own = settings as unknown as Settings;
         this.override(this.#overrides);
         await this.onChange(this.#current);
         log.info('the settings were reloaded', names);

@@ -9,6 +9,7 @@ import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
+import { isAlive } from '../../platform/database/nodes.ts';
 import { deviceStates } from '../../services/cloudhsm/index.ts';
 import { type Monitoring, measureDisks, type StoredState } from './monitoring.ts';
 
@@ -41,6 +42,13 @@ const rows: Readonly<Record<string, Row>> = {
   problem: by('kind', '1 while the server has this problem.', ({ problems }) =>
     problemKinds.map((each) => [each, Number(problems.some(({ kind }) => kind === each))]),
   ),
+  leader: single('1 while this node does the background work.', ({ storage }) =>
+    Number(storage.leader.isLeading),
+  ),
+  nodes: single('Nodes with a recent heartbeat, as this one last saw them.', ({ services }) => {
+    const roster = services.joined?.election.roster;
+    return roster?.nodes.filter(({ value }) => isAlive(value, roster.time)).length ?? 1;
+  }),
   authentication_failures_total: single(
     'Requests with a refused signature or credential.',
     ({ failures }) => failures.total,

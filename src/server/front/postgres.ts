@@ -34,10 +34,6 @@ export function refusedServices({ store, objects, hsmHost }: Settings): Readonly
 
 const REFUSED_OPERATIONS: ReadonlyMap<string, string> = new Map([
   ['CreateBackup', 'Lockholm cannot back up PostgreSQL yet. Use the tools of PostgreSQL.'],
-  [
-    'RotateSeal',
-    'The seal of several nodes cannot be rotated yet, because the others would keep the old root key.',
-  ],
 ]);
 
 /** Returns the operation, or one that refuses every call if it cannot be done on several nodes. */

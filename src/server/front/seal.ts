@@ -1,7 +1,9 @@
 /** The front's calls to the supervisor about the seal, and the start that rotates it. */
+
 import { ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
+import { endGeneration } from '../../operator/seal/fence.ts';
 import { hsmFamilies, replaceKeys } from '../../operator/seal/rotation.ts';
 import { getRotationRecord, recordRotation } from '../../operator/seal/rotation-record.ts';
 import type { CallSeal, SealRequest, SealState } from '../../operator/seal/state.ts';
@@ -49,7 +51,7 @@ export async function recordOpening({ OpenedBy }: SealState, { events }: StoreAn
 export async function rotateSeal(
   { Generation, Retired }: SealState,
   { log }: StartContext,
-  { store, audit }: StoreAndJournal,
+  { store, postgres, audit }: StoreAndJournal,
   { domain, authenticator, restore, declarations }: Unsealed,
 ): Promise<readonly string[]> {
   const open = () => openRows(domain.guardedStore, authenticator);
@@ -66,7 +68,11 @@ export async function rotateSeal(
     await dropStoredAuthority(rows);
   }
   await declarations.close();
-  await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit: () => audit.finish() });
+  const finishAudit = async (): Promise<void> => {
+    if (postgres !== undefined) await endGeneration(await open(), Generation - 1);
+    await audit.finish();
+  };
+  await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit });
   // The seal may be a copy from the middle of a rotation that this data completed long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

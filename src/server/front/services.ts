@@ -1,8 +1,10 @@
 /** The services behind the front's APIs. */
 
+import { hostname } from 'node:os';
+import type { Call } from '../../core/call.ts';
 import type { HostClient } from '../../hsm-host/client.ts';
 import { finishRestore } from '../../operator/backup/restore/finish.ts';
-import { Suspension } from '../../operator/backup/restore/suspension.ts';
+import { restoreTable, Suspension } from '../../operator/backup/restore/suspension.ts';
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
@@ -10,13 +12,15 @@ import { orderJobs } from '../../operator/orders/index.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
 import { PolicyAuthorizer } from '../../platform/auth/policy-authorizer.ts';
 import { CatchUp } from '../../platform/database/catch-up.ts';
 import { ClockGuard } from '../../platform/database/clock-guard.ts';
+import { StoreError } from '../../platform/database/contract.ts';
 import { freeSpace } from '../../platform/database/disk-space.ts';
 import { createEraser } from '../../platform/database/eraser.ts';
-import type { JobHandler } from '../../platform/database/job-runner.ts';
+import type { JobHandler, JobStatus } from '../../platform/database/job-runner.ts';
 import { JobRunner } from '../../platform/database/job-runner.ts';
 import { ServiceHost } from '../../platform/service/host.ts';
 import type { SharedPlatform } from '../../platform/service/platform.ts';
@@ -29,9 +33,12 @@ import { s3Service } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { restoreAuthority } from '../tls/stored-authority.ts';
 import { bindBackup } from './backup.ts';
+import type { JoinedNode } from './node.ts';
 import { refusedServices } from './postgres.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
+
+const NO_JOBS: JobStatus = { running: 0, clock: 'trusted', held: [] };
 
 /** Starts the services, backups and jobs. A pending restore is completed before any of them is used. */
 export async function startServices(
@@ -40,6 +47,7 @@ export async function startServices(
   unsealed: Unsealed,
   hsmHost: HostClient,
   volumeHost: VolumeClient,
+  joined: JoinedNode | undefined,
 ) {
   const { settings, live, log, clock, closing } = opening;
   const { store, commits, node, leader, audit, events } = storage;
@@ -52,14 +60,15 @@ export async function startServices(
 
   const { erase, problem: erasureProblem } = createEraser(store, erasureFailedPath(data), warn);
 
-  let wake = (): void => undefined;
+  let runner: JobRunner | undefined;
+  let wake: (() => void) | undefined;
   hsmHost.isHeld = true;
   const suspension = new Suspension(rows);
   const { isSuspended, isDrill } = suspension;
-  // The journal was opened with the given retention, before the approved one was known.
+  // The journal was opened with the given retention, before the approved or shared one was known.
   storage.retention.isPaused = () =>
-    suspension.isAnySuspended() || live.given.journalRetentionDays !== live.current.journalRetentionDays;
-  const enforcement = await openEnforcement(rows);
+    suspension.isAnySuspended() || live.own.journalRetentionDays !== live.current.journalRetentionDays;
+  const enforcement = await openEnforcement(rows, rows);
   const authorizer = suspension.guard(new PolicyAuthorizer({ rows, bindsRoot: () => enforcement.isOn }));
   // Removals wait for the backup to start, because the last run may have left content to copy.
   const removals = Promise.withResolvers<() => Promise<boolean>>();
@@ -78,7 +87,10 @@ export async function startServices(
     rows,
     authorizer,
     log,
-    beforeResolve: suspension.check,
+    beforeResolve:
+      joined === undefined
+        ? suspension.check
+        : (call) => requireRightClock(call, joined) ?? suspension.check(call),
     beforeAnswer: commits.beforeAnswer,
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
@@ -88,6 +100,7 @@ export async function startServices(
   const shared: SharedPlatform = {
     rows,
     feed: rows,
+    peers: joined && catchUp && { catchUp: catchUp.run, site: joined.site },
     clock,
     guard,
     log,
@@ -107,7 +120,7 @@ export async function startServices(
     },
     attestationRoots: unsealed.custodians.attestationRoots,
     sessionKeys: () => domain.inForce.sessionKeys,
-    wakeJobs: () => wake(),
+    wakeJobs: () => wake?.(),
     onReady: (work) => void deferred.push(work),
     whileLeading(work) {
       let stop: (() => Promise<void>) | undefined;
@@ -156,6 +169,7 @@ export async function startServices(
     ...events,
     rows,
     data,
+    place: joined && `${hostname()}:${data}`,
     services: host.running,
     keys: new OrderKeys(kms, clock),
     progress: new Map(),
@@ -170,8 +184,27 @@ export async function startServices(
       if (Object.hasOwn(handlers, kind)) throw new Error(`two services have jobs of kind ${kind}`);
       handlers[kind] = handler;
     }
-  const runner = new JobRunner({ rows, clock, guard, owner: node, handlers, isSuspended, log: warn });
-  closing.defer(() => runner.stop());
+  // A former leader can no longer commit, so a new one takes over its jobs without waiting for their leases.
+  const owner = joined === undefined ? node : 'leader';
+  shared.whileLeading((term) => {
+    const own = new JobRunner({
+      rows,
+      clock,
+      guard,
+      owner,
+      handlers,
+      isSuspended,
+      beforeRun: catchUp?.run,
+      log: warn,
+    });
+    [runner, wake] = [own, () => void term.run(() => own.poll())];
+    own.start();
+    return () => {
+      runner = undefined;
+      return own.stop();
+    };
+  });
+  if (joined !== undefined) joined.report.jobs = () => runner?.status();
   const rotation = {
     ...events,
     domain,
@@ -181,19 +214,26 @@ export async function startServices(
       return live.current.domainKeyRotationDays;
     },
   };
-  let stopRotations: (() => unknown) | undefined;
-  closing.defer(async () => void (await stopRotations?.()));
+  shared.whileLeading(() => startRotationSchedule(rotation));
+  let isLive = false;
   const goLive = async (): Promise<void> => {
     await backup.start();
-    if (stopRotations !== undefined) return;
-    stopRotations = startRotationSchedule(rotation);
+    if (isLive) return;
+    isLive = true;
     hsmHost.isHeld = false;
     // Connect to another machine now, because creating an HSM requires its id.
     if (hsmHost.machine !== undefined) hsmHost.call('identify', {}).catch(() => undefined);
-    runner.start();
-    wake = () => void runner.poll();
     for (const work of deferred) work();
   };
+  // Only a restore suspends accounts. Another node may then promote the server, or resume an account.
+  const followRestore = async (): Promise<void> => {
+    if (!isDrill() && !suspension.isAnySuspended()) return;
+    await suspension.load();
+    if (!isDrill()) goLive().catch((error: unknown) => log.error('this node was not promoted', { error }));
+  };
+  for (const table of [accountTable, restoreTable]) rows.watch(table, followRestore);
+  // The feed may have named such a change while the services started.
+  if (joined !== undefined) await suspension.load();
   if (isDrill())
     log.warn(
       'the data folder was restored from a backup: all accounts are suspended until lockholm backup promote',
@@ -216,10 +256,17 @@ export async function startServices(
     backups,
     orders,
     guard,
-    runner,
+    joined,
+    runner: { status: () => runner?.status() ?? joined?.election.roster.leader?.value.jobs ?? NO_JOBS },
     erase,
     erasureProblem,
   };
+}
+
+/** A node with a wrong clock would honour expired sessions and end retentions early. The operator can still ask it. */
+function requireRightClock({ caller }: Pick<Call, 'caller'>, { election }: JoinedNode): undefined {
+  const problem = election.clockProblem;
+  if (problem !== undefined && caller.type !== 'Operator') throw new StoreError('unavailable', problem);
 }
 
 export type Services = Awaited<ReturnType<typeof startServices>>;

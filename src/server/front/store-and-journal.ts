@@ -8,12 +8,13 @@ import { HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
+import { fenceSeal } from '../../operator/seal/fence.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
 import { openAudit } from '../../platform/audit/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
-import { Leadership } from '../../platform/database/leader.ts';
+import { fenceCommits, Leadership } from '../../platform/database/leader.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -46,9 +47,14 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     open.close(),
   );
   const commits = new CommitTracker(database, data, () => live.current.backupOutage === 'refuse');
-  const { store } = commits;
+  // The generation of the seal is known only once the domain state is loaded.
+  const sealFence: { generation?: number } = {};
+  const store =
+    postgres === undefined
+      ? commits.store
+      : fenceCommits(fenceSeal(commits.store, () => sealFence.generation));
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
-  const leader = Leadership.sole();
+  const leader = postgres === undefined ? Leadership.sole() : new Leadership();
   // Whether accounts are suspended is known only once rows can be read.
   const retention = { isPaused: (): boolean => true };
   const opened = await openAudit({
@@ -64,7 +70,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
-  return { store, postgres, commits, node, leader, audit, events, retention };
+  return { store, postgres, commits, node, leader, sealFence, audit, events, retention };
 }
 
 /** `events`: journals the actions of Lockholm itself. */

@@ -1,9 +1,11 @@
 /** The second step of starting the front. After it, keys can be used and rows can be verified. */
 
+import { readFile } from 'node:fs/promises';
 import type { Log } from '../../core/log.ts';
 import { readRestoreMark, verifyRestored } from '../../operator/backup/restore/mark.ts';
 import { Domain } from '../../operator/domain-keys/domain.ts';
 import { reloadingEngine } from '../../operator/domain-keys/reloading-engine.ts';
+import { domainRow } from '../../operator/domain-keys/state-row.ts';
 import { DeclarationEntries } from '../../platform/audit/declaration-entries.ts';
 import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
@@ -11,15 +13,16 @@ import { openRows } from '../../platform/database/rows.ts';
 import { openCustodians } from './custodians.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
+import { SharedSettings } from './shared-settings.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 
 /** Connects the engines, loads the domain state into them, and recovers the journal after an unclean shutdown. */
 export async function unseal(
   opening: StartContext,
   pairs: EnginePairs,
-  { store, node, audit, events }: StoreAndJournal,
+  { store, postgres, sealFence, node, audit, events }: StoreAndJournal,
 ) {
-  const { settings, log, closing } = opening;
+  const { settings, live, log, seal, closing } = opening;
   let domain: Domain | undefined;
   const { engine: client, watch } = connectEngines(pairs, {
     sessions: audit.sessions,
@@ -36,6 +39,10 @@ export async function unseal(
   const rows = await openRows(domain.guardedStore, authenticator);
   const restore = await readRestoreMark(settings.data);
   await domain.load();
+  // This listener comes first, so that the others can use a new key.
+  rows.watch({ name: domainRow.table }, () => domain.refresh());
+  if (postgres !== undefined && !(await seal({ call: 'describe' })).Rotating)
+    sealFence.generation = domain.inForce.sealGeneration;
   if (restore !== undefined) await verifyRestored(restore, authenticator);
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator);
@@ -49,9 +56,24 @@ export async function unseal(
     (open) => open.close(),
   );
   await domain.start(rows, restore !== undefined);
-  const custodians = await openCustodians(opening, rows, domain, events);
+  const ownRoots =
+    settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
+  const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));
+  const roots = sharedSettings === undefined ? ownRoots : sharedSettings.attestationRoots;
+  const custodians = await openCustodians(opening, rows, domain, events, roots);
   const pendingCalls = client.pendingCalls.bind(client);
-  return { engine, authenticator, pendingCalls, watch, domain, rows, restore, declarations, custodians };
+  return {
+    engine,
+    authenticator,
+    pendingCalls,
+    watch,
+    domain,
+    rows,
+    restore,
+    declarations,
+    custodians,
+    sharedSettings,
+  };
 }
 
 /** An empty journal is reported by the domain. */

@@ -34,6 +34,7 @@ const declarable = {
   chooses: ['party', 'process', 'mode'],
   place: ['place', 'kind', 'host?', 'until?'],
   reader: ['party', 'place'],
+  retention: ['place', 'days'],
   strong: ['secret'],
   tls: ['process'],
 } as const;
@@ -45,6 +46,7 @@ const names = Object.keys(declarable) as readonly FactName[];
  * automatically or when the tenant acts. In `approve(Act,Group,k)`, the only act that can need approval is using keys.
  */
 const words: Readonly<Record<string, readonly string[]>> = { mode: ['auto', 'tenant'], act: ['use'] };
+const counts: readonly string[] = ['k', 'days'];
 const MAX_GROUP = 1_000;
 const ISO =
   /^[0-9]{4}-[0-9]{2}-[0-9]{2}(?:T[0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]+)?)?(?:Z|[+-][0-9]{2}:[0-9]{2}))?$/;
@@ -92,8 +94,9 @@ function declaredFact(item: unknown, path: readonly (string | number)[]): Declar
       throw new NotAllowed(`${key} must be one of ${allowed.join(', ')}`, [...path, key]);
   }
   if (about.until !== undefined) dateOf(about.until, 'until', path);
-  if (about.k !== undefined && !/^[1-9][0-9]{0,3}$/.test(about.k))
-    throw new NotAllowed('k must be an integer from 1 to 9999', [...path, 'k']);
+  for (const key of counts)
+    if (about[key] !== undefined && !/^[1-9][0-9]{0,3}$/.test(about[key]))
+      throw new NotAllowed(`${key} must be an integer from 1 to 9999`, [...path, key]);
   return {
     fact,
     about,
@@ -124,7 +127,7 @@ function groupOf({ group }: Fields, path: readonly (string | number)[]): string 
 }
 
 function textOf(fields: Fields, key: string, fact: FactName, path: readonly (string | number)[]): string {
-  const value = key === 'k' && typeof fields.k === 'number' ? String(fields.k) : fields[key];
+  const value = counts.includes(key) && typeof fields[key] === 'number' ? String(fields[key]) : fields[key];
   if (value === undefined) throw new NotAllowed(`${fact} needs ${key}`, path);
   if (typeof value !== 'string' || value.trim() === '' || value.length > MAX_TEXT) {
     throw new NotAllowed(

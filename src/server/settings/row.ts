@@ -20,11 +20,13 @@ export interface SettingRow {
   readonly needsApproval?: true;
   /** Whether the value may contain a password, so that no message may repeat it. */
   readonly isSecret?: true;
+  /** Whether all nodes of a database obey one value (front/shared-settings.ts). */
+  readonly isShared?: true;
 }
 
 type RowFacts<N extends keyof Settings> = Pick<
   SettingRow,
-  'takes' | 'default' | 'description' | 'needsApproval' | 'isSecret'
+  'takes' | 'default' | 'description' | 'isShared' | 'needsApproval' | 'isSecret'
 > & {
   readonly defaultText?: string;
   readonly reloads?: true;

@@ -119,6 +119,7 @@ export const settingRows: readonly SettingRow[] = [
     description: 'off: refuse S3 URLs and forms with Signature Version 2',
     default: 'on',
     parse: oneOf(['on', 'off']),
+    isShared: true,
   }),
   row('tls', {
     takes: '<off|auto>',
@@ -147,6 +148,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'every Region',
     parse: regions,
+    isShared: true,
   }),
   row('logLevel', {
     takes: '<level>',
@@ -174,6 +176,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '0',
     parse: integer(0, 36_500),
     needsApproval: true,
+    isShared: true,
   }),
   row('domainKeyRotationDays', {
     takes: '<days>',
@@ -181,6 +184,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '30',
     parse: integer(0, 3_650),
     reloads: true,
+    isShared: true,
   }),
   ...objectRows,
   row('abandonedUploadDays', {
@@ -189,6 +193,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '7',
     parse: integer(0, 3_650),
     reloads: true,
+    isShared: true,
   }),
   ...backupRows,
   row('anonymousRequests', {
@@ -197,6 +202,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '100',
     parse: integer(0, 100_000),
     reloads: true,
+    isShared: true,
   }),
   row('jsonValues', {
     takes: '<number>',
@@ -236,6 +242,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '100000',
     parse: integer(1, 10_000_000),
     reloads: true,
+    isShared: true,
   }),
   row('requestQuotas', {
     takes: '<off|aws>',
@@ -251,6 +258,7 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: "AWS's root for Nitro Enclaves and NitroTPM",
     parse: optionalPath,
     needsApproval: true,
+    isShared: true,
   }),
   row('webIdentityIssuers', {
     takes: '<urls>',
@@ -260,6 +268,7 @@ export const settingRows: readonly SettingRow[] = [
     parse: issuers,
     reloads: true,
     needsApproval: true,
+    isShared: true,
   }),
   row('xksAllowList', {
     takes: '<file>',
@@ -311,6 +320,7 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: 'none',
     parse: declaredFacts,
     reloads: true,
+    isShared: true,
   }),
 ];
 

@@ -2,11 +2,13 @@
  * Makes the volume host agree with the rows. An attachment is committed before it is exported, and leaves its row only
  * after its export has ended.
  */
+
 import { messageOf, ServiceError } from '../../core/errors.ts';
 import { type AccountRegion, assertDefined } from '../../core/ids.ts';
 import { deriveBlocks } from '../../core/kdf.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Term } from '../../platform/database/leader.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -35,7 +37,7 @@ export class Attachments {
   readonly #reserved = new Set<{ readonly account: string }>();
   #retryMs: number = RETRY_MS.first;
   #timer: NodeJS.Timeout | undefined;
-  #isRunning = false;
+  #term: Term | undefined;
 
   constructor(platform: Platform) {
     this.#platform = platform;
@@ -46,15 +48,15 @@ export class Attachments {
     return this.#failures;
   }
 
-  start(): void {
-    this.#isRunning = true;
-    this.#platform.volumeHost.onConnected(() => void this.reconcile());
+  /** Reconciles during a term. Returns a function that stops that. */
+  lead(term: Term): () => void {
+    this.#term = term;
     void this.reconcile();
-  }
-
-  stop(): void {
-    this.#isRunning = false;
-    clearTimeout(this.#timer);
+    return () => {
+      this.#term = undefined;
+      this.#failures.clear();
+      clearTimeout(this.#timer);
+    };
   }
 
   /** Rejects if the account cannot have another attachment. Dispose of the result after the commit. */
@@ -74,13 +76,14 @@ export class Attachments {
 
   /** Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. */
   async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined) {
-    const { rows, volumeHost } = this.#platform;
+    const { rows, volumeHost, peers } = this.#platform;
     const { id } = volume;
     const salt = Buffer.from(attachment.salt, 'base64');
     const secret = key ?? (await this.#secretOf(attachment));
     const psk = deriveBlocks(secret, 'lockholm/volume-attachment/1', salt, 1);
     const address = await volumeHost.call('attach', { id, attachment: attachment.id, key, psk });
     // A host that has restarted does not know which attachments have ended.
+    await peers?.catchUp();
     const current = (await findVolume(rows, volume, id))?.value.attachment;
     if (current?.id !== attachment.id || current.state !== 'attached') {
       await volumeHost.call('detach', { attachment: attachment.id });
@@ -134,14 +137,18 @@ export class Attachments {
     });
   }
 
-  /** Exports the attachments that the host lacks, and ends those that no row has. It retries until all are exported. */
+  /** Exports the attachments that the host lacks, and ends those that no row has. It retries until all are exported.
+   * On a node that does not lead, it does nothing. */
   readonly reconcile: () => Promise<void> = coalesceRuns(async () => {
     clearTimeout(this.#timer);
-    if (!this.#isRunning) return;
-    const isComplete = await this.#compare().catch((error: unknown) => {
-      if (this.#isRunning) this.#platform.log.warn('attached volumes could not be checked', { error });
-      return false;
-    });
+    const term = this.#term;
+    if (term === undefined) return;
+    const isComplete = await term
+      .run(() => this.#compare())
+      .catch((error: unknown) => {
+        if (!term.signal.aborted) this.#platform.log.warn('attached volumes could not be checked', { error });
+        return false;
+      });
     if (!isComplete) this.#timer = setTimeout(this.reconcile, this.#retryMs).unref();
     this.#retryMs = isComplete ? RETRY_MS.first : Math.min(2 * this.#retryMs, RETRY_MS.max);
   });

@@ -26,8 +26,8 @@ import {
 async function start(platform: Platform): Promise<Ec2> {
   await joinStorageLimits(platform);
   const attachments = new Attachments(platform);
-  platform.onReady(() => attachments.start());
-  platform.closing.defer(() => attachments.stop());
+  platform.volumeHost.onConnected(() => void attachments.reconcile());
+  platform.whileLeading((term) => attachments.lead(term));
   return { ...platform, attachments };
 }
 

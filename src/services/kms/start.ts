@@ -8,6 +8,7 @@ import {
   toPrincipalArns,
   toPrincipalIds,
 } from '../../platform/auth/directory/principal-ids.ts';
+import { hasDeletion } from '../../platform/database/feed-listeners.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
 import type { BackupView, Platform } from '../../platform/service/platform.ts';
 import { Aliases } from './aliases.ts';
@@ -20,13 +21,14 @@ import { Grants } from './grants.ts';
 import type { HsmClusters } from './hsm-clusters.ts';
 import { ImportKeys } from './import-keys.ts';
 import { KeyQuota } from './key-quota.ts';
+import { keyStoreTable } from './key-store.ts';
 import { resolveHost } from './key-stores/external/addresses.ts';
 import { externalBackend } from './key-stores/external/backend.ts';
 import { type BoundKeyStores, bindKeyStores } from './key-stores/start.ts';
 import { Keys } from './keys.ts';
 import type { Kms } from './kms.ts';
 import { destroyWhenDue, dropImportKeyWhenDue, expireWhenDue, rotateWhenDue } from './maintenance.ts';
-import { Materials } from './materials.ts';
+import { Materials, materialTable } from './materials.ts';
 import { RequestQuotas } from './request-quotas.ts';
 import { DESTROY, ERASE, EXPIRE, type KeyJobs, timers } from './timers.ts';
 
@@ -121,6 +123,11 @@ export async function startKms(platform: Platform) {
   platform.closing.defer(() => stores.connections.stop());
   platform.closing.defer(() => keyStores.proxies.close());
   platform.onReady(() => void stores.connections.warm());
+  platform.feed.watch(keyStoreTable, () => stores.connections.closeEnded());
+  platform.feed.watch(materialTable, (changes) => {
+    // No call can use a deleted token, so none waits. An engine that fails is restarted with an empty cache.
+    if (hasDeletion(changes)) engine.call('forgetAll', {}).catch(() => undefined);
+  });
   const kms = bindKms({
     ...platform,
     warn,

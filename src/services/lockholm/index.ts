@@ -35,8 +35,15 @@ export const lockholmService = defineService({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,
-  start: async ({ rows, use, clock, sessionKeys, live }: Platform) => ({
-    consoleSessions: new ConsoleSessions({ rows, clock, sessionKeys, isDev: live.current.dev }),
+  start: async ({ rows, engine, use, clock, sessionKeys, live, peers }: Platform) => ({
+    consoleSessions: new ConsoleSessions({
+      rows,
+      engine,
+      clock,
+      sessionKeys,
+      isDev: live.current.dev,
+      isShared: peers !== undefined,
+    }),
     rows,
     questions: new Questions(),
     ec2: await use(ec2Service),

@@ -14,14 +14,14 @@ const onLink: Resolver<unknown, null, unknown> = (input, call, deps) => noResour
 export const createSignInLink = operation('CreateSignInLink', {
   ...row,
   on: onLink,
-  run(_input, { caller, region }, _, { consoleSessions }) {
+  async run(_input, { caller, region }, _, { consoleSessions }) {
     const { url } = consoleSessions;
     if (url === undefined)
       throw new ServiceError(
         'UnsupportedOperationException',
         'This server does not serve the console. The operator can start it with --console-listen.',
       );
-    const { id, secret, expires } = consoleSessions.create('link', caller);
+    const { id, secret, expires } = await consoleSessions.create('link', caller);
     // Browsers do not send the fragment, so no server or proxy can log it.
     return { Url: `${url}/${region}/#sign-in=${id}.${secret}`, Expiration: expires };
   },
@@ -32,13 +32,13 @@ export const redeemSignInLink = operation('RedeemSignInLink', {
   ...row,
   on: onLink,
   actions: [ACTION],
-  run(_input, { caller }, _, { consoleSessions }) {
-    if (!consoleSessions.end('link', caller))
+  async run(_input, { caller }, _, { consoleSessions }) {
+    if (!(await consoleSessions.end('link', caller)))
       throw new ServiceError(
         'UnrecognizedClientException',
         'The request is not signed with an unused sign-in link.',
       );
-    const { id, secret, expires } = consoleSessions.create('session', caller);
+    const { id, secret, expires } = await consoleSessions.create('session', caller);
     return { AccessKeyId: id, SecretAccessKey: secret, SessionToken: CONSOLE_TOKEN, Expiration: expires };
   },
 });
@@ -47,5 +47,6 @@ export const redeemSignInLink = operation('RedeemSignInLink', {
 export const endConsoleSession = operation('EndConsoleSession', {
   ...row,
   on: anyCaller,
-  run: (_input, { caller }, _, { consoleSessions }) => void consoleSessions.end('session', caller),
+  run: async (_input, { caller }, _, { consoleSessions }) =>
+    void (await consoleSessions.end('session', caller)),
 });

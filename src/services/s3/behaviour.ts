@@ -75,7 +75,11 @@ function behaviourOf(
 ): Pick<Operation<S3Input, unknown, Resolved>, keyof Behaviour> {
   return {
     async resolve(input, call) {
-      const s3 = { objectReads: new ObjectReads(), ...shared, rows: new PinnedRows(shared.rows) };
+      const s3 = {
+        objectReads: new ObjectReads(),
+        ...shared,
+        rows: new PinnedRows(shared.rows, shared.catchUp),
+      };
       const { bucket, key } = input;
       const resource = bucket === '' ? '*' : key === '' ? bucketArn(bucket) : objectArn(bucket, key);
       if (resource !== '*') call.record.resources.push(resource);

@@ -2,6 +2,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { BodyThreads } from './content/body-threads.ts';
 import { bucketStore } from './content/bucket/bucket-store.ts';
@@ -30,17 +31,19 @@ export interface OpenContent {
 
 /** Rejects with BucketError if the settings do not name the place where the content is. */
 export async function openContent(platform: Platform, folder: string): Promise<OpenContent> {
-  const { rows, clock, closing, live } = platform;
+  const { rows, clock, closing, live, peers } = platform;
   const threads = closing.adopt(new BodyThreads(), (open) => open.close());
   const settings = contentBucketOf(live.current);
   if (settings === undefined) return openFolder(platform, folder, threads);
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const bucket = new ContentBucket(settings, folder);
   const store = bucketStore(bucket, rows, clock, threads);
-  const ownership = new Ownership(bucket, rows, await siteOf(folder));
+  const site = await siteOf(folder);
+  const ownership = new Ownership(bucket, rows, peers?.site ?? (() => site));
   const upkeep = new BucketUpkeep(bucket, store, ownership, platform);
+  platform.whileLeading((term) => upkeep.lead(term));
   closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));
-  await claimBucket(bucket, ownership, rows, live.current.data, clock.now());
+  await retryConflicts(() => claimBucket(bucket, ownership, rows, live.current.data, clock.now()));
   return { store, upkeep, startCleanup: () => void upkeep.start() };
 }
 

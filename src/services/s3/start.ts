@@ -6,6 +6,7 @@ import { HOME_REGION } from '../../core/ids.ts';
 import { LruCache, MIB } from '../../core/lru-cache.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
+import { hasDeletion } from '../../platform/database/feed-listeners.ts';
 import type { ServiceContent } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { DiskReserve, forRowsOnly } from './content/disk-reserve.ts';
@@ -18,7 +19,7 @@ import { startUploadExpiry } from './model/multipart/abandoned-uploads.ts';
 import { parseUploadName, partTable } from './model/multipart/uploads.ts';
 import { bucketArn, objectArn } from './model/names.ts';
 import type { ObjectRow } from './model/rows.ts';
-import { contentFile, getBucket, objectTable } from './model/rows.ts';
+import { bucketTable, contentFile, getBucket, objectTable } from './model/rows.ts';
 import type { S3 } from './model/s3.ts';
 import type { NamedContent } from './model/storage/content-rows.ts';
 import { StorageCheck } from './model/storage/storage-check.ts';
@@ -33,7 +34,7 @@ const PART_BYTES = 400;
 
 /** Opens object storage and starts its background tasks. */
 export async function startS3(platform: Platform) {
-  const { rows, engine, authorizer, guard, events: own, live, log, clock, closing } = platform;
+  const { rows, engine, authorizer, guard, events: own, live, log, clock, closing, peers } = platform;
   const { data, regions, s3Domain: domain, s3CustomerKeys: customerKeys, tls, tlsCert, dev } = live.current;
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
   const folder = join(data, 'objects');
@@ -62,6 +63,7 @@ export async function startS3(platform: Platform) {
       }),
   });
   const keys = new ObjectKeys(roots, platform.dataKeys.through(translateKmsErrors));
+  platform.feed.watch(bucketTable, (changes) => hasDeletion(changes) && keys.releaseAll());
   const partsOf = async (content: NamedContent) => {
     // Since the row was read, its bucket may have been deleted, and even created again with another key.
     for (const bucket of [
@@ -79,29 +81,30 @@ export async function startS3(platform: Platform) {
   };
   startCleanup(reclaimer, async (content) => (await partsOf(content)).map(({ generation }) => generation));
   const isTimeKnown = async (now: number) => (await guard.check(now)) === undefined;
-  const stopWatching = startUploadExpiry({
-    rows,
-    content: store,
-    reclaimer,
-    clock,
-    get days() {
-      return live.current.abandonedUploadDays;
-    },
-    isTimeKnown,
-    isSuspended,
-    commit: (upload, { id, value: { account, region } }, change) => {
-      const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
-      return own.commit(change, {
-        ...own.begin(),
-        account,
-        region,
-        name: 'AbortMultipartUpload',
-        resources: [objectArn(id, key)],
-        additionalEventData: { uploadId, abandonedSince: new Date(upload.value.created).toISOString() },
-      });
-    },
-  });
-  closing.defer(stopWatching);
+  platform.whileLeading(() =>
+    startUploadExpiry({
+      rows,
+      content: store,
+      reclaimer,
+      clock,
+      get days() {
+        return live.current.abandonedUploadDays;
+      },
+      isTimeKnown,
+      isSuspended,
+      commit: (upload, { id, value: { account, region } }, change) => {
+        const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
+        return own.commit(change, {
+          ...own.begin(),
+          account,
+          region,
+          name: 'AbortMultipartUpload',
+          resources: [objectArn(id, key)],
+          additionalEventData: { uploadId, abandonedSince: new Date(upload.value.created).toISOString() },
+        });
+      },
+    }),
+  );
   const scheme = tls === 'auto' || tlsCert !== null ? 'https' : 'http';
   const directory = new Directory(rows);
   const disk = new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall));
@@ -117,28 +120,31 @@ export async function startS3(platform: Platform) {
     content: store,
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     reclaimer,
-    limits: new StorageLimits(rows),
+    limits: new StorageLimits(rows, peers !== undefined),
+    catchUp: peers?.catchUp,
     disk: upkeep === undefined ? disk : forRowsOnly(disk),
     clock,
     trustedTime,
     scheme,
   };
-  const stopLifecycles = startLifecycleRunner({
-    s3,
-    clock,
-    isTimeKnown,
-    isSuspended,
-    commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
-      own.commit(change, {
-        ...own.begin(),
-        account,
-        region,
-        name,
-        resources: [bucketArn(id)],
-        additionalEventData: { bucketName: id, lifecycle: { rules }, objects },
-      }),
-  });
-  closing.defer(stopLifecycles);
+  platform.whileLeading(({ signal }) =>
+    startLifecycleRunner({
+      signal,
+      s3,
+      clock,
+      isTimeKnown,
+      isSuspended,
+      commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
+        own.commit(change, {
+          ...own.begin(),
+          account,
+          region,
+          name,
+          resources: [bucketArn(id)],
+          additionalEventData: { bucketName: id, lifecycle: { rules }, objects },
+        }),
+    }),
+  );
   const check = new StorageCheck(
     s3,
     () => clock.now(),

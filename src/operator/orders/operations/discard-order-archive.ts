@@ -1,12 +1,11 @@
 import { rm } from 'node:fs/promises';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
-import { orderArchivePath } from '../../data-files.ts';
-import { orderId, requireProduced } from '../checks.ts';
+import { orderId, requireArchiveHere } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 
 /** Deletes the server's copy of an archive. The records of the order remain. */
-export const discardOrderArchive = ({ rows, data }: OrderParts) =>
+export const discardOrderArchive = (parts: OrderParts) =>
   operatorOperation({
     name: 'DiscardOrderArchive',
     input: structure({ OrderId: orderId }),
@@ -15,8 +14,8 @@ export const discardOrderArchive = ({ rows, data }: OrderParts) =>
     approval: 'none',
     audit: ['OrderId'],
     async run({ OrderId }) {
-      await requireProduced(rows, OrderId);
-      await rm(orderArchivePath(data, OrderId), { force: true });
+      const path = await requireArchiveHere(parts, OrderId);
+      await rm(path, { force: true });
       return {};
     },
   });

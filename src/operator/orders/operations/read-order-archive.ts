@@ -4,12 +4,11 @@ import { MIB } from '../../../core/lru-cache.ts';
 import { ignoreMissing } from '../../../platform/database/missing-files.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { count, structure } from '../../../platform/service/operator/shapes.ts';
-import { orderArchivePath } from '../../data-files.ts';
-import { orderId, requireProduced } from '../checks.ts';
+import { orderId, requireArchiveHere } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 
 /** Returns the next 512 KiB of an archive, or nothing at its end. Confined staff cannot read the data folder. */
-export const readOrderArchive = ({ rows, data }: OrderParts) =>
+export const readOrderArchive = (parts: OrderParts) =>
   operatorOperation({
     name: 'ReadOrderArchive',
     input: structure({ OrderId: orderId, Offset: { ...count, min: 0 } }),
@@ -18,8 +17,8 @@ export const readOrderArchive = ({ rows, data }: OrderParts) =>
     approval: 'none',
     audit: ['OrderId', 'Offset'],
     async run({ OrderId, Offset }) {
-      await requireProduced(rows, OrderId);
-      await using file = await open(orderArchivePath(data, OrderId)).catch(ignoreMissing);
+      const path = await requireArchiveHere(parts, OrderId);
+      await using file = await open(path).catch(ignoreMissing);
       if (file === undefined)
         throw validationError(
           'The archive was discarded, or this server was restored without it. Open the order again.',

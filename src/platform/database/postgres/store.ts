@@ -161,6 +161,19 @@ export class PostgresStore implements Store {
     return (await this.database.query(sql)).length > 0;
   }
 
+  /** Reads the database's clock, in milliseconds since the epoch. */
+  async now(): Promise<number> {
+    const sql = 'SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)::float8 AS now';
+    return only(await this.database.query<{ now: number }>(sql, [])).now;
+  }
+
+  /** A cloned disk has the same identifiers as its original, so the value includes the start of the server. */
+  async site(): Promise<string> {
+    const sql = `SELECT extract(epoch FROM pg_postmaster_start_time()) || '/' || oid AS site
+      FROM pg_database WHERE datname = current_database()`;
+    return only(await this.database.query<{ site: string }>(sql, [])).site;
+  }
+
   close(): Promise<void> {
     return this.#commits.between(() => this.database.close());
   }

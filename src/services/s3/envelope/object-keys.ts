@@ -144,6 +144,11 @@ export class ObjectKeys {
     this.#bucketKeys.delete(wrapped);
   }
 
+  /** Empties the cache. The change feed does not say which key a deleted bucket had. */
+  releaseAll(): void {
+    this.#bucketKeys.clear();
+  }
+
   #cache(wrapped: string, plaintext: Uint8Array): BucketKey {
     const key = new BucketKey(plaintext);
     plaintext.fill(0);

@@ -4,6 +4,7 @@ import type { Table } from '../../../platform/database/table.ts';
 import { noSuchBucket } from '../errors.ts';
 import { uploadTable } from './multipart/uploads.ts';
 import { bucketTable, getBucket, type StoredBucket } from './rows.ts';
+import type { S3 } from './s3.ts';
 import { contentTables } from './versions/version-rows.ts';
 
 /** Parts are absent because they are found only through their upload, and are dropped after their bucket. */
@@ -12,13 +13,16 @@ const tablesOfBuckets: ReadonlySet<string> = new Set([...contentTables, uploadTa
 /**
  * The rows as one call reads them. Row ids contain only a bucket's name, which another tenant can take during the call.
  * So each read rechecks the bucket afterwards, and rejects with NoSuchBucket unless it still has the same bucket key.
+ * If another node can have replaced the bucket, the recheck first catches up with the change feed.
  */
 export class PinnedRows implements Rows {
   readonly #rows: Rows;
   readonly #buckets: StoredBucket[] = [];
+  readonly #catchUp: S3['catchUp'];
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, catchUp?: S3['catchUp']) {
     this.#rows = rows;
+    this.#catchUp = catchUp;
   }
 
   /** Registers a bucket against which the call is authorised. */
@@ -28,6 +32,7 @@ export class PinnedRows implements Rows {
 
   peek<T>(table: Table<T>, id: string): Stored<T> | undefined {
     const bucket = this.#bucketOf(table, id);
+    if (bucket && this.#catchUp) return undefined;
     if (bucket && this.#rows.peek(bucketTable, bucket.id)?.value.key !== bucket.value.key) return undefined;
     return this.#rows.peek(table, id);
   }
@@ -60,6 +65,7 @@ export class PinnedRows implements Rows {
   async #recheck<T, Result>(table: Table<T>, id: string, read: Promise<Result>): Promise<Result> {
     const result = await read;
     const bucket = this.#bucketOf(table, id);
+    if (bucket && this.#catchUp) await this.#catchUp();
     if (bucket && (await getBucket(this.#rows, bucket.id))?.value.key !== bucket.value.key)
       throw noSuchBucket(bucket.id);
     return result;

@@ -38,6 +38,8 @@ export interface S3 {
   readonly partLists: LruCache<PartList>;
   readonly reclaimer: StorageReclaimer;
   readonly limits: StorageLimits;
+  /** Present if other nodes write too. It brings the cache of rows up to date. */
+  readonly catchUp?: (() => Promise<unknown>) | undefined;
   /** Present in the copy that one call receives. */
   readonly objectReads?: ObjectReads;
   readonly clock: Pick<Clock, 'now'>;

@@ -1,6 +1,8 @@
 /** The connection pools of connected stores. They are opened on first use after a start, and closed by a disconnect. */
+
 import type { AccountRegion } from '../../../../core/ids.ts';
 import type { HsmError } from '../../../../hsm/protocol/errors.ts';
+import { outsideTerm } from '../../../../platform/database/leader.ts';
 import type { HsmClusters } from '../../hsm-clusters.ts';
 import { isConnected, type KeyStoreRecord, keyStoreRowId } from '../../key-store.ts';
 import type { KeyStores } from '../../key-stores.ts';
@@ -49,6 +51,16 @@ export class Connections {
     }
   }
 
+  /** Closes the pools of stores that another node has disconnected, reconnected or deleted. */
+  async closeEnded(): Promise<void> {
+    for (const pool of [...this.#pools.values()]) {
+      const { store } = pool;
+      const now = (await this.#parts.keyStores.get(store, store.id))?.value;
+      const isCurrent = now !== undefined && isConnected(now) && now.attempt === pool.attempt;
+      if (!isCurrent && this.#pools.get(nameOf(store)) === pool) this.close(store);
+    }
+  }
+
   close(store: StoreName): void {
     this.#pools.get(nameOf(store))?.close();
     this.#pools.delete(nameOf(store));
@@ -88,7 +100,8 @@ export class Connections {
     if (password === undefined || now?.value.attempt !== store.attempt || this.#stopped)
       throw new NotConnected();
     const refused = (refusal: HsmError) => void this.#end(store, refusal);
-    const pool = new StorePool({ store, clusters, password, warn, refused });
+    // A job may open the pool, which outlasts the job's term.
+    const pool = outsideTerm(() => new StorePool({ store, clusters, password, warn, refused }));
     this.#pools.set(nameOf(store), pool);
     return pool;
   }

@@ -59,6 +59,10 @@ export class StorePool {
     void this.#refresh();
   }
 
+  get store(): KeyStoreRecord {
+    return this.#parts.store;
+  }
+
   get trusted(): Trusted {
     return this.#parts.store;
   }

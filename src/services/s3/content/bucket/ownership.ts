@@ -1,6 +1,9 @@
 /** Decides whether this server may use a prefix, and whether it may delete from it. All of its state is in rows. */
+
 import { randomUUID } from 'node:crypto';
+import type { MaybePromise } from '../../../../core/maybe-promise.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
+import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
 import type { ContentBucket } from './content-bucket.ts';
@@ -11,7 +14,7 @@ export interface Claim extends Marker {
   readonly endpoint: string;
   /** The lease that the marker has until `lease` is written to it. Null if there was no marker yet. */
   readonly previous: string | null;
-  /** The `siteOf` the data folder that may delete. Only the operator changes it. */
+  /** The `siteOf` the data folder that may delete, or the site of the database that nodes share. Only the operator changes it. */
   readonly site?: string;
 }
 
@@ -39,25 +42,33 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
 
 const CLAIM = 'claim';
 
-export const getClaim = (rows: Rows): Promise<Stored<Claim> | undefined> => rows.get(claimTable, CLAIM);
+/** Bypasses the cache, because the leader renews the lease without waiting for other nodes. */
+export const getClaim = async (rows: Rows): Promise<Stored<Claim> | undefined> =>
+  (await rows.getTogether([[claimTable, CLAIM]]))[0];
 
 export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
-  readonly #site: string;
+  readonly #site: () => MaybePromise<string>;
 
-  constructor(bucket: ContentBucket, rows: Rows, site: string) {
+  constructor(bucket: ContentBucket, rows: Rows, site: () => MaybePromise<string>) {
     this.#site = site;
     this.#bucket = bucket;
     this.#rows = rows;
   }
 
-  /** Records the claim and its provider. This MUST precede the first content that the server sends there. */
+  /** Records the claim and its provider. This MUST precede the first content that the server sends there. It conflicts
+   * if another node has begun the first claim meanwhile. */
   async record(marker: Marker, previous: string | null, now: number): Promise<void> {
     const { url, endpoint } = this.#bucket.settings;
     const provider = await this.#rows.get(contentProviderTable, endpoint);
     const stored = await getClaim(this.#rows);
-    const site = stored?.value.previous ? stored.value.site : this.#site;
+    const isOvertaken =
+      stored &&
+      (stored.value.previous !== null || (this.isHere(stored.value) && stored.value.owner !== marker.owner));
+    if (previous === null && isOvertaken)
+      throw new StoreError('conflict', 'another node has claimed the bucket');
+    const site = stored?.value.previous ? stored.value.site : await this.#site();
     const claim = {
       owner: marker.owner,
       lease: marker.lease,
@@ -74,10 +85,16 @@ export class Ownership {
     );
   }
 
+  /** Whether a claim is for the prefix that the settings name. */
+  isHere({ url, endpoint }: Claim): boolean {
+    return url === this.#bucket.settings.url && endpoint === this.#bucket.settings.endpoint;
+  }
+
   /** Writes the first marker. If another server was faster, it withdraws the claim and rejects. */
   async createMarker(): Promise<void> {
     const { client } = this.#bucket;
     const claim = await this.#claim();
+    if (claim.value.previous !== null) return;
     await client.put(MARKER_KEY, encodeMarker(claim.value), { ifAbsent: true });
     if ((await readMarker(client))?.owner === claim.value.owner)
       return this.#rows.commit(claimTable.update(claim, { ...claim.value, previous: claim.value.lease }));
@@ -97,13 +114,12 @@ export class Ownership {
     if (found?.owner !== owner) return false;
     if (found.lease !== lease && found.lease !== previous) {
       // Another node of this server may have renewed the lease since the row was read.
-      const isCurrent = (await this.#claim()).mac === claim.mac;
-      if (isCurrent && found.lease !== DISPUTED)
-        await client.put(MARKER_KEY, encodeMarker({ owner, lease: DISPUTED }));
+      if ((await this.#claim()).mac !== claim.mac) return this.verify({ renew });
+      if (found.lease !== DISPUTED) await client.put(MARKER_KEY, encodeMarker({ owner, lease: DISPUTED }));
       return false;
     }
     if (renew) await this.#renew(claim, found.lease);
-    return site === this.#site;
+    return site === (await this.#site());
   }
 
   /** Ends a dispute in favour of this server. Rejects with BucketError if the marker names another server. */
@@ -112,7 +128,7 @@ export class Ownership {
     const found = await readMarker(this.#bucket.client);
     if (found !== undefined && found.owner !== claim.value.owner)
       throw new BucketError('refused', `${claim.value.url} belongs to another server.`);
-    await this.#renew(claim, claim.value.lease, { site: this.#site });
+    await this.#renew(claim, claim.value.lease, { site: await this.#site() });
   }
 
   /** The row comes first, so that the server recognises the marker after a crash at any point. */

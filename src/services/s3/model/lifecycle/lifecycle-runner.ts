@@ -45,6 +45,8 @@ export interface Ended {
 export interface LifecycleParts {
   readonly s3: S3;
   readonly clock: Clock;
+  /** Ends a run at the next bucket. */
+  readonly signal?: AbortSignal;
   readonly isSuspended: BackupView['isSuspended'];
   /** False while the clock may be wrong. */
   readonly isTimeKnown: (now: number) => Promise<boolean>;
@@ -77,6 +79,7 @@ export async function runLifecycles(parts: LifecycleParts, done = new Map<string
     const state = `${bucket.mac}/${Math.floor(now / DAY_MS)}`;
     if (rules.length === 0 || done.get(bucket.id) === state || parts.isSuspended(bucket.value.account))
       continue;
+    if (parts.signal?.aborted) return;
     parts.s3.reclaimer.checkOpen();
     try {
       await new BucketRun(parts, bucket, rules, now).run();

@@ -1,6 +1,8 @@
-/** Monitors the bucket that has the content, and deletes unused content. */
+/** Monitors the bucket that has the content. On the leader, it also deletes unused content. */
+
 import { messageOf } from '../../../../core/errors.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
+import { outsideTerm, type Term } from '../../../../platform/database/leader.ts';
 import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
@@ -27,6 +29,7 @@ export class BucketUpkeep {
   #timer: NodeJS.Timeout | undefined;
   #work: Promise<void> = Promise.resolve();
   #nextCollection = 0;
+  #term: Term | undefined;
   #isStopped = false;
 
   constructor(bucket: ContentBucket, content: ContentStore, ownership: Ownership, parts: UpkeepParts) {
@@ -40,9 +43,21 @@ export class BucketUpkeep {
   start(): Promise<void> {
     this.#work = this.#work.then(async () => {
       await this.#round();
+      clearTimeout(this.#timer);
       if (!this.#isStopped) this.#timer = setTimeout(() => void this.start(), PROBE_EVERY_MS).unref();
     });
     return this.#work;
+  }
+
+  /** Lets the rounds delete, and starts one now. Returns a function that ends that. */
+  lead(term: Term): () => void {
+    this.#term = term;
+    this.#nextCollection = 0;
+    // The timer of the rounds outlasts the term.
+    void outsideTerm(() => this.start());
+    return () => {
+      this.#term = undefined;
+    };
   }
 
   /** The caller MUST close the bucket meanwhile, or this waits for the retries of an outage. */
@@ -67,8 +82,9 @@ export class BucketUpkeep {
     const { backup, log } = this.#parts;
     // After a failure, renewing the lease shows whether the store takes writes again.
     const isDue = performance.now() >= this.#nextCollection || this.failure !== undefined;
+    const term = this.#term;
     try {
-      if (isDue && !backup.isDrill()) await this.#collect();
+      if (isDue && term && !backup.isDrill()) await term.run(() => this.#collect(term));
       else await this.#verify(false);
       this.failure = undefined;
     } catch (error) {
@@ -97,13 +113,14 @@ export class BucketUpkeep {
     }
   }
 
-  async #collect(): Promise<void> {
+  async #collect({ signal }: Term): Promise<void> {
     const { rows, clock, guard } = this.#parts;
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(true))) return;
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
     const now = clock.now();
-    const mayDelete = async () => (await this.#waitForBackups()) && !this.#isStopped && this.#verify(false);
+    const mayDelete = async () =>
+      (await this.#waitForBackups()) && !this.#isStopped && !signal.aborted && this.#verify(false);
     if ((await guard.check(now)) === undefined)
       await collectUnused({ bucket: this.#bucket, rows, now, mayDelete });
   }

@@ -53,7 +53,7 @@ export async function claimBucket(
     for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: KEEP_CONTENT });
     return ownership.record(restored, restored.lease, now);
   }
-  if (claim.url !== bucket.settings.url || claim.endpoint !== bucket.settings.endpoint) {
+  if (!ownership.isHere(claim)) {
     await checkOwner(bucket, claim, ` This server last used ${claim.url} at ${claim.endpoint}.`);
     return ownership.record(claim, claim.previous, now);
   }
@@ -85,10 +85,17 @@ async function claimUnused(
   ]);
   if (found.some(({ length }) => length > 0))
     throw refusal(`The objects of this server are in its data folder. Leave out --objects. ${HOW_TO_MOVE}`);
-  // An earlier start may have been killed after it wrote its marker.
-  const begun = (await getClaim(rows))?.value;
-  const isBegun = begun !== undefined && (await readMarker(bucket.client))?.owner === begun.owner;
-  if (!isBegun) await checkUnused(bucket.client);
-  await ownership.record(isBegun ? begun : newMarker(), null, now);
+  // An earlier start may have been killed after it wrote its marker, or another node may be writing it now.
+  const findBegun = async (): Promise<Marker | undefined> => {
+    const claim = (await getClaim(rows))?.value;
+    return claim && (await readMarker(bucket.client))?.owner === claim.owner ? claim : undefined;
+  };
+  const claim = (await getClaim(rows))?.value;
+  if ((await findBegun()) === undefined)
+    await checkUnused(bucket.client).catch(async (error: unknown) => {
+      if ((await findBegun()) === undefined) throw error;
+    });
+  const begun = (await findBegun()) ?? (claim && ownership.isHere(claim) ? claim : undefined);
+  await ownership.record(begun ?? newMarker(), null, now);
   await ownership.createMarker();
 }

@@ -83,18 +83,21 @@ const PAUSE_FACTOR = 20;
 
 /**
  * Refuses writes that would take an account over its limit. The account's buckets are measured once and then tracked
- * incrementally. They are measured again before a refusal, because the running total may be too high.
+ * incrementally. They are measured again before a refusal, because the running total may be too high. If other
+ * nodes write too, it may also be too low, so any write measures again once the pause has passed.
  */
 export class StorageLimits {
   readonly #rows: Rows;
+  readonly #isShared: boolean;
   readonly #buckets = new Map<string, Measured>();
   readonly #accounts = new Map<AccountId, AccountTally>();
 
   /** Returns the bytes that an account has outside S3. They count like a bucket with the name `elsewhere(account)`. */
   measureElsewhere = async (_account: string): Promise<number> => 0;
 
-  constructor(rows: Rows) {
+  constructor(rows: Rows, isShared = false) {
     this.#rows = rows;
+    this.#isShared = isShared;
   }
 
   /**
@@ -110,7 +113,7 @@ export class StorageLimits {
     const tally = this.#accounts.get(account) ?? { buckets: new Set(), reserved: 0 };
     this.#accounts.set(account, tally);
     const fits = (bytes: number): boolean => this.#used(tally) + bytes <= limit;
-    await this.#measureAll(account, tally, false);
+    await this.#measureAll(account, tally, this.#isShared);
     if (!fits(length)) await this.#measureAll(account, tally, true);
     if (!fits(length)) throw quotaExceeded(limit);
 

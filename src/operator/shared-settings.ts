@@ -1,0 +1,18 @@
+import type { JsonObject } from '../core/json.ts';
+import { defineTable } from '../platform/database/table.ts';
+
+/**
+ * The row `SHARED_SETTINGS_ROW` has the values that all nodes obey, by their names in the settings file. Backups leave
+ * it out, so a restored database takes them from its first node.
+ */
+export const sharedSettingsTable = defineTable<JsonObject>({
+  name: 'shared-settings',
+  sinceSchema: 8,
+  secret: 'none',
+  backup: 'never',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+});
+
+export const SHARED_SETTINGS_ROW = 'values';

@@ -1,0 +1,58 @@
+/** The rows by which the nodes of one database know each other and their leader: docs/formats/nodes.md. */
+
+import type { JobStatus } from './job-runner.ts';
+import type { Rows, Stored } from './rows-contract.ts';
+import { scanAll } from './scan-all.ts';
+import { defineTable } from './table.ts';
+
+/** What a node reports about itself. */
+export interface NodeFacts {
+  readonly release: string;
+  readonly host: string;
+  /** Whether other machines can call it without TLS. */
+  readonly isPlainHttp: boolean;
+  /** Present while it runs the jobs. */
+  readonly jobs?: JobStatus;
+}
+
+/** Times are milliseconds since the epoch, on the database's clock. */
+export interface NodeRecord extends NodeFacts {
+  readonly started: number;
+  /** The time of its last heartbeat. */
+  readonly seen: number;
+  readonly isClockOff: boolean;
+}
+
+const running = {
+  sinceSchema: 8,
+  secret: 'none',
+  backup: 'never',
+  onReset: 'keep',
+  token: 'none',
+  files: 'none',
+} as const;
+
+/** The id is the node's name. */
+export const nodeTable = defineTable<NodeRecord>({ name: 'node', ...running });
+
+/** The row `LEADER_ROW` names the leader. It is never deleted, so its version numbers the terms. */
+export const leaderTable = defineTable<{ readonly node: string }>({ name: 'leader', ...running });
+export const LEADER_ROW = 'leader';
+
+/** A row for each generation of the seal whose keys are being replaced, or were. The id is its number. */
+export const endedSealTable = defineTable<object>({ name: 'ended-seal', ...running });
+
+/** A node that has sent no heartbeat for this long counts as dead, and loses the lead. */
+export const LEASE_MS = 10_000;
+
+export const isAlive = ({ seen }: NodeRecord, now: number): boolean => now - seen < LEASE_MS;
+
+export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
+  Array.fromAsync(scanAll(rows, nodeTable, ''));
+
+/** Returns the nodes that were alive at the newest heartbeat, which is recent if the caller is a running node. */
+export async function liveNodes(rows: Rows): Promise<readonly Stored<NodeRecord>[]> {
+  const all = await listNodes(rows);
+  const newest = all.reduce((time, { value }) => Math.max(time, value.seen), 0);
+  return all.filter(({ value }) => isAlive(value, newest));
+}

@@ -1,0 +1,51 @@
+/** Makes a front one node of several: docs/decisions/several-nodes.md. */
+
+import { hostname } from 'node:os';
+import { lockholmVersion } from '../../cli/version.ts';
+import { isLoopback } from '../../core/loopback.ts';
+import { recordNodeHost } from '../../custody/node-hosts.ts';
+import { machineOf } from '../../operator/custody-sources.ts';
+import { Election } from '../../platform/database/election.ts';
+import type { JobStatus } from '../../platform/database/job-runner.ts';
+import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
+import type { Unsealed } from './unseal.ts';
+
+/** Announces this node, and lets it lead until the front stops. Resolves with undefined for a server on SQLite. */
+export async function joinNodes(
+  { settings, seal, clock, log, closing }: StartContext,
+  { postgres, store, node: name, leader: leadership }: StoreAndJournal,
+  { rows, domain }: Unsealed,
+) {
+  if (postgres === undefined) return undefined;
+  const { data, listen, tlsCert } = settings;
+  const recordHost = async (): Promise<void> => {
+    const machine = await machineOf({ data, seal, endpoint: () => '' }, listen.host);
+    await recordNodeHost(rows, machine, domain.inForce.sealGeneration, clock.now());
+  };
+  await recordHost();
+  const facts = {
+    release: lockholmVersion(),
+    host: hostname(),
+    isPlainHttp: tlsCert === null && !isLoopback(listen.host),
+  };
+  /** The services replace `jobs`, which returns a status while this node runs them. */
+  const report = { jobs: (): JobStatus | undefined => undefined };
+  const election = new Election({
+    node: name,
+    rows,
+    store,
+    leadership,
+    clock,
+    log,
+    databaseTime: () => postgres.now(),
+    facts() {
+      const jobs = report.jobs();
+      return { ...facts, ...(jobs && { jobs }) };
+    },
+  });
+  closing.defer(() => election.stop());
+  await election.start();
+  return { name, election, report, recordHost, site: () => postgres.site() };
+}
+
+export type JoinedNode = NonNullable<Awaited<ReturnType<typeof joinNodes>>>;

@@ -1,0 +1,125 @@
+/** The report of several nodes on PostgreSQL: their hosts, the database's administrator, and its history. */
+
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
+import type { NodeHost } from '../../src/custody/collect/sources.ts';
+import type { Declared } from '../../src/custody/declarations.ts';
+import { factsOfKind } from '../../src/custody/facts.ts';
+import { recordNodeHost, withNodes } from '../../src/custody/node-hosts.ts';
+import { importing } from '../kms/importing.ts';
+import { startKms } from '../support/kms.ts';
+import { commandOnly, declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
+import { reportedCells } from './running.ts';
+import { both, needs } from './verdicts.ts';
+
+const byQuorum = {
+  ...machine.seal,
+  isThere: false,
+  inDataFolder: false,
+  onDataDisk: false,
+  needsQuorum: true,
+};
+
+async function setUp(t: TestContext, own = machine) {
+  const kms = await startKms();
+  t.after(() => kms.stop());
+  await withCredential(kms);
+  const join = (host: Partial<NodeHost>, generation = 1) =>
+    recordNodeHost(kms.rows, { ...own, ...host }, generation, kms.clock.time);
+  await join({});
+  const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
+  async function report(more: readonly Declared[] = [], generation = 1) {
+    const declared = [...commandOnly, ...more];
+    const sources = {
+      machine: () => withNodes(own, kms.rows, generation),
+      declarations: async () => [{ from: 0, facts: declared, host: 'this', user: '' }],
+    };
+    const { subjects, warnings } = await reporterOf(kms, { declared, sources }).about(Arn);
+    const subject = subjects[0] ?? assert.fail();
+    const { facts, notes } = subject;
+    const roots = factsOfKind(facts, 'root').filter(({ party }) => !party.startsWith('thief'));
+    return {
+      subject,
+      facts,
+      warnings,
+      notes: notes.join('\n'),
+      roots: roots.map(({ party, host }) => `${party}@${host}`).sort(),
+    };
+  }
+  return { kms, Arn, join, report };
+}
+
+test('the administrator of the database counts although none is declared, and needs the seal', async (t) => {
+  const { report } = await setUp(t);
+  const { subject, notes } = await report();
+  assert.deepEqual(reportedCells(subject, ['database-provider']), [both(needs('seal keeper'))]);
+  assert.match(notes, /put back an older one/);
+  const declared = await report([
+    declare('party', { party: 'dba', kind: 'database-provider', owner: 'dba' }),
+    declare('keeper', { party: 'dba', secret: 'seal' }),
+  ]);
+  assert.equal(reportedCells(declared.subject, ['dba'])[0]?.material, 'alone');
+});
+
+test('destroyed material is in the history of the database until its declared retention has passed', async (t) => {
+  const { kms, Arn, report } = await setUp(t);
+  await kms.call('ScheduleKeyDeletion', { KeyId: Arn, PendingWindowInDays: 7 });
+  const { pass, runJobs } = importing(() => kms);
+  await pass(8);
+  await runJobs();
+  const isRecoverable = async (...declared: readonly Declared[]) => {
+    const { subject, notes } = await report(declared);
+    const isStored = subject.lineage[0]?.inBackups.includes('database');
+    assert.equal(/recoverable with the seal from the database’s history/.test(notes), isStored);
+    return isStored;
+  };
+  const retention = (days: string, place = 'database') => declare('retention', { place, days });
+  kms.clock.time += 29 * DAY_MS;
+  assert.equal(await isRecoverable(retention('30')), true);
+  kms.clock.time += 2 * DAY_MS;
+  assert.equal(await isRecoverable(retention('30')), false);
+  assert.equal(await isRecoverable(retention('30'), retention('90')), true);
+  assert.equal(await isRecoverable(retention('30', 'data-folder')), true);
+  assert.equal(
+    await isRecoverable(declare('place', { place: 'database', kind: 'backup', until: '2020-01-01' })),
+    true,
+  );
+  assert.equal(await isRecoverable(), true);
+});
+
+test('a declaration for one host does not hold for the hosts of other nodes', async (t) => {
+  const { join, report } = await setUp(t);
+  await join({ host: 'kms-2' });
+  const root = (party: string, host: string) => declare('root', { party, host });
+  assert.deepEqual((await report([root('ana', HOST)])).roots, [`ana@${HOST}`, 'root@kms-2']);
+  const each = await report([root('ana', HOST), root('ben', 'kms-2')]);
+  assert.deepEqual([each.roots, each.warnings], [[`ana@${HOST}`, 'ben@kms-2'], []]);
+  assert.deepEqual((await report([root('ana', 'this'), root('ben', 'kms-2')])).roots, [
+    `ana@${HOST}`,
+    'ana@kms-2',
+    'ben@kms-2',
+  ]);
+
+  const cloud = [declare('provider', { party: 'cloud', host: 'this' }), declare('sealedmem', { host: HOST })];
+  const { subject } = await report([...cloud, root('ana', 'kms-2')]);
+  assert.equal(reportedCells(subject, ['cloud'])[0]?.material, 'alone');
+});
+
+test('many hosts that no declaration names add no facts', async (t) => {
+  const { join, report } = await setUp(t);
+  const before = (await report()).facts.length;
+  for (let i = 0; i < 20; i++) await join({ host: `pod-${i}` });
+  assert.equal((await report()).facts.length, before);
+});
+
+test('the weakest seal of any node counts until the seal is rotated', async (t) => {
+  const { join, report } = await setUp(t, { ...machine, seal: byQuorum });
+  const isInClear = async (generation: number) =>
+    factsOfKind((await report([], generation)).facts, 'stored').some(({ secret }) => secret === 'seal');
+  assert.equal(await isInClear(1), false);
+  await join({ host: 'kms-2', seal: machine.seal });
+  assert.equal(await isInClear(1), true);
+  await join({}, 2);
+  assert.equal(await isInClear(2), false);
+});
