@@ -89,6 +89,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['console', async (program) => (await import('./cli/console.ts')).registerConsole(program)],
   ['key', async (program) => (await import('./cli/key.ts')).registerKey(program)],
   ['key-store', async (program) => (await import('./cli/key-store.ts')).registerKeyStore(program)],
+  ['xks', async (program) => (await import('./cli/xks.ts')).registerXks(program)],
   ['volume', async (program) => (await import('./cli/volume.ts')).registerVolume(program)],
   ['account', async (program) => (await import('./cli/account.ts')).registerAccount(program)],
   ['access-key', async (program) => (await import('./cli/access-key.ts')).registerAccessKey(program)],

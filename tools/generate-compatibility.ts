@@ -56,6 +56,8 @@ const sections: Readonly<Record<string, () => string>> = {
   tagging: taggingSection,
   s3: s3Section,
   cloudtrail: cloudTrailSection,
+  xks: () =>
+    '## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../use/xks-proxy.md) that external key stores of AWS KMS call.\n',
   lockholm: () =>
     '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant), and serves [their logs](../use/log.md).\n',
 };
@@ -72,6 +74,7 @@ const awsOperations: Readonly<Record<string, number>> = {
   s3control: 97,
   sts: 15,
   tagging: 9,
+  xks: 0,
 };
 
 function summaryLines({ name, model, operations: rows }: ServiceDefinition): readonly string[] {

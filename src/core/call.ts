@@ -9,7 +9,8 @@ import type { StepBudget } from './step-budget.ts';
 
 /**
  * The principal that makes a call. `Operator` calls come over the operator's socket; `AWSService` is Lockholm
- * itself (timers, rotation).
+ * itself (timers, rotation). `XksProxy` is the provider that calls a proxy: it is logged in the proxy's account, but is
+ * not a member of it.
  */
 export interface Caller {
   readonly type:
@@ -20,7 +21,8 @@ export interface Caller {
     | 'WebIdentityUser'
     | 'Anonymous'
     | 'Operator'
-    | 'AWSService';
+    | 'AWSService'
+    | 'XksProxy';
   readonly account: AccountId;
   readonly arn: string;
   readonly principalId: string;

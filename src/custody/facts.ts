@@ -108,6 +108,7 @@ export const partyKinds = [
   'database-provider',
   'backup-provider',
   'bucket-provider',
+  'xks-provider',
   'tls-endpoint',
   'build',
   'network',

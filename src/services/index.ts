@@ -11,6 +11,7 @@ import { lockholmService } from './lockholm/index.ts';
 import { s3Service } from './s3/index.ts';
 import { stsService } from './sts/index.ts';
 import { taggingService } from './tagging/index.ts';
+import { xksService } from './xks/index.ts';
 
 export const services: readonly ServiceDefinition[] = [
   iamService,
@@ -20,6 +21,7 @@ export const services: readonly ServiceDefinition[] = [
   s3Service,
   ec2Service,
   ebsService,
+  xksService,
   taggingService,
   cloudTrailService,
   lockholmService,

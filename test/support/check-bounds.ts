@@ -8,6 +8,7 @@ import {
   accountCallers,
   anonymousCallers,
   entityCallers,
+  proxyCallers,
   tokenBearers,
 } from '../../src/platform/auth/caller-sets.ts';
 import type { OidcProvider, Role } from '../../src/platform/auth/directory/entity.ts';
@@ -22,6 +23,7 @@ import { fixedKeyValues } from '../../src/services/kms/index.ts';
 function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSet; own?: Permissions }[] {
   const { type, account, principalId, session, webIdentity } = caller;
   if (type === 'AWSService') return [];
+  if (type === 'XksProxy') return [{ callers: proxyCallers(caller.arn) }];
   if (type === 'Anonymous') return [{ callers: anonymousCallers }];
   if (type === 'WebIdentityUser') {
     const provider = { account: caller.arn.split(':')[4], path: '/', name: webIdentity?.provider };

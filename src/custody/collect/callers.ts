@@ -12,11 +12,21 @@ import { disksUnder } from './disks.ts';
 import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
 import { originOf } from './issued.ts';
 import type { KeyHistory } from './key-history.ts';
-import { ANY_ACCOUNT, ANYBODY, bucketName, credentialName, HIDDEN_ACCOUNT, sseS3Name } from './names.ts';
+import {
+  ANY_ACCOUNT,
+  ANYBODY,
+  bucketName,
+  credentialName,
+  HIDDEN_ACCOUNT,
+  outsiderParty,
+  sseS3Name,
+  XKS_PROVIDER,
+} from './names.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
 import type { People } from './people.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
 import type { Credentials, KnownBackup, Sources } from './sources.ts';
+import type { XksProxies } from './xks-proxies.ts';
 
 export interface AccountsWithAccess {
   /** Whether any principal in the key's own account could use it, or change its policy. */
@@ -37,6 +47,7 @@ export interface NamedCaller {
 interface CallersParts {
   readonly sources: Sources;
   readonly reach: Reach;
+  readonly proxies: XksProxies;
   readonly people: People;
   readonly accountNames: ReadonlyMap<string, string>;
   readonly backups: readonly KnownBackup[];
@@ -55,6 +66,7 @@ const tiedByKind: readonly string[] = [
   'hsm-administrator',
   'crypto-user',
   'root-credential',
+  XKS_PROVIDER,
 ] satisfies readonly PartyKind[];
 
 export class Callers {
@@ -80,6 +92,7 @@ export class Callers {
 
   #declaredAs(origin: string): readonly string[] {
     const { people, accountNames } = this.#parts;
+    if (origin === XKS_PROVIDER) return people.isDeclared(origin) ? people.of(origin) : [];
     const host = origin.replace(/^issuer /, '');
     const names = [origin, `account ${origin}`, accountNames.get(origin), host, `https://${host}`];
     return people.each('party').flatMap(({ party }) => (names.includes(party) ? party : []));
@@ -87,7 +100,7 @@ export class Callers {
 
   /** Returns who can have a key used on the subject's data. */
   async accessTo(key: KeyHistory, question: Question, cuts: Cuts): Promise<AccountsWithAccess> {
-    const { reach, sources, people, accountNames } = this.#parts;
+    const { reach, sources, people, accountNames, proxies } = this.#parts;
     const { caller } = question;
     const [graph, gates] = [reach.without(cuts), await this.#gates(key, question)];
     const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
@@ -95,6 +108,8 @@ export class Callers {
       const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
       if (caller && path && (isCertain(path) || !found.has(caller.origin))) found.set(caller.origin, path);
     }
+    const [byProxy] = key.record && 'key' in question.subject ? proxies.steps(key.record, cuts) : [];
+    if (byProxy !== undefined) found.set(XKS_PROVIDER, [byProxy]);
     if (sources.checksNoSignatures()) found.set(ANYBODY, []);
     // If all accounts have access, the undeclared ones form one party.
     const widest = [ANYBODY, ANY_ACCOUNT].find((origin) => found.has(origin));
@@ -102,6 +117,7 @@ export class Callers {
       widest !== undefined &&
       origin !== widest &&
       origin !== caller?.origin &&
+      origin !== XKS_PROVIDER &&
       !origin.startsWith('issuer ') &&
       this.#declaredAs(origin).length === 0;
     const owner = isOwner(question, key.account) ? [key.account as string] : [];
@@ -197,6 +213,7 @@ export class Callers {
           origins.add(holder === caller?.holder ? caller.origin : originOf(holder));
       }
     }
+    const byProxy = await this.#proxyHolders(question, keys, origins.has(UNKNOWN_HOLDER));
     const doubt = (all: readonly string[], because: string) =>
       all.flatMap((origin) => (isOwner(question, origin) ? [] : this.#unproven(origin, because)));
     // Anonymous callers can read only under SSE-S3.
@@ -209,6 +226,8 @@ export class Callers {
     return withBasis(
       recorded('journal'),
       ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
+      ...doubt(byProxy.provider, 'may have kept data keys that it received through an XKS proxy'),
+      ...doubt(byProxy.creators, 'has created a credential of an XKS proxy of the key, and may have kept it'),
       ...doubt(formerOwners, 'has owned a snapshot that it was made from'),
       ...doubt(
         (sources.viewer && formerOwners.length > 0) || pools.some(({ pool }) => pool === UNKNOWN_POOL)
@@ -232,6 +251,22 @@ export class Callers {
     );
   }
 
+  /** Returns the origins that have had the keys used through a proxy, or its credentials. */
+  async #proxyHolders({ subject, caller }: Question, keys: readonly KeyHistory[], hasGap: boolean) {
+    const { sources, reach, people, proxies } = this.#parts;
+    const [provider, creators] = [new Set<string>(), new Set<string>()];
+    for (const { nameInFacts, account } of 'key' in subject ? keys : []) {
+      const found = await proxies.history(sources, nameInFacts);
+      const mayHaveCalled = hasGap && (proxies.isIn(account) || people.isDeclared(XKS_PROVIDER));
+      if (found.uses.length > 0 || mayHaveCalled) provider.add(XKS_PROVIDER);
+      for (const holder of found.creators.flatMap((receipt) => [...reach.issued.holdersOf(receipt)]))
+        creators.add(
+          holder === caller?.holder ? caller.origin : holder === UNKNOWN_HOLDER ? ANYBODY : originOf(holder),
+        );
+    }
+    return { provider: [...provider], creators: [...creators] };
+  }
+
   /** Returns the last time at which the journal cannot say who acted as one of these accounts, or -1. */
   #unknownUntil(accounts: ReadonlySet<string>): number {
     const { reach, backups, credentials } = this.#parts;
@@ -246,8 +281,8 @@ export class Callers {
   }
 
   /** Returns notes on the recorded reads of the subject's keys and buckets. */
-  async readNotes({ bucketKeys = [], keys }: Question): Promise<readonly string[]> {
-    const { sources, reach, policiesBindRoot } = this.#parts;
+  async readNotes({ bucketKeys = [], keys, subject }: Question): Promise<readonly string[]> {
+    const { sources, reach, policiesBindRoot, proxies } = this.#parts;
     const resources = new Map<string, Omit<ReadResource, 'arn'>>();
     for (const { nameInFacts, record } of keys)
       if (record)
@@ -260,9 +295,12 @@ export class Callers {
         ...bucket.value,
         loadGate: () => bucketGate(sources.rows, bucket),
       });
-    return (
-      await Array.fromAsync(resources, ([arn, each]) => pastReadNotes(sources, reach, { ...each, arn }))
-    ).flat();
+    return [
+      ...(await Array.fromAsync(resources, ([arn, each]) => pastReadNotes(sources, reach, { ...each, arn }))),
+      ...(await Array.fromAsync('key' in subject ? keys : [], (key) =>
+        proxies.notes(sources, key.nameInFacts),
+      )),
+    ].flat();
   }
 
   /** Returns facts that make an origin at best "not known". */
@@ -274,10 +312,7 @@ export class Callers {
     const declared = this.#declaredAs(origin);
     if (declared.length > 0) return declared.map((party) => ({ fact: 'unproven', party, because }));
     const party = this.partyOf(origin);
-    return [
-      { fact: 'party', party, kind: 'other-account', owner: party },
-      { fact: 'unproven', party, because },
-    ];
+    return [outsiderParty(party), { fact: 'unproven', party, because }];
   }
 
   /** Returns the party of the caller that a question names. The owner's account is the tenant. */

@@ -52,12 +52,13 @@ import { isUsable, useFacts } from './key-use.ts';
 import { collectKnownNames } from './known-names.ts';
 import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
-import { ANY_ACCOUNT } from './names.ts';
+import { ANY_ACCOUNT, XKS_PROVIDER } from './names.ts';
 import { databaseHistory, machinesOf, withDistinctNodes } from './nodes.ts';
 import { People, peopleFacts } from './people.ts';
 import { Reach } from './reach.ts';
 import { findSecrets, secretFacts, sessionKeyFacts } from './secrets.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
+import { XksProxies } from './xks-proxies.ts';
 
 /** The subject to judge, with its keys. */
 export interface Question {
@@ -101,6 +102,7 @@ interface Common {
   readonly callers: Callers;
   readonly custodians: RulesRecord | undefined;
   readonly disks: Disks;
+  readonly proxies: XksProxies;
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
@@ -161,7 +163,9 @@ export class Collector {
     const people = new People(declared);
     const backups = [...recordedBackups, ...databaseHistory(machine, people, domainKeys, sources.now())];
     const accessPeriods = accessPeriodsOf(history, known);
+    const proxies = await XksProxies.open(rows);
     const read = {
+      proxies,
       custodians: await getRules(rows),
       people,
       declared: [...declared, ...atWorst],
@@ -179,10 +183,11 @@ export class Collector {
       disks: await Disks.open(rows),
       callers: new Callers({
         sources,
+        proxies,
         people,
         accountNames,
         backups,
-        credentials,
+        credentials: [...credentials, ...proxies.credentials],
         reach: reach ?? (await Reach.open(sources)),
         policiesBindRoot: (await openEnforcement(rows)).isOn,
         hasLostDeclarations: missingDeclarations(sources.declarationsEntries(), history).length > 0,
@@ -339,8 +344,9 @@ export class Collector {
 
   /** Describes another account. Its owner has a name only if a party with its id or name is declared. */
   #otherAccount(id: string): Account {
-    const { callers, credentials } = this.#common;
+    const { callers, credentials, proxies } = this.#common;
     const tenant = callers.partyOf(id);
+    if (id === XKS_PROVIDER) return { id, tenant, credentials: proxies.credentials };
     return {
       id,
       tenant,

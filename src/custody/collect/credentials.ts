@@ -4,7 +4,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
-import { credentialName, DATA_FOLDER, FRONT } from './names.ts';
+import { credentialName, DATA_FOLDER, FRONT, outsiderParty } from './names.ts';
 import { type People, tenantPartyFacts } from './people.ts';
 import type { Credentials, Machine } from './sources.ts';
 
@@ -55,7 +55,7 @@ export function otherAccountFacts(people: People, machine: Machine, account: Acc
   return [
     ...withBasis(
       recorded('store'),
-      ...(isDeclared ? [] : [{ fact: 'party', party, kind: 'other-account', owner: party } as const]),
+      ...(isDeclared ? [] : [outsiderParty(party)]),
       { fact: 'keeper', party, secret },
       { fact: 'net', party, process: FRONT },
     ),

@@ -8,7 +8,7 @@ import {
 } from '../../platform/service/custodians/rules.ts';
 import { enforced, recorded, withBasis } from '../basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind, OPERATOR } from '../facts.ts';
-import { ANY_ACCOUNT, COMMAND, credentialName, isApprovable } from './names.ts';
+import { ANY_ACCOUNT, COMMAND, credentialName, isApprovable, XKS_PROVIDER } from './names.ts';
 import type { People } from './people.ts';
 import type { Credentials, Machine } from './sources.ts';
 
@@ -30,6 +30,7 @@ export interface CustodianContext {
   readonly people: People;
   readonly machine: Machine;
   readonly credentials: readonly Credentials[];
+  readonly proxies?: { readonly credentials: readonly Credentials[] };
 }
 
 /**
@@ -47,8 +48,11 @@ export function withCustodians(
   // Staff could have kept an access key from before the rules. A tenant cannot see the keys of other accounts.
   const older = credentials.filter(({ created }) => created <= custodians.established);
   const kept = new Set(older.flatMap(({ account }) => [account, ANY_ACCOUNT].map(credentialName)));
-  const needsQuorum = (secret: string) =>
-    secret === COMMAND || (secret.startsWith(credentialName(viewer ?? '')) && !kept.has(secret));
+  const ofProxies = credentialName(XKS_PROVIDER);
+  if (context.proxies?.credentials.some(({ created }) => created <= custodians.established))
+    kept.add(ofProxies);
+  const isSeen = (secret: string) => secret === ofProxies || secret.startsWith(credentialName(viewer ?? ''));
+  const needsQuorum = (secret: string) => secret === COMMAND || (isSeen(secret) && !kept.has(secret));
   const isPower = (fact: Fact): fact is FactOf<'keeper'> =>
     fact.fact === 'keeper' &&
     fact.basis.basis === 'enforced' &&

@@ -35,6 +35,11 @@ export const ANYBODY = 'anybody';
 export const ANY_ACCOUNT = '*';
 /** In a tenant's report, stands for each other account that may exist. */
 export const HIDDEN_ACCOUNT = 'another account';
+/** Used instead of an account id for the callers of XKS proxies. It is also their kind of party. */
+export const XKS_PROVIDER = 'xks-provider';
+/** Returns the placeholder party of an outsider. */
+export const outsiderParty = (party: string) =>
+  ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;
 export const s3RootName = (account: string): string => `s3-root:${account}`;
 /** Keys that clients send with their requests for objects of a bucket. */
 export const customerKeysName = (bucket: string): string => `customer-keys:${bucket}`;

@@ -10,6 +10,7 @@ import { abbreviatedKeyId } from '../subject-name.ts';
 import { bucketGate, diskGate, type Gate, keyGate } from './gates.ts';
 import { type Path, Reach } from './reach.ts';
 import type { Sources } from './sources.ts';
+import { XksProxies } from './xks-proxies.ts';
 
 export interface Permitted {
   /** The ARN of the key or bucket. */
@@ -21,7 +22,12 @@ export interface Permitted {
 /** The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException. */
 export async function whoCan(sources: Sources, action: string, name: string): Promise<Permitted> {
   const gate = await findGate(sources.rows, action, name);
-  return { arn: gate.arn, paths: await (await Reach.open(sources)).whoCan(gate) };
+  const paths = new Map(await (await Reach.open(sources)).whoCan(gate));
+  if (action === 'kms:Decrypt') {
+    const { value } = await findNamedKey(gate.arn, sources);
+    for (const step of (await XksProxies.open(sources.rows)).steps(value, [])) paths.set(step.from, [step]);
+  }
+  return { arn: gate.arn, paths };
 }
 
 async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {

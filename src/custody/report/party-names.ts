@@ -61,6 +61,11 @@ export const partyNames: Readonly<Record<PartyKind | typeof OPERATOR_AS_ONE, Par
   'database-provider': defineNames('the database provider', 'database provider'),
   'backup-provider': defineNames('the backup provider', 'backup provider', 'backup company'),
   'bucket-provider': defineNames('the storage provider', 'storage provider', 'storage company'),
+  'xks-provider': defineNames(
+    'the provider that calls your XKS proxy',
+    'calls your XKS proxy',
+    'xks provider',
+  ),
   'tls-endpoint': defineNames(
     'whoever terminates TLS',
     'terminates TLS',

@@ -22,7 +22,7 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
       'store-credential',
     ],
     ...['key', 'material', 'import-key', 'lineage', 'alias', 'alias-by-key', 'grant', 'grant-by-grantee'],
-    ...['s3-root', 'bucket-by-account', 'public-access-block', 'volume-defaults'],
+    ...['s3-root', 'bucket-by-account', 'public-access-block', 'volume-defaults', 'xks-proxy'],
     ...encryptedTypes.map(({ table }) => table.name),
   ],
   member: ['iam', 'access-key', 'bucket', 'order-notice', 'order-disclosed'],

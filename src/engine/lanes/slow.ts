@@ -100,7 +100,7 @@ export function slowLane(
     createAccessKey(request) {
       const binding = readBinding(request.binding);
       requireAccessKey(binding);
-      const secret = generateAccessKeySecret();
+      const secret = generateAccessKeySecret(binding.usage);
       const token = seal(binding.kind, request.binding, secret);
       const text = secret.toString('ascii');
       secret.fill(0);

@@ -22,6 +22,8 @@ const NONCE_SIZE = 16;
 /** Bytes before the nonce. */
 export const NAME_SIZE = HEADER_SIZE - NONCE_SIZE;
 const TAG_SIZE = 16;
+/** Begins the context of the XKS proxy's ciphertexts, and no encryption context (docs/formats/xks-ciphertext.md). */
+export const XKS_CONTEXT = Buffer.from('\xff\xff\xff\xfflockholm/xks/1\0', 'latin1');
 
 export interface CiphertextHeader {
   readonly account: string;

@@ -46,8 +46,8 @@ export const accessKeyTable = defineTable<AccessKey>({
 const BASE32 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const RANDOM_CHARACTERS = 16;
 
-/** Returns an id in AWS's format: AKIA (ASIA for a session), then 16 base32 characters with 80 random bits. */
-export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' = 'AKIA'): string {
+/** Returns an id in AWS's format: AKIA (ASIA for a session, XKSA for a proxy), then 16 base32 characters with 80 random bits. */
+export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): string {
   let id: string = prefix;
   for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomInt(BASE32.length)];
   return id;

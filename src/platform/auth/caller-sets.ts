@@ -1,12 +1,12 @@
 /** Sets of callers for policy/bounds.ts. The fixed condition keys MUST have the values that request-context.ts gives them. */
 import type { ConditionValues } from '../../core/call.ts';
-import { type AccountId, rootArn } from '../../core/ids.ts';
+import { type AccountId, accountInArn, rootArn } from '../../core/ids.ts';
 import { anonymous } from './anonymous.ts';
 import { entityArn, type OidcProvider, type Role, type User } from './directory/entity.ts';
 import type { CallerPermissions, Permissions } from './permissions.ts';
 import { type CallerSet, type FixedKeys, OPEN } from './policy/bounds.ts';
 import { principalName } from './policy/principal.ts';
-import { principalOf } from './principal-of.ts';
+import { principalOf, XKS_PRINCIPAL } from './principal-of.ts';
 
 /** This server has neither organizations nor VPC endpoints. */
 export const NEVER_SET: ReadonlySet<string> = new Set([
@@ -53,6 +53,20 @@ export const tokenBearers = (provider: OidcProvider): CallerSet => ({
   },
   mayBeNamed: noOtherName,
   keys: fixed({ 'aws:principalaccount': undefined, 'aws:principalarn': undefined }),
+});
+
+/** The holders of any credential of an XKS proxy. */
+export const proxyCallers = (arn: string): CallerSet => ({
+  principal: { ...anonymousCallers.principal, names: [principalName('Service', XKS_PRINCIPAL)] },
+  mayBeNamed: noOtherName,
+  keys: fixed({
+    'aws:sourcearn': [arn],
+    'aws:sourceaccount': [accountInArn(arn)],
+    'aws:principalarn': [arn],
+    'aws:principalaccount': undefined,
+    'kms:calleraccount': undefined,
+    'kms:viaservice': undefined,
+  }),
 });
 
 export const rootCallers = (account: AccountId): CallerSet => ({

@@ -60,7 +60,8 @@ export class CallerPermissions {
 
   get(caller: Caller): Permissions | Promise<Permissions> {
     if (caller.type === 'Root' && caller.session === undefined) return ROOT_PERMISSIONS;
-    if (['WebIdentityUser', 'AWSService', 'Anonymous'].includes(caller.type)) return { tags: NO_TAGS };
+    if (['WebIdentityUser', 'AWSService', 'XksProxy', 'Anonymous'].includes(caller.type))
+      return { tags: NO_TAGS };
     return this.#collect(caller, this.#peekCompiled) ?? retryConflicts(() => this.#load(caller));
   }
 

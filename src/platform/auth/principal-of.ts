@@ -3,6 +3,9 @@ import { entityArn } from './directory/entity.ts';
 import { anonymousCaller } from './policy/caller.ts';
 import { type Principal, principalName } from './policy/principal.ts';
 
+/** Key policies name the callers of all XKS proxies as this service, and one proxy by `aws:SourceArn`. */
+export const XKS_PRINCIPAL = 'xks.amazonaws.com';
+
 /** Returns the caller's ARN. For a role's session this is the role's full ARN (IAM user guide, "aws:PrincipalArn"). */
 export const principalArnOf = ({ type, account, arn, rolePath = '/' }: Caller): string =>
   type === 'AssumedRole'
@@ -17,7 +20,7 @@ export function principalOf(caller: Caller): Principal {
   // Trust policies name the provider. Its users have no account, so no other policy can give them access.
   if (type === 'WebIdentityUser')
     return { account: undefined, isRoot: false, names: [principalName('Federated', arn)], source: [] };
-  if (type === 'AWSService')
+  if (type === 'AWSService' || type === 'XksProxy')
     return { account: undefined, isRoot: false, names: [principalName('Service', principalId)], source: [] };
   if (type === 'Anonymous') return anonymousCaller.principal;
   if (type === 'Root') return { account, isRoot: true, names: [name(arn)], source: [] };

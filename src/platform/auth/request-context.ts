@@ -20,9 +20,9 @@ const only =
 
 const serviceName: Value = ({ caller }) => (caller.type === 'AWSService' ? caller.principalId : undefined);
 
-/** The bearer of a web identity token is not a member of the account that registered its issuer. */
+/** The bearer of a web identity token is not a member of the account that registered its issuer, nor is a proxy's caller. */
 const principalAccount: Value = ({ caller }) =>
-  caller.type === 'WebIdentityUser' ? undefined : caller.account;
+  caller.type === 'WebIdentityUser' || caller.type === 'XksProxy' ? undefined : caller.account;
 
 const federatedProvider: Value = ({ caller: { account, session, webIdentity } }) => {
   const name = (session ?? webIdentity)?.provider;
@@ -87,6 +87,7 @@ const principalTypes: Readonly<Record<Call['caller']['type'], string>> = {
   Anonymous: 'Anonymous',
   Operator: 'Operator',
   AWSService: 'AWSService',
+  XksProxy: 'XksProxy',
 };
 
 /** Requests without AWS credentials, such as those that exchange a web identity token. */

@@ -33,6 +33,7 @@ import { withRowLock } from '../../platform/database/row-lock.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import { hsmStatus } from '../../services/cloudhsm/index.ts';
 import { lockholmService } from '../../services/lockholm/index.ts';
+import { xksService } from '../../services/xks/index.ts';
 import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
 import { explainListenError, listenOn, localEndpoint } from '../endpoint.ts';
 import { ensureAccount } from '../ensure-account.ts';
@@ -48,6 +49,7 @@ import { forSeveralNodes } from './postgres.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
+import { openXksTls, startXksListener } from './xks-listener.ts';
 
 /** The heartbeat interval on the operator's socket. Commands time out after missing several heartbeats. */
 const HEARTBEAT_MS = 5_000;
@@ -70,12 +72,14 @@ export async function startListening(
   closing.defer(() => pipeline.throttled.flush());
   const tls = await openTls(settings, log);
   if (settings.tls === 'auto') await storeAuthority(data, rows, unsealed.authenticator);
+  const xksTls = await openXksTls(settings, log);
   const monitoring = startMonitoring({
     ...opening,
     storage,
     unsealed,
     services,
     tls,
+    xksTls,
     isStarting: () => isStarting,
   });
   const { monitor, disks } = monitoring;
@@ -196,13 +200,16 @@ export async function startListening(
   const links = new SigV4Verifier({ rows, engine, clock, sessionKeys, ...served, consoleSessions }, policies);
   webConsole = await startConsole(live, network, links);
   consoleSessions.url = webConsole?.url;
-  const remote = webConsole === undefined ? [api] : [api, webConsole.listener];
-  if (tls !== undefined)
-    closing.defer(
-      tls.follow((certificate) => {
-        for (const listener of remote) listener.renewCertificate(certificate);
-      }),
-    );
+  const xks = await startXksListener(settings, network, xksTls ?? tls, await host.use(xksService));
+  const remote = [api, webConsole?.listener, xks].filter((listener) => listener !== undefined);
+  const tlsOf = (listener: HttpListener) => (listener === xks && xksTls) || tls;
+  for (const [source, users] of Map.groupBy(remote, tlsOf))
+    if (source !== undefined)
+      closing.defer(
+        source.follow((certificate) => {
+          for (const listener of users) listener.renewCertificate(certificate);
+        }),
+      );
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
   if (storage.postgres === undefined)
     await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });

@@ -71,11 +71,15 @@ const rows: Readonly<Record<string, Row>> = {
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state?.backedUp ? Math.max(0, clock.now() - state.backedUp) / 1000 : Number.POSITIVE_INFINITY,
   ),
-  certificate_expiry_timestamp_seconds: by('use', 'When the first certificate expires.', ({ tls, state }) =>
-    Object.entries({
-      api: (tls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
-      hsm: Math.min(...(state?.clusters ?? []).map(({ expires }) => expires)) / 1000,
-    }).filter(([, expires]) => Number.isFinite(expires)),
+  certificate_expiry_timestamp_seconds: by(
+    'use',
+    'When the first certificate expires.',
+    ({ tls, xksTls, state }) =>
+      Object.entries({
+        api: (tls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
+        xks: (xksTls?.validity.expires ?? Number.POSITIVE_INFINITY) / 1000,
+        hsm: Math.min(...(state?.clusters ?? []).map(({ expires }) => expires)) / 1000,
+      }).filter(([, expires]) => Number.isFinite(expires)),
   ),
   hsms: by('state', 'HSMs of all accounts.', ({ state }) =>
     countStates([...hsmStates, 'unknown'], state?.hsms),

@@ -24,8 +24,13 @@ export interface Monitored extends StartContext {
   readonly unsealed: Unsealed;
   readonly services: Services;
   readonly tls: Tls | undefined;
+  /** Set if the listener of the XKS proxies has a certificate of its own. */
+  readonly xksTls: Tls | undefined;
   readonly isStarting: () => boolean;
 }
+
+/** An expired certificate of the proxies is only a warning, because the other listeners still serve. */
+const ofXks = (problem: string | undefined) => problem && `--xks-tls-cert: ${problem}`;
 
 export interface StoredState extends HsmInventory {
   /** The time up to which changes are backed up, in ms since the epoch; 0 if there is no backup. */
@@ -78,7 +83,7 @@ function detectorsOf(
   disks: DiskSpaceMonitor,
   failures: FailedAuthentication,
 ): Detectors<StoredState> {
-  const { settings, clock, storage, unsealed, services, tls } = server;
+  const { settings, clock, storage, unsealed, services, tls, xksTls } = server;
   const { pipeline, cloudHsm, runner } = services;
   const { missingEntries } = storage.audit;
   const { backups } = services;
@@ -126,8 +131,10 @@ function detectorsOf(
     HsmUnavailable: (stored) => idsWhere(stored?.hsms, ({ isFaulty }) => isFaulty),
     DiskLow: () =>
       idsWhere(measureDisks(settings.data), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
-    CertificateRejected: () => tls?.rejection,
-    CertificateExpiring: () => tls?.validity.warning(clock.now()),
+    CertificateRejected: () => tls?.rejection ?? xksTls?.rejection,
+    CertificateExpiring: () =>
+      tls?.validity.warning(clock.now()) ??
+      ofXks(xksTls?.validity.problem(clock.now()) ?? xksTls?.validity.warning(clock.now())),
     ClusterCertificateExpiring: (stored) =>
       idsWhere(stored?.clusters, ({ expires }) => expires - clock.now() < CLUSTER_NOTICE_MS),
     AuthenticationFailures: () => failures.problem,

@@ -42,6 +42,7 @@ import {
 import { storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
 import { xksAllowList } from './xks-allow-list.ts';
+import { xksProblems, xksRows } from './xks.ts';
 
 export type { DeclaredFact } from './facts.ts';
 export type { ListenAddress } from './parsers.ts';
@@ -75,6 +76,7 @@ export const settingRows: readonly SettingRow[] = [
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
   }),
   ...consoleRows,
+  ...xksRows,
   row('volumeListen', {
     takes: '<host:port>',
     description: 'where NBD clients connect to attached volumes, always with TLS',
@@ -361,7 +363,7 @@ export function loadSettings(sources: SettingSources): Settings {
   const s3Domain = values.s3Domain ?? (dev ? 'localhost' : null);
   const settings = { ...values, dev, s3Domain } as unknown as Settings;
   refuseOpenDev(settings);
-  problems.push(...consoleProblems(settings));
+  problems.push(...consoleProblems(settings), ...xksProblems(settings));
   if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }

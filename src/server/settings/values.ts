@@ -19,6 +19,16 @@ export interface Settings extends ServiceSettings {
   readonly consoleOidcIssuer: string | null;
   readonly consoleOidcClient: string | null;
   readonly consoleOidcRole: string | null;
+  /** Null: no XKS proxy is served. */
+  readonly xksListen: ListenAddress | null;
+  /** An origin. Null: that of `xksListen`. */
+  readonly xksUrl: string | null;
+  /** Absolute paths of PEM files; both or neither. Null: the certificate of the API. */
+  readonly xksTlsCert: string | null;
+  readonly xksTlsKey: string | null;
+  /** Both or neither. */
+  readonly xksClientCa: string | null;
+  readonly xksClientName: string | null;
   /** Null: derived from `listen`. */
   readonly volumeListen: ListenAddress | null;
   /** Like `dev`, but also allows listening on addresses that other machines can reach. */

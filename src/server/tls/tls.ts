@@ -65,7 +65,8 @@ const withValidity = (certificate: TlsCertificate) => ({
 
 const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
-async function fromFiles(certPath: string, keyPath: string, log: Log): Promise<Tls> {
+/** Loads a certificate and its key. `flag` begins the names of their settings. Rejects with TlsError. */
+export async function fromFiles(certPath: string, keyPath: string, log: Log, flag = '--tls'): Promise<Tls> {
   const read = async () => {
     try {
       const [cert, key] = await Promise.all([certPath, keyPath].map((path) => readFile(path, 'utf8')));
@@ -78,7 +79,7 @@ async function fromFiles(certPath: string, keyPath: string, log: Log): Promise<T
       return withValidity(certificate);
     } catch (error) {
       const { message } = error as Error;
-      throw new TlsError(`--tls-cert ${certPath} and --tls-key ${keyPath} cannot be used: ${message}`);
+      throw new TlsError(`${flag}-cert ${certPath} and ${flag}-key ${keyPath} cannot be used: ${message}`);
     }
   };
   const first = await read();
@@ -92,7 +93,7 @@ async function fromFiles(certPath: string, keyPath: string, log: Log): Promise<T
         const next = await read();
         if (next.certificate.cert === this.certificate.cert) return;
         const refusal = next.validity.refusalToReplace(this.validity, Date.now());
-        if (refusal !== undefined) throw new TlsError(`--tls-cert ${certPath} cannot be used: ${refusal}`);
+        if (refusal !== undefined) throw new TlsError(`${flag}-cert ${certPath} cannot be used: ${refusal}`);
         use(next.certificate);
         Object.assign(this, next);
         log.info('the TLS certificate was renewed', {

@@ -93,6 +93,7 @@ export {
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants } from './grants.ts';
+export type { KmsRow } from './handler.ts';
 export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {
   credentialTable,
@@ -103,6 +104,8 @@ export {
   keyStoreTable,
 } from './key-store.ts';
 export { KeyStores } from './key-stores.ts';
+export { parseKeyName } from './keys.ts';
+export type { Kms, StoredKey } from './kms.ts';
 export {
   allImports,
   type Holder,
@@ -118,6 +121,8 @@ export { materialTable } from './materials.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { type GivenCiphertext, materialIdOf, OrderKeys } from './order-keys.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
-export { fixedKeyValues } from './rules/condition-values.ts';
+export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
+export { stateOf } from './rules/key-states.ts';
+export { hideDecryptionCause } from './rules/key-use.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';

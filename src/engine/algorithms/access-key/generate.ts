@@ -2,10 +2,12 @@
 import { randomBytes } from 'node:crypto';
 
 const SECRET_BYTES = 30;
+/** AWS KMS requires 43 to 64 characters of an XKS proxy's secret. This gives 48. */
+const XKS_SECRET_BYTES = 36;
 
 /** Returns a new secret as ASCII bytes, which the caller erases. */
-export function generateAccessKeySecret(): Buffer {
-  const raw = randomBytes(SECRET_BYTES);
+export function generateAccessKeySecret(usage = ''): Buffer {
+  const raw = randomBytes(usage === 'xks' ? XKS_SECRET_BYTES : SECRET_BYTES);
   const secret = Buffer.from(raw.toString('base64'), 'ascii');
   raw.fill(0);
   return secret;

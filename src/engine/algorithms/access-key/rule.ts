@@ -1,6 +1,6 @@
 /**
  * Checks the binding of an access-key secret: the key belongs to an account and to no Region, and has no key
- * material. An empty usage means the account's root, `user` one of its users.
+ * material. An empty usage means the account's root, `user` one of its users, and `xks` one of its XKS proxies.
  */
 import { parseAccountId } from '../../../core/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';
@@ -15,6 +15,6 @@ export function requireAccessKey(binding: Binding): void {
     region === '*' &&
     keyId !== '' &&
     materialId + keySpec + origin === '' &&
-    ['', 'user'].includes(usage);
+    ['', 'user', 'xks'].includes(usage);
   if (!allowed) throw new EngineError('refused', 'the binding does not describe an access key');
 }

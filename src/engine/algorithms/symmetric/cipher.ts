@@ -3,13 +3,15 @@
 import { GCM_TAG_SIZE } from '../../../core/gcm.ts';
 import type { RandomPool } from '../../../core/random-pool.ts';
 import type { OpenedToken } from '../../opened-tokens.ts';
-import { encodeHeader, HEADER_SIZE } from '../../protocol/ciphertext.ts';
+import { encodeHeader, HEADER_SIZE, XKS_CONTEXT } from '../../protocol/ciphertext.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { keySpecOf } from '../key-material.ts';
 import { MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE, openMessage, sealMessage } from './message.ts';
 
 /** KMS API reference, Encrypt: 1 to 4,096 bytes. */
 const MAX_PLAINTEXT = 4096;
+/** An XKS proxy gets the inner ciphertext of AWS KMS, which is longer. */
+const MAX_XKS_PLAINTEXT = 4300;
 const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
 
 /** Encrypts and decrypts under symmetric key material. Throws `refused` for any other token. */
@@ -24,9 +26,9 @@ export class SymmetricCipher {
 
   encrypt(token: OpenedToken, plaintext: Uint8Array, context: Uint8Array): Buffer {
     const header = this.#header(token);
-    if (plaintext.length < 1 || plaintext.length > MAX_PLAINTEXT) {
-      throw new EngineError('refused', 'a plaintext has 1 to 4,096 bytes');
-    }
+    const max = context[0] === XKS_CONTEXT[0] ? MAX_XKS_PLAINTEXT : MAX_PLAINTEXT;
+    if (plaintext.length < 1 || plaintext.length > max)
+      throw new EngineError('refused', `a plaintext has 1 to ${max.toLocaleString('en')} bytes`);
     this.#random.copy(header, MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE);
     return sealMessage(token.secret, header, plaintext, context);
   }

@@ -11,6 +11,14 @@ export interface ListenerCertificate {
   readonly key: string;
 }
 
+/** The certificate that every client must present. */
+export interface ClientCertificate {
+  /** The authorities that may issue it, in PEM. */
+  readonly ca: string;
+  /** Its common name, or one of its DNS names. */
+  readonly name: string;
+}
+
 export interface HttpServer {
   readonly server: Server;
   /** The event on which node:http takes over a connection. Under TLS, it follows the handshake. */
@@ -22,7 +30,11 @@ export interface HttpServer {
 const CHECKS_PER_TIMEOUT = 3;
 
 /** Returns a server that is not listening yet. With a certificate, it requires TLS 1.2 or later. */
-export function createHttpServer(limits: ListenerLimits, certificate?: ListenerCertificate): HttpServer {
+export function createHttpServer(
+  limits: ListenerLimits,
+  certificate?: ListenerCertificate,
+  client?: ClientCertificate,
+): HttpServer {
   const { headerBytes, headersMs, keepAliveMs } = limits;
   const options = {
     maxHeaderSize: headerBytes,
@@ -37,11 +49,21 @@ export function createHttpServer(limits: ListenerLimits, certificate?: ListenerC
   };
   if (certificate === undefined)
     return { server: createServer(options), opened: 'connection', renew: () => undefined };
-  const tls = { minVersion: 'TLSv1.2', ALPNProtocols: ['http/1.1'], allowHalfOpen: true } as const;
+  const tls = {
+    minVersion: 'TLSv1.2',
+    ALPNProtocols: ['http/1.1'],
+    allowHalfOpen: true,
+    ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true }),
+  } as const;
   const server = createTlsServer({ ...options, ...tls, ...certificate, handshakeTimeout: headersMs });
   const renew = (next: ListenerCertificate) => server.setSecureContext({ ...tls, ...next });
   return { server, opened: 'secureConnection', renew };
 }
+
+/** Returns whether the handshake has proven that the client has this name. */
+export const isClient = (socket: TLSSocket, { name }: ClientCertificate): boolean =>
+  socket.authorized &&
+  socket.getPeerX509Certificate()?.checkHost(name, { subject: 'always', wildcards: false }) !== undefined;
 
 /** Returns the negotiated TLS version, such as `TLSv1.3`, or undefined without TLS. */
 export const tlsVersionOf = (socket: Socket): string | undefined =>

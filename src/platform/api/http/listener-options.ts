@@ -2,7 +2,7 @@ import type { HttpHead } from '../../../core/http-head.ts';
 import type { Log } from '../../../core/log.ts';
 import type { Pipeline } from '../pipeline.ts';
 import type { Protocol, Reply } from '../protocol.ts';
-import type { ListenerCertificate } from './http-server.ts';
+import type { ClientCertificate, ListenerCertificate } from './http-server.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
 export interface ListenerOptions {
@@ -17,6 +17,8 @@ export interface ListenerOptions {
   readonly limits?: Partial<ListenerLimits>;
   /** If absent, the listener serves plain HTTP. */
   readonly tls?: ListenerCertificate | undefined;
+  /** With TLS, other clients are disconnected before a request is read. */
+  readonly client?: ClientCertificate | undefined;
   /** Answers a GET or HEAD that has no Authorization header, before any protocol. Undefined leaves it to them. */
   readonly page?: (head: HttpHead) => Promise<Reply> | undefined;
   /** Returns the headers that are added to every response. */

@@ -8,6 +8,7 @@ import {
   type Server as SocketServer,
 } from 'node:net';
 import type { Duplex } from 'node:stream';
+import type { TLSSocket } from 'node:tls';
 import { ServiceError } from '../../../core/errors.ts';
 import { HttpHead } from '../../../core/http-head.ts';
 import { bodyTooLarge, tooManyBodies, toServiceError } from '../errors.ts';
@@ -39,6 +40,7 @@ import {
 import {
   createHttpServer,
   type HttpServer,
+  isClient,
   type ListenerCertificate,
   listening,
   takeListeners,
@@ -91,7 +93,7 @@ export class HttpListener {
     this.#limits = limits;
     this.#memory = new BodyMemory(limits.bodyMemory);
     this.#admission = new Admission(limits);
-    this.#http = createHttpServer(limits, options.tls);
+    this.#http = createHttpServer(limits, options.tls, options.client);
     this.#server = this.#http.server;
     // A client that half-closes the connection after its request still gets a response.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
@@ -136,9 +138,12 @@ export class HttpListener {
       if (this.#admission.admit(socket)) begin(socket);
     });
     if (opened === 'secureConnection') {
-      server.on(opened, (socket: Socket) => {
+      const { client, pipeline } = this.#options;
+      server.on(opened, (socket: TLSSocket) => {
         this.#admission.secure(socket);
-        open(socket);
+        if (client === undefined || isClient(socket, client)) return open(socket);
+        pipeline.refused.add('WrongClientCertificate');
+        socket.destroy();
       });
     }
     return rawConnections;

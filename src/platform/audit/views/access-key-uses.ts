@@ -23,7 +23,8 @@ export class AccessKeyUsesView extends LatestRows<AccessKeyUse> {
   /** A refused request counts too, because its signature was valid. Role sessions count as uses of the role. */
   apply(facts: EntryFacts): void {
     const { accessKeyId, principalId } = facts.caller ?? facts;
-    const id = accessKeyId?.startsWith('AKIA') ? accessKeyId : roleOf(principalId);
+    const id =
+      accessKeyId?.startsWith('AKIA') || accessKeyId?.startsWith('XKSA') ? accessKeyId : roleOf(principalId);
     if (id === undefined) return;
     const { time, region, source } = facts;
     this.record(id, { time, region, service: source.replace('.amazonaws.com', '') });

@@ -24,7 +24,7 @@ export type Receipt = {
   sessionKeyCreated?: number;
 };
 
-/** The topic of credentials. The topics of plaintext are ARNs of keys and buckets. */
+/** The topic of credentials. The topics of plaintext are ARNs of keys and buckets; a proxy's ARN has its credentials. */
 export const ISSUED = 'issued';
 /**
  * The topic of copies from a key, bucket or pool. Their `holder` names where they went, as the topic of its plaintext
@@ -37,17 +37,20 @@ export const IN_PLACE = 'in-place';
 export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
 /** Returns the topic of the volumes and snapshots that share blocks. It outlives each of them. */
 export const poolTopic = (pool: string): string => `pool:${pool}`;
+/** The topic of a key's uses through XKS proxies. Their `holder` is the proxy's ARN. */
+export const xksTopic = (keyArn: string): string => `xks/${keyArn}`;
 export const ANONYMOUS_HOLDER = 'anybody';
 /** The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were read. */
 export const UNKNOWN_HOLDER = 'unknown';
 
 /** Where an operation's event names what the caller received. */
-const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool'> = new Map([
+const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool' | 'proxy'> = new Map([
   ['AssumeRole', 'credentials'],
   ['AssumeRoleWithWebIdentity', 'credentials'],
   ['GetFederationToken', 'credentials'],
   ['GetSessionToken', 'credentials'],
   ['CreateAccessKey', 'credentials'],
+  ['CreateProxyCredential', 'proxy'],
   ['Decrypt', 'key'],
   ['ReEncrypt', 'key'],
   ['GenerateDataKey', 'key'],
@@ -65,6 +68,8 @@ const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool'> = ne
   ['StartSnapshot', 'pool'],
 ]);
 
+const XKS_SOURCE = 'kms-xks-proxy.amazonaws.com';
+const isProxy = (arn: string): boolean => arn.startsWith('arn:aws:xks:');
 const WRITES: ReadonlySet<string> = new Set([
   'PutObject',
   'PostObject',
@@ -109,6 +114,7 @@ export class ReceiptsView {
   }
 
   apply(entry: JournalEntry, facts: EntryFacts): void {
+    if (facts.source === XKS_SOURCE) return this.#recordXksUse(entry, facts);
     if (WRITES.has(facts.name) && facts.errorCode === undefined) this.#recordWrite(entry, facts);
     const kind = kinds.get(facts.name);
     if (kind === undefined || facts.errorCode !== undefined) return;
@@ -130,6 +136,7 @@ export class ReceiptsView {
       lastPresigned,
     };
     if (kind === 'credentials') this.#recordIssued(receipt, parseBody(entry), facts);
+    else if (kind === 'proxy') this.#recordProxyCredential(facts.resources.find(isProxy), receipt);
     else if (kind === 'pool') this.#recordPool(receipt, (body ?? facts).additionalEventData);
     // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
     else if (kind === 'bucket') this.#record(facts.resources.at(-1)?.split('/', 1)[0], receipt);
@@ -176,6 +183,18 @@ export class ReceiptsView {
     for (const [topic, receipts] of this.#flushing)
       for (const each of receipts.values()) this.#record(topic, each);
     this.#flushing = new Map();
+  }
+
+  /** A provider has the plaintext that it encrypts, too. */
+  #recordXksUse(entry: JournalEntry, { uses: [use], caller, time }: EntryFacts): void {
+    const holder = String((caller ?? parseBody(entry)?.userIdentity)?.arn ?? UNKNOWN_HOLDER);
+    this.#record(use && xksTopic(use.keyArn), { holder, of: 'direct', first: time, last: time });
+  }
+
+  /** An erased body does not name its proxy, and so counts as a gap. */
+  #recordProxyCredential(proxy: string | undefined, receipt: Receipt): void {
+    if (proxy === undefined) this.recordGap(receipt.last);
+    else this.#record(proxy, receipt);
   }
 
   #recordWrite(entry: JournalEntry, facts: EntryFacts): void {

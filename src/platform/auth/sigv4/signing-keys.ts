@@ -12,9 +12,10 @@ import { DAY_MS } from '../../../core/clock.ts';
 import { ServiceError } from '../../../core/errors.ts';
 import { LruCache, MIB, smallValue } from '../../../core/lru-cache.ts';
 import { TokenBucket } from '../../../core/token-bucket.ts';
-import { encodeBinding } from '../../../engine/protocol/binding.ts';
+import { type Binding, encodeBinding } from '../../../engine/protocol/binding.ts';
 import type { Engine } from '../../../engine/protocol/messages.ts';
 import type { Rows, Stored } from '../../database/rows-contract.ts';
+import type { Table } from '../../database/table.ts';
 import { type AccessKey, accessKeyBinding, accessKeyTable } from '../access-keys.ts';
 import { userOrRoleTable, userTable } from '../directory/entity.ts';
 import { claimsBytes, type KeyedClaims } from '../session.ts';
@@ -28,6 +29,22 @@ export interface SigningKey extends Signer {
   readonly key: KeyObject;
 }
 
+export type CredentialRow = Pick<AccessKey, 'token' | 'user'> & Partial<Pick<AccessKey, 'status'>>;
+
+/** The long-term credentials that a verifier accepts, by access key id. It accepts no other kind. */
+export interface CredentialKind<Row extends CredentialRow = CredentialRow> {
+  readonly table: Table<Row>;
+  binding(accessKeyId: string, row: Row): Binding;
+  /** Resolves with undefined if the credential may not sign. */
+  findSigner(row: Stored<Row>, rows: Rows): Promise<Signer | undefined>;
+}
+
+const accessKeys: CredentialKind<AccessKey> = {
+  table: accessKeyTable,
+  binding: accessKeyBinding,
+  findSigner: findKeySigner,
+};
+
 /** A caller is also kept as a principal and as the text for events, and the claims of a session can be large. */
 const sizeOf = ({ caller }: SigningKey): number => 1024 + 8 * JSON.stringify(caller).length;
 /** The rate limit for new scopes, per access key. The burst covers every AWS Region for a few services. */
@@ -37,6 +54,7 @@ const NEW_SCOPES = { burst: 100, perSecond: 2 } as const;
 export class SigningKeys {
   readonly #rows: Rows;
   readonly #engine: Engine;
+  readonly #kind: CredentialKind;
   readonly #keys = new LruCache<SigningKey>({ bytes: 12 * MIB, sizeOf });
   /** Derived keys that have not verified a signature yet. */
   readonly #unverified = new LruCache<SigningKey>({ bytes: 2 * MIB, sizeOf });
@@ -50,7 +68,8 @@ export class SigningKeys {
   /** The end of the day for which the keys are valid. All are dropped then. */
   #expiry = 0;
 
-  constructor(rows: Rows, engine: Engine) {
+  constructor(rows: Rows, engine: Engine, kind: CredentialKind = accessKeys) {
+    this.#kind = kind;
     this.#rows = rows;
     this.#engine = engine;
   }
@@ -60,14 +79,14 @@ export class SigningKeys {
     if (now > this.#expiry) this.#expireAll(now);
     const known = this.#keys.get(credential.text);
     if (known === undefined) return undefined;
-    const row = this.#rows.peek(accessKeyTable, credential.accessKeyId);
+    const row = this.#rows.peek(this.#kind.table, credential.accessKeyId);
     if (row?.mac === known.rowMac && this.#userIsSame(row.value, known)) return known;
     this.#keys.delete(credential.text);
     return undefined;
   }
 
   /** The cached caller is stale if its user was renamed, which changes the ARN, or deleted. */
-  #userIsSame({ user }: AccessKey, { userMac }: SigningKey): boolean {
+  #userIsSame({ user }: CredentialRow, { userMac }: SigningKey): boolean {
     return user === undefined || this.#rows.peek(userTable, user)?.mac === userMac;
   }
 
@@ -84,8 +103,8 @@ export class SigningKeys {
    */
   async load(credential: Credential, now: number): Promise<SigningKey | undefined> {
     const { accessKeyId, text } = credential;
-    const row = await this.#rows.get(accessKeyTable, accessKeyId);
-    if (row === undefined || row.value.status !== 'Active') return undefined;
+    const row = await this.#rows.get(this.#kind.table, accessKeyId);
+    if (row === undefined || row.value.status === 'Inactive') return undefined;
     const unverified = this.#unverified.get(text);
     if (unverified?.rowMac === row.mac && this.#userIsSame(row.value, unverified)) return unverified;
     const name = `${text} ${row.mac}`;
@@ -105,11 +124,11 @@ export class SigningKeys {
   }
 
   /** Resolves with undefined if the key's user was deleted. */
-  async #derive(credential: Credential, row: Stored<AccessKey>): Promise<SigningKey | undefined> {
-    const signer = await findKeySigner(row, this.#rows);
+  async #derive(credential: Credential, row: Stored<CredentialRow>): Promise<SigningKey | undefined> {
+    const signer = await this.#kind.findSigner(row, this.#rows);
     if (signer === undefined) return undefined;
     const { accessKeyId, date, regionText: region, service } = credential;
-    const binding = encodeBinding(accessKeyBinding(accessKeyId, row.value));
+    const binding = encodeBinding(this.#kind.binding(accessKeyId, row.value));
     const token = Buffer.from(row.value.token, 'base64');
     const reply = await this.#engine.call('signingKey', { binding, token, date, region, service });
     const key = createSecretKey(reply.key);

@@ -44,7 +44,7 @@ import { SIGNED_CHUNKS } from './chunk-signatures.ts';
 import { consoleSigningKey } from './console-keys.ts';
 import { isPresigned, parsePresigned } from './presigned.ts';
 import { EMPTY_HEAD, parseSignedForm } from './signed-form.ts';
-import { type SigningKey, SigningKeys } from './signing-keys.ts';
+import { type CredentialKind, type SigningKey, SigningKeys } from './signing-keys.ts';
 import { checkSkew, type SignatureTime, signatureTime } from './time.ts';
 
 export interface SigV4Parts {
@@ -59,6 +59,8 @@ export interface SigV4Parts {
   readonly hosts?: ReadonlySet<string>;
   /** If present, a request with a session token must be signed with one of these, not with a session of STS. */
   readonly consoleSessions?: ConsoleSessions;
+  /** Default: the access keys of IAM. */
+  readonly credentials?: CredentialKind;
 }
 
 /** The signing rules of a service. Without `presigned`, signatures in the query are refused. */
@@ -90,7 +92,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
   constructor(parts: SigV4Parts, policies: ReadonlyMap<string, SigV4Policy> = new Map()) {
     this.#parts = parts;
     this.#policies = policies;
-    this.#keys = new SigningKeys(parts.rows, parts.engine);
+    this.#keys = new SigningKeys(parts.rows, parts.engine, parts.credentials);
   }
 
   authenticate(head: HttpHead, service: string, payloadHash: string): Authenticated | Promise<Authenticated> {

@@ -1,0 +1,67 @@
+/** `rotate` and `revoke`. The secret goes only to a file, so that no terminal or shell history has it. */
+import { open, rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { messageOf } from '../../core/errors.ts';
+import * as xks from '../../core/shapes/xks.ts';
+import { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
+import { Failure } from '../failure.ts';
+import { print, printJson, quoteForShell } from '../output.ts';
+import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { parseName } from './names.ts';
+
+export interface FileOptions {
+  readonly file?: string;
+}
+
+export const addFileOption = (command: Command): Command =>
+  command.option('--file <file>', 'write the credential to this new file (default: NAME.xks.json)');
+
+/** Creates a credential, and writes it in the format of AWS's console. Resolves with the path of the file. */
+export async function issueCredential(api: ApiClient, Name: string, options: FileOptions): Promise<string> {
+  const path = resolve(options.file ?? `${Name}.xks.json`);
+  // The secret is returned only once, so the file must exist first.
+  await using file = await open(path, 'wx', 0o600).catch((error: unknown) => {
+    throw new Failure(`No credential was created: ${messageOf(error)}. Choose another file with --file.`);
+  });
+  const { UriPath, ...credential } = await api
+    .call(xks, 'CreateProxyCredential', { Name })
+    .catch(async (error) => {
+      await rm(path);
+      throw error;
+    });
+  const content = { XksProxyUriPath: UriPath, XksProxyAuthenticationCredential: credential };
+  await file.writeFile(`${JSON.stringify(content, null, 2)}\n`);
+  await file.sync();
+  return path;
+}
+
+export function registerCredentials(group: Command): void {
+  const rotate = group
+    .command('rotate')
+    .argument('<name>', 'the name of the proxy', parseName)
+    .description('add a second credential; the first works until you revoke it');
+  addTaskOptions(addFileOption(rotate)).action(async (Name: string, options: TaskOptions & FileOptions) => {
+    const api = await ApiClient.open(options);
+    const [old] = (await api.call(xks, 'DescribeProxy', { Name })).Proxy.Credentials;
+    const file = await issueCredential(api, Name, options);
+    if (options.json) return printJson({ CredentialFile: file, PreviousAccessKeyId: old?.AccessKeyId });
+    print(`The new credential is in ${file}. Give it to AWS, then delete the file:`);
+    print(
+      `  aws kms update-custom-key-store --custom-key-store-id "$store" --cli-input-json ${quoteForShell(`file://${file}`)}`,
+    );
+    if (old === undefined) return;
+    print(`When "${commandLine(options, 'xks', 'list')}" shows that the old one is no longer used:`);
+    print(`  ${commandLine(options, 'xks', 'revoke', Name, old.AccessKeyId)}`);
+  });
+  const revoke = group
+    .command('revoke')
+    .argument('<name>', 'the name of the proxy')
+    .argument('<access-key-id>', 'the id of the credential')
+    .description('delete a credential of a proxy');
+  addTaskOptions(revoke).action(async (Name: string, AccessKeyId: string, options: TaskOptions) => {
+    await (await ApiClient.open(options)).call(xks, 'DeleteProxyCredential', { Name, AccessKeyId });
+    if (!options.json) print(`The proxy ${Name} no longer accepts ${AccessKeyId}.`);
+  });
+}

@@ -1,0 +1,109 @@
+/** `add-key` and `remove-key`. */
+import { type Command, Option } from 'commander';
+import { assertDefined } from '../../core/ids.ts';
+import * as kms from '../../core/shapes/kms.ts';
+import * as xks from '../../core/shapes/xks.ts';
+import { XKS_PRINCIPAL } from '../../platform/auth/principal-of.ts';
+import { ApiClient } from '../api-client.ts';
+import { createNamedKey } from '../key/named-key.ts';
+import { requireStore } from '../key-store/store.ts';
+import { print } from '../output.ts';
+import { addTaskOptions, finishTask, showStep, type TaskOptions } from '../task.ts';
+import { parseName } from './names.ts';
+
+const usages = { both: xks.usageValues, encrypt: ['ENCRYPT'], decrypt: ['DECRYPT'], none: [] } as const;
+
+export interface KeyOptions {
+  readonly key?: string;
+  readonly keyStore?: string;
+  readonly usage?: keyof typeof usages;
+}
+
+export const addKeyOptions = (command: Command): Command =>
+  command
+    .option('--key-store <name>', 'keep the new key in the HSMs of this key store')
+    .addOption(
+      new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy').conflicts('keyStore'),
+    );
+
+export const createKeyCommand = (keyName: string): string =>
+  `aws kms create-key --origin EXTERNAL_KEY_STORE --custom-key-store-id "$store" --xks-key-id ${keyName}`;
+
+export function registerKeys(group: Command): void {
+  const add = group
+    .command('add-key')
+    .argument('<proxy>', 'the name of the proxy')
+    .argument('<name>', 'the name by which AWS knows the key', parseName)
+    .description('add a key to a proxy, or change its usage')
+    .addOption(
+      new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(Object.keys(usages)),
+    );
+  addTaskOptions(addKeyOptions(add)).action(
+    async (Name: string, name: string, options: TaskOptions & KeyOptions) => {
+      const api = await ApiClient.open(options);
+      const key = await exposeKey(api, (await api.call(xks, 'DescribeProxy', { Name })).Proxy, name, options);
+      const text = `The proxy ${Name} exposes ${key.KeyArn} as ${name}, with the usage ${usageText(key)}.`;
+      const next = key.Usage.length === 2 ? `\nTo use it on AWS: ${createKeyCommand(name)}` : '';
+      await finishTask(options, { data: key, text: text + next, subject: key.KeyArn });
+    },
+  );
+  const remove = group
+    .command('remove-key')
+    .argument('<proxy>', 'the name of the proxy')
+    .argument('<name>', 'the name of the key in the proxy')
+    .description('stop exposing a key; the KMS key stays');
+  addTaskOptions(remove).action(async (Name: string, KeyName: string, options: TaskOptions) => {
+    await (await ApiClient.open(options)).call(xks, 'DeleteExternalKey', { Name, KeyName });
+    if (!options.json) print(`The proxy ${Name} no longer exposes ${KeyName}. The KMS key was not changed.`);
+  });
+}
+
+export const usageText = ({ Usage }: xks.ExternalKey): string => Usage.join(' and ').toLowerCase() || 'none';
+
+/** Adds a key to the proxy. For a name that the proxy has, only the usage changes, so a narrowed policy stays. */
+export async function exposeKey(
+  api: ApiClient,
+  proxy: xks.XksProxy,
+  KeyName: string,
+  options: KeyOptions,
+): Promise<xks.ExternalKey> {
+  const named = ({ Keys }: xks.XksProxy) => Keys.find((each) => each.KeyName === KeyName);
+  const known = named(proxy);
+  const KeyId = options.key ?? known?.KeyArn ?? (await createKey(api, proxy, KeyName, options));
+  const Usage = options.usage === undefined ? known?.Usage : usages[options.usage];
+  const answer = await api.call(xks, 'PutExternalKey', { Name: proxy.Name, KeyName, KeyId, Usage });
+  const key = assertDefined(named(answer.Proxy), 'external key');
+  if (options.key !== undefined) await allowProxy(api, proxy, key.KeyArn);
+  return key;
+}
+
+async function createKey(api: ApiClient, proxy: xks.XksProxy, name: string, { keyStore }: KeyOptions) {
+  const store = keyStore === undefined ? undefined : await requireStore(api, keyStore);
+  const { subject } = await createNamedKey(api, {
+    alias: `alias/xks/${proxy.Name}/${name}`,
+    request: store
+      ? { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store.CustomKeyStoreId }
+      : { Origin: 'AWS_KMS' },
+    complete: async ({ KeyId }, isNew) => (isNew ? allowProxy(api, proxy, KeyId) : undefined),
+  });
+  return subject;
+}
+
+/** Adds a statement for the proxy to the key's policy, unless it has one. */
+async function allowProxy(api: ApiClient, { Name, Arn }: xks.XksProxy, KeyId: string): Promise<void> {
+  const name = { KeyId, PolicyName: 'default' };
+  const policy = JSON.parse((await api.call(kms, 'GetKeyPolicy', name)).Policy ?? '{}');
+  const statements: { readonly Sid?: string }[] = [policy.Statement].flat();
+  const statement = {
+    Sid: `XKS proxy ${Name}`,
+    Effect: 'Allow',
+    Principal: { Service: XKS_PRINCIPAL },
+    Action: ['kms:DescribeKey', 'kms:Encrypt', 'kms:Decrypt'],
+    Resource: '*',
+    Condition: { ArnEquals: { 'aws:SourceArn': Arn } },
+  };
+  if (statements.some(({ Sid }) => Sid === statement.Sid)) return;
+  showStep('Adding the proxy to the key policy');
+  const Policy = JSON.stringify({ ...policy, Statement: [...statements, statement] });
+  await api.call(kms, 'PutKeyPolicy', { ...name, Policy });
+}

@@ -1,0 +1,29 @@
+/** Who may expose a key: whoever may change its policy, and so could give anybody its use. */
+
+import type { Target } from '../../core/call.ts';
+import type { ServiceCall } from '../../platform/service/operation.ts';
+import { arnOf, conditionValues, type KeyRecord, type Kms, type KmsRow } from '../kms/index.ts';
+
+/** Returns the target for an action on a key of the caller's account. The key's policy binds the root user too. */
+export const keyTarget = (
+  key: KeyRecord,
+  action: string,
+  members: KmsRow['conditions'],
+  call: ServiceCall,
+  kms: Kms,
+) =>
+  ({
+    action,
+    resource: arnOf(key),
+    account: key.account,
+    policy: key.policy,
+    policyIsRequired: true,
+    bindsRoot: true,
+    conditions: conditionValues(members, {}, { key }, call, kms),
+  }) satisfies Target;
+
+const members = { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' };
+
+/** Adding a key to a proxy needs this, and so does a new credential for a proxy that has the key. */
+export const exposureTarget = (key: KeyRecord, call: ServiceCall, kms: Kms): Target =>
+  keyTarget(key, 'kms:PutKeyPolicy', members, call, kms);
