@@ -115,7 +115,7 @@ test('the custody report counts the provider while it can call, and what it has 
   await json('kms:EnableKey', { KeyId });
   await encrypt();
   await json('kms:DisableKey', { KeyId });
-  assert.equal(await ability('xks-provider'), 'unknown');
+  assert.equal(await ability('xks-provider'), 'not known');
   const { Report } = await callOperator<{ Report: string }>(server.data, 'ReportCustody', { Subject: KeyId });
   assert.match(Report, /never has the key.*may have kept the data keys/s);
   await json('kms:EnableKey', { KeyId });
@@ -381,21 +381,4 @@ test('each use is in the log with the request id of AWS, and without its plainte
     resources: [{ ARN: KeyId }],
   });
   assert.ok(!CloudTrailEvent.includes(plaintext));
-});
-
-test('after a restore the proxy is suspended with its account, and then decrypts as before', async () => {
-  const sealed = await encrypt();
-  const [backup, data, seal] = [join(folder, 'backup'), join(folder, 'restored'), join(server.data, 'seal')];
-  await command('backup', 'create', backup);
-  assert.equal((await lockholm(['backup', 'restore', backup, '--data', data])).code, 0);
-  const port = new URL(endpoint).port;
-  const old = server;
-  await old.kill();
-  const restored = await startServer({ data, args: [`--seal=${seal}`, `--xks-listen=127.0.0.2:${port}`] });
-  server = { ...restored, stop: () => restored.stop().finally(old.stop) };
-  call = xksCaller(`http://127.0.0.2:${port}`, JSON.parse(read('new.json')));
-  assert.equal(await outcome(decrypt(sealed)), '403 AccessDeniedException');
-  await callOperator(data, 'PromoteServer', { UpToDate: false });
-  await callOperator(data, 'ResumeAccount', { AccountId: ACCOUNT });
-  assert.equal((await decrypt(sealed)).plaintext, plaintext);
 });

@@ -1,4 +1,4 @@
-/** Who may expose a key: whoever may change its policy, and so could give anybody its use. */
+/** A caller may expose a key only if it may change the key's policy, and so could share the key anyway. */
 
 import type { Target } from '../../core/call.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
