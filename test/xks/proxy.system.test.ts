@@ -143,7 +143,7 @@ test('the largest message has a correct integrity value, and decrypts after a ro
 
 test('a changed part does not decrypt, and a wrong length is refused', async () => {
   const additionalAuthenticatedData = base64('context');
-  const sealed: XksAnswer = {
+  const sealed: Record<string, string> = {
     ...(await encrypt({ additionalAuthenticatedData })),
     additionalAuthenticatedData,
   };

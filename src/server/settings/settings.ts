@@ -41,8 +41,8 @@ import {
 } from './sources.ts';
 import { storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
-import { xksAllowList } from './xks-allow-list.ts';
 import { xksProblems, xksRows } from './xks.ts';
+import { xksAllowList } from './xks-allow-list.ts';
 
 export type { DeclaredFact } from './facts.ts';
 export type { ListenAddress } from './parsers.ts';

@@ -20,7 +20,8 @@ export const getHealthStatus = operation('GetHealthStatus', {
     const { kms } = xks;
     const { keys = [] } = (await findProxy(call, xks))?.value ?? {};
     const found = await Promise.all(keys.map(({ keyId }) => kms.keys.get(call, keyId)));
-    const stores = new Map(found.flatMap((key) => (key?.store ? [[key.store.id, key.store] as const] : [])));
+    const inClusters = found.flatMap((key) => (key?.store && 'clusterId' in key.store ? key.store : []));
+    const stores = new Map(inClusters.map((store) => [store.id, store]));
     const probes = [
       probe('engine', 'Lockholm engine', kms.random(1)),
       ...[...stores.values()]
