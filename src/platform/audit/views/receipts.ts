@@ -114,7 +114,10 @@ export class ReceiptsView {
   }
 
   apply(entry: JournalEntry, facts: EntryFacts): void {
-    if (facts.source === XKS_SOURCE) return this.#recordXksUse(entry, facts);
+    if (facts.source === XKS_SOURCE) {
+      this.#recordXksUse(entry, facts);
+      return;
+    }
     if (WRITES.has(facts.name) && facts.errorCode === undefined) this.#recordWrite(entry, facts);
     const kind = kinds.get(facts.name);
     if (kind === undefined || facts.errorCode !== undefined) return;
