@@ -105,7 +105,7 @@ test('the custody report counts the provider while it can call, and what it has 
   const deny = { Effect: 'Deny', Principal: '*', Action: 'kms:Decrypt', Resource: '*' };
   await setPolicy(...allowed, { ...deny, Condition: claim });
   const asked = await lockholm(['custody', 'ask', 'xks provider', KeyId, '--data', server.data]);
-  assert.match(asked.stdout, /^Yes/);
+  assert.match(asked.stdout, /^Yes.*policy remove-statement \S+ 'XKS proxy aws'/s);
   await setPolicy(...allowed, deny);
   assert.equal(await ability('xks-provider'), 'absent');
   await setPolicy(...allowed);
@@ -143,10 +143,9 @@ test('the largest message has a correct integrity value, and decrypts after a ro
 
 test('a changed part does not decrypt, and a wrong length is refused', async () => {
   const additionalAuthenticatedData = base64('context');
-  const sealed: Record<string, string> = {
-    ...(await encrypt({ additionalAuthenticatedData })),
+  const sealed = Object.assign(await encrypt({ additionalAuthenticatedData }), {
     additionalAuthenticatedData,
-  };
+  });
   const INVALID = '400 InvalidCiphertextException';
   for (const name of Object.keys(sealed).filter((each) => each !== 'status'))
     for (const at of [0, -1]) {

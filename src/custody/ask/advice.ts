@@ -4,7 +4,7 @@ import { type Actor, actorsOf } from '../actors.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import { isPresent } from '../collect/key-history.ts';
-import { ANYBODY, HIDDEN_ACCOUNT } from '../collect/names.ts';
+import { ANYBODY, HIDDEN_ACCOUNT, XKS_PROVIDER } from '../collect/names.ts';
 import type { Fact } from '../facts.ts';
 import { type Judged, judge } from '../judge.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
@@ -149,7 +149,10 @@ async function cutPaths(
   const cuts: Permit[] = [];
   for (let { paths } = collected; cuts.length < MAX_CUTS; { paths } = await collect(found, [...cuts])) {
     const next = paths
-      .filter(({ party, steps }) => parties.includes(party) && steps[0]?.from.split(':')[4] !== found.account)
+      .filter(({ party }) => parties.includes(party))
+      .filter(
+        ({ origin, steps }) => origin === XKS_PROVIDER || steps[0]?.from.split(':')[4] !== found.account,
+      )
       .flatMap(({ steps }) => steps.flatMap(({ permits }) => permits))
       .find((permit) => isCuttable(permit, found.account) && !isCut(cuts, permit));
     if (next === undefined) break;
