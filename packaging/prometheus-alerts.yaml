@@ -225,6 +225,15 @@ groups:
           summary: Entries were removed from the end of the journal before this start.
           description: If you have the files, stop the server and put them back. Otherwise find out who removed them, and compare
             the journal with your shipped copy.
+      - alert: LockholmJournalTampered
+        expr: lockholm_problem{kind="JournalTampered"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: Events were forged in the database, or removed from it, within the last seven days.
+          description: Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it
+            happened, and the table `lockholm.log_refused` has what was forged.
       - alert: LockholmStateUnreadable
         expr: lockholm_problem{kind="StateUnreadable"} == 1
         for: 5m

@@ -20,8 +20,9 @@ export async function callOperator<Output>(
   operation: string,
   input: object,
   silentMs = SILENT_MS,
+  signal?: AbortSignal,
 ): Promise<Output> {
-  const call = { path: `/${operation}`, body: JSON.stringify(input), silentMs };
+  const call = { path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
   const { status, body } = await post(data, call).catch((error) => {
     throw error instanceof Failure ? error : unreachable(data, error as NodeJS.ErrnoException);
   });
@@ -60,6 +61,7 @@ interface OperatorCall {
   readonly path: string;
   readonly body: string;
   readonly silentMs: number;
+  readonly signal: AbortSignal | undefined;
 }
 interface Answer {
   readonly status: number;
@@ -84,14 +86,14 @@ async function requireFolder(data: string): Promise<void> {
   }
 }
 
-function send(socketPath: string, { path, body, silentMs }: OperatorCall): Promise<Answer> {
+function send(socketPath: string, { path, body, silentMs, signal }: OperatorCall): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const headers = {
       'Content-Type': 'application/json',
       'Content-Length': Buffer.byteLength(body),
       'User-Agent': 'lockholm',
     };
-    const call = request({ socketPath, path, method: 'POST', headers, agent: false }, (reply) => {
+    const call = request({ socketPath, path, method: 'POST', headers, signal, agent: false }, (reply) => {
       readText(reply).then((text) => resolve({ status: reply.statusCode ?? 0, body: text }), reject);
     });
     call.on('error', reject);

@@ -17,7 +17,7 @@ import type { CallSeal } from './seal/state.ts';
 export interface OperatorParts extends GateParts {
   readonly engine: Engine;
   readonly clock: Clock;
-  readonly journal: Pick<Journal, 'size' | 'lastTime'>;
+  readonly journal: Pick<Journal, 'size' | 'lastTime' | 'catchUp'>;
   /** How many entries were missing from the end of the journal at startup, according to the store. */
   readonly missingEntries: number;
   readonly server: ServerFacts;

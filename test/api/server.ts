@@ -39,6 +39,9 @@ class Breakable implements Journal {
     if (this.broken) throw new JournalError('full', 'no space');
     return this.inner.append(event);
   }
+  catchUp(): Promise<void> {
+    return this.inner.catchUp();
+  }
   get size(): number {
     return this.inner.size;
   }

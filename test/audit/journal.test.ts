@@ -6,6 +6,7 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import type { EncodedEvent, JournalEntry } from '../../src/platform/audit/contract.ts';
 import { type JournalOptions, openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
+import { journalSuite } from './journal-suite.ts';
 import { collect, event, NODE, temporaryFolder } from './sample.ts';
 
 const open = (folder: string, options: Partial<JournalOptions> = {}) =>
@@ -32,6 +33,11 @@ async function filled(
   return { journal, written };
 }
 
+journalSuite('a journal in files', async (t) => {
+  const folder = await temporaryFolder(t);
+  return () => open(folder, { segmentBytes: 400_000 });
+});
+
 describe('a journal', () => {
   it('returns appended events in order and byte for byte, even after reopening', async (t) => {
     const folder = await temporaryFolder(t);
@@ -57,19 +63,6 @@ describe('a journal', () => {
     assert.deepEqual(await collect(again.read(300)), []);
   });
 
-  it('reports its size and the time of its last entry', async (t) => {
-    const folder = await temporaryFolder(t);
-    const journal = await open(folder);
-    assert.deepEqual([journal.size, journal.lastTime], [0, 0]);
-    await journal.append(event({ time: START }));
-    await journal.append(event({ time: START + 5 }));
-    assert.deepEqual([journal.size, journal.lastTime], [2, START + 5]);
-    await journal.close();
-    const again = await open(folder);
-    t.after(() => again.close());
-    assert.deepEqual([again.size, again.lastTime], [2, START + 5]);
-  });
-
   it('notifies subscribers of each entry before its append resolves', async (t) => {
     const journal = await open(await temporaryFolder(t));
     t.after(() => journal.close());
@@ -88,19 +81,6 @@ describe('a journal', () => {
     assert.equal(seen.length, 20);
   });
 
-  it('acknowledges in order', async (t) => {
-    const journal = await open(await temporaryFolder(t));
-    t.after(() => journal.close());
-    const order: number[] = [];
-    await Promise.all(
-      events(100).map(async (each, position) => {
-        await journal.append(each);
-        order.push(position);
-      }),
-    );
-    assert.deepEqual(order, [...order.keys()]);
-  });
-
   it('can be read during appends', async (t) => {
     const journal = await open(await temporaryFolder(t), { segmentBytes: 4096 });
     t.after(() => journal.close());
@@ -113,33 +93,6 @@ describe('a journal', () => {
       if (next !== undefined) await journal.append(next);
     }
     assert.deepEqual(found, ids(written));
-  });
-
-  it('finishes pending appends before it closes, and refuses later ones', async (t) => {
-    const folder = await temporaryFolder(t);
-    const journal = await open(folder);
-    const pending = events(10).map((each) => journal.append(each));
-    await journal.close();
-    await Promise.all(pending);
-    await assert.rejects(journal.append(event()), { name: 'JournalError', code: 'closed' });
-    const again = await open(folder);
-    assert.equal(again.size, 10);
-    await again.close();
-  });
-
-  it('refuses an event that the format cannot hold, and stays usable', async (t) => {
-    const journal = await open(await temporaryFolder(t));
-    t.after(() => journal.close());
-    const { id, envelope, body } = event();
-    const invalid = [
-      { id, envelope: Buffer.alloc(4097), body },
-      { id, envelope: Buffer.alloc(0), body },
-      { id, envelope, body: Buffer.alloc(256 * 1024 + 1) },
-      { id, envelope, body: Buffer.alloc(16) },
-    ];
-    for (const each of invalid) await assert.rejects(journal.append(each), RangeError);
-    await journal.append(event());
-    assert.equal(journal.size, 1);
   });
 
   it('preallocates space while it is open, and releases it on close', async (t) => {

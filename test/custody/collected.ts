@@ -57,7 +57,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     receipts: async () => [],
     checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,
-    journal: { size: 0, read: async function* () {} },
+    journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     ...given.sources,
   });
 }

@@ -50,9 +50,9 @@ const rules: readonly Rule[] = [
     catches: ['key.export({ format })'],
   },
   {
-    name: 'random bytes outside the engine are salts and ids, what encrypts key material for its import, and what a server and the machine of its HSMs know each other by',
+    name: 'random bytes outside the engine are salts and ids, the token for reading the journal, what encrypts key material for its import, and what a server and the machine of its HSMs know each other by',
     pattern: /\b(?:randomBytes|randomFill(?:Sync)?|getRandomValues)\b/,
-    allowed: ['engine/', 'hsm/', 'core/', 'platform/audit/', 'hsm-host/preshared-key.ts'],
+    allowed: ['engine/', 'hsm/', 'core/', 'platform/audit/', 'hsm-host/preshared-key.ts', 'server/front/shared-journal.ts'],
     catches: ['randomBytes(32)', 'randomFillSync(b)'],
   },
   {

@@ -109,7 +109,7 @@ export async function startNode(
     region: REGION,
     log: (event: string, facts: object) => logged.push(`${event} ${JSON.stringify(facts)}`),
   };
-  const domain = new Domain({ ...parts, store, engine: engines.engine, node: NODE });
+  const domain = new Domain({ ...parts, store, engine: engines.engine });
   const engine = reloadingEngine(engines.engine, () => domain.refresh());
   const authenticator = engineAuthenticator(engine);
   const rows = await openRows(domain.guardedStore, authenticator);

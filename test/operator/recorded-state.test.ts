@@ -25,6 +25,8 @@ function watched() {
     get lastSegment() {
       return node.journal.lastSegment;
     },
+    isShared: false,
+    catchUp: async () => undefined,
     keepFrom: () => undefined,
     read(index: number) {
       from.push(index);
@@ -33,7 +35,7 @@ function watched() {
   };
   return { from, journal };
 }
-const states = (name: string, journal = watched().journal) => new RecordedStates(node.rows, journal, name);
+const states = (name: string, journal = watched().journal) => new RecordedStates(node.rows, Object.assign(journal, { name }));
 
 test('the last state is found by reading the journal from the saved mark', async () => {
   const { epoch } = await node.domain.rotate();

@@ -1,14 +1,14 @@
 /** `audit tail --cursor`: a file that records the last entry that was printed (docs/formats/journal.md, "Cursors"). */
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { parseEnvelope } from '../../platform/audit/entry.ts';
-import { type ReadOptions, readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
+import { type ReadOptions, readJournal } from './journal.ts';
 
 export interface CursorRun {
-  readonly folder: string;
+  readonly data: string;
   readonly path: string;
   readonly follow: boolean;
   readonly interrupt: AbortSignal;
@@ -22,14 +22,14 @@ const CURSOR = /^1 ([0-9]{1,15}) ([0-9a-f-]{36}) ([0-9]{1,15})\n$/;
 
 /** Handles each entry after the cursor. The cursor moves only after a flush, so a crash repeats entries but skips none. */
 export async function readFromCursor({
-  folder,
+  data,
   path,
   follow,
   interrupt,
   handle,
   flush,
 }: CursorRun): Promise<void> {
-  const start = await findStart(folder, path);
+  const start = await findStart(data, path);
   let handled: JournalEntry | undefined;
   let saved = handled;
   const save = coalesceRuns(async () => {
@@ -48,7 +48,7 @@ export async function readFromCursor({
   const timer = setInterval(() => save().catch((error: unknown) => failed.abort(error)), SAVE_MS);
   try {
     let expected = start.from;
-    for await (const entry of readJournalFiles(folder, { ...start, ...(follow && { follow: stop }) })) {
+    for await (const entry of readJournal(data, { ...start, ...(follow && { follow: stop }) })) {
       if (stop.aborted) break;
       if (expected !== undefined && entry.index > expected)
         printNotice(
@@ -65,14 +65,14 @@ export async function readFromCursor({
   failed.signal.throwIfAborted();
 }
 
-async function findStart(folder: string, path: string): Promise<ReadOptions> {
+async function findStart(data: string, path: string): Promise<ReadOptions> {
   const text = await readFileIfExists(path);
   if (text === undefined || text === '') return {};
   const [, index, id, time] = CURSOR.exec(text) ?? [];
   if (id === undefined)
     throw new Failure(`${path} is not a cursor. Name a new file to begin with the oldest event.`);
   const from = Number(index);
-  for await (const entry of readJournalFiles(folder, { from })) {
+  for await (const entry of readJournal(data, { from })) {
     if (entry.id === id || entry.index > from) return { from: from + 1 };
     break;
   }

@@ -1,13 +1,12 @@
 /** Which events a command shows. */
 
-import { join } from 'node:path';
 import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
 import { didYouMean } from '../../core/did-you-mean.ts';
 import { accountInArn, parseAccountId, parseKeyId } from '../../core/ids.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
-import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { readJournal } from './journal.ts';
 import { type NamedKeys, namedKeys } from './named-keys.ts';
 
 export interface FilterOptions {
@@ -83,7 +82,7 @@ async function requireKnown(
 ): Promise<void> {
   const [accounts, events] = [new Set<string>(), new Set<string>()];
   let hasKey = false;
-  for await (const entry of readJournalFiles(join(data, 'journal'))) {
+  for await (const entry of readJournal(data)) {
     const envelope = parseEnvelope(entry);
     const body = bodyOf(envelope, entry);
     events.add(body?.eventName ?? envelope.name);

@@ -3,16 +3,15 @@
  * pointed to that key. The alias's history comes from the journal. A running server is also asked for the current key,
  * because the alias may be older than the journal's retention.
  */
-import { join } from 'node:path';
 import { didYouMean } from '../../core/did-you-mean.ts';
 import { parseKeyId } from '../../core/ids.ts';
 import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../custody/subject-name.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
-import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import type { FoundAliases } from '../../services/kms/operator/find-aliases.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer } from '../operator-client.ts';
+import { readJournal } from './journal.ts';
 
 export interface NamedKeys {
   /** `arns` are the event's resources and the keys that it used. */
@@ -32,7 +31,7 @@ export async function namedKeys(data: string, given: string): Promise<NamedKeys>
   if (!isAlias && name.startsWith('arn:')) return anyArn((arn) => arn === name);
   const history = new AliasHistory(isAlias ? name : `alias/${name}`);
   let isBucket = false;
-  for await (const entry of readJournalFiles(join(data, 'journal'))) {
+  for await (const entry of readJournal(data)) {
     history.record(entry);
     if (isAlias || isBucket || !envelopeIncludes(entry, `:::${name}`)) continue;
     const { errorCode, resources } = parseEnvelope(entry);

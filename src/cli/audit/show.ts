@@ -1,15 +1,14 @@
-import { join } from 'node:path';
 import type { Command } from 'commander';
 import { printableJson } from '../../core/printable.ts';
 import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { leafHash, parseEnvelope } from '../../platform/audit/entry.ts';
-import { lastEntries } from '../../platform/audit/journal/read-files.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { Failure } from '../failure.ts';
 import { print } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import { lastEntries } from './journal.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
 
@@ -46,7 +45,7 @@ export async function auditShow(
     return envelope.id === id || envelope.requestId === id;
   };
   await addJournalAdvice(async () => {
-    const { entries } = await lastEntries(join(data, 'journal'), matches, 100, 1);
+    const { entries } = await lastEntries(data, matches, 100, 1);
     if (entries.length === 0) throw new Failure(`The journal has no event and no request ${id}.`);
     for (const entry of entries) show(json ? printableJson(facts(entry)) : text(entry));
   });

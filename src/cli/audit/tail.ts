@@ -1,6 +1,5 @@
 import { once } from 'node:events';
 import { fdatasyncSync, fstatSync } from 'node:fs';
-import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { printableJson } from '../../core/printable.ts';
 import type { LogEvent } from '../../core/shapes/lockholm.ts';
@@ -8,13 +7,13 @@ import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { parseEvent } from '../../platform/audit/entry.ts';
 import { summarize } from '../../platform/audit/event-summary.ts';
-import { lastEntries, readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { addServerOptions } from '../program.ts';
 import { readFromCursor } from './cursor.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
+import { lastEntries, readJournal } from './journal.ts';
 import { eventLine } from './line.ts';
 import { TenantLog } from './tenant-log.ts';
 
@@ -68,7 +67,7 @@ export function registerTail(audit: Command): void {
 export async function auditTail(options: TailOptions, out: Output, interrupt: AbortSignal): Promise<void> {
   const limit = parseLimit(options);
   if (isTenant(options)) return tailAsTenant(options, limit, out, interrupt);
-  const folder = join(options.data, 'journal');
+  const { data } = options;
   const show = (entry: JournalEntry) =>
     options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
   let printed = 0;
@@ -81,18 +80,18 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
     if (options.cursor !== undefined) {
       const { cursor: path, follow = false } = options;
       const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
-      return readFromCursor({ folder, path, follow, interrupt, handle, flush: () => flush(out) });
+      return readFromCursor({ data, path, follow, interrupt, handle, flush: () => flush(out) });
     }
     let from = 0;
     if (limit !== undefined) {
-      const { entries, next } = await lastEntries(folder, filter.matches, limit);
+      const { entries, next } = await lastEntries(data, filter.matches, limit);
       for (const entry of entries) await print(entry);
       from = next;
     }
     if (limit === undefined || options.follow) {
       const follow = options.follow ? { follow: interrupt } : {};
       const since = filter.since === undefined ? {} : { since: filter.since };
-      for await (const entry of readJournalFiles(folder, { from, ...since, ...follow })) {
+      for await (const entry of readJournal(data, { from, ...since, ...follow })) {
         if (filter.matches(entry)) await print(entry);
       }
     }

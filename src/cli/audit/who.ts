@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { EventCount } from '../../core/shapes/lockholm.ts';
 import { PERSON_HELP } from '../../custody/person-name.ts';
@@ -7,7 +6,6 @@ import type { ListedAccessKeys } from '../../operator/operations/list-access-key
 import { isOwnerCopy } from '../../platform/audit/contract.ts';
 import { parseEvent } from '../../platform/audit/entry.ts';
 import { summarize } from '../../platform/audit/event-summary.ts';
-import { readJournalFiles } from '../../platform/audit/journal/read-files.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { askServer } from '../operator-client.ts';
@@ -15,6 +13,7 @@ import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
+import { readJournal } from './journal.ts';
 import { operatorMark } from './line.ts';
 import { addJournalAdvice } from './tail.ts';
 import { TenantLog } from './tenant-log.ts';
@@ -94,7 +93,7 @@ async function* callsInFolder(options: WhoOptions): AsyncGenerator<EventCount> {
   const filter = await makeFilter(options.data, options, Date.now());
   const since = filter.since === undefined ? {} : { since: filter.since };
   let isEmpty = true;
-  for await (const entry of readJournalFiles(join(options.data, 'journal'), since)) {
+  for await (const entry of readJournal(options.data, since)) {
     if (!filter.matches(entry)) continue;
     const parsed = parseEvent(entry);
     if (isOwnerCopy(parsed.envelope)) continue;

@@ -1,11 +1,10 @@
-import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { DecidingStatement } from '../../core/call.ts';
 import { isOwnerCopy, type JournalEntry } from '../../platform/audit/contract.ts';
 import { type DecisionExplanation, explainDecision } from '../../platform/audit/decision-explanation.ts';
 import { parseEnvelope } from '../../platform/audit/entry.ts';
-import { lastEntries } from '../../platform/audit/journal/read-files.ts';
 import { policyKindNames } from '../../platform/auth/policy/explain.ts';
+import { lastEntries } from '../audit/journal.ts';
 import { addJournalAdvice } from '../audit/tail.ts';
 import { Failure } from '../failure.ts';
 import { printJson, printLines } from '../output.ts';
@@ -19,7 +18,7 @@ export function registerExplain(policy: Command): void {
   addServerOptions(command).action(
     async (id: string | undefined, { data, json }: { data: string; json?: boolean }) => {
       await addJournalAdvice(async () => {
-        const found = await findRequest(join(data, 'journal'), id);
+        const found = await findRequest(data, id);
         if (json) printJson(found);
         else printLines([...headOf(found), ...reasonsOf(found)]);
       });
@@ -28,14 +27,14 @@ export function registerExplain(policy: Command): void {
 }
 
 /** Rejects with a Failure if the journal has no such request. */
-async function findRequest(folder: string, id: string | undefined): Promise<DecisionExplanation> {
+async function findRequest(data: string, id: string | undefined): Promise<DecisionExplanation> {
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
     if (isOwnerCopy(envelope)) return false;
     if (id !== undefined) return envelope.id === id || envelope.requestId === id;
     return envelope.errorCode !== undefined && explainDecision(entry).Outcome === 'refused';
   };
-  const [entry] = (await lastEntries(folder, matches, 1)).entries;
+  const [entry] = (await lastEntries(data, matches, 1)).entries;
   if (entry !== undefined) return explainDecision(entry);
   throw new Failure(
     id === undefined ? 'No request was refused.' : `The journal has no event and no request ${id}.`,

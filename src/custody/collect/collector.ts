@@ -1,6 +1,7 @@
 /** Collects all facts about a subject from the running system. */
 
 import type { AccountId } from '../../core/ids.ts';
+import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import { openEnforcement } from '../../platform/auth/enforcement.ts';
@@ -117,6 +118,7 @@ interface Common {
   readonly hasNotices: boolean;
   readonly accessPeriods: readonly AccessPeriod[];
   readonly history: readonly DeclaredSince[];
+  readonly lostDeclarations: readonly DeclarationsEntry[];
   readonly silent: UnreachableClusters;
 }
 
@@ -138,6 +140,8 @@ export class Collector {
   /** Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again. */
   static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
     const { rows } = sources;
+    // The journal comes first, so that a concurrent change does not look like a lost row.
+    const entries = await sources.declarationsEntries();
     const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
       await Promise.all([
         sources.machine(),
@@ -164,6 +168,7 @@ export class Collector {
     const backups = [...recordedBackups, ...databaseHistory(machine, people, domainKeys, sources.now())];
     const accessPeriods = accessPeriodsOf(history, known);
     const proxies = await XksProxies.open(rows);
+    const lostDeclarations = missingDeclarations(entries, history);
     const read = {
       proxies,
       custodians: await getRules(rows),
@@ -177,6 +182,7 @@ export class Collector {
       erasurePending,
       accessPeriods,
       history,
+      lostDeclarations,
       silent,
       contentProviders: await listContentProviders(rows),
       hasNotices: await hasNotices(rows),
@@ -190,7 +196,7 @@ export class Collector {
         credentials: [...credentials, ...proxies.credentials],
         reach: reach ?? (await Reach.open(sources)),
         policiesBindRoot: (await openEnforcement(rows)).isOn,
-        hasLostDeclarations: missingDeclarations(sources.declarationsEntries(), history).length > 0,
+        hasLostDeclarations: lostDeclarations.length > 0,
       }),
     };
     return new Collector(sources, { ...read, accountNames });
@@ -211,6 +217,11 @@ export class Collector {
   get backups(): readonly KnownBackup[] {
     return this.#common.backups;
   }
+  /** The changes of declarations that the journal has, but the history lacks. */
+  get lostDeclarations(): readonly DeclarationsEntry[] {
+    return this.#common.lostDeclarations;
+  }
+
   /** The history of declarations, oldest first. The last one is current. */
   get history(): readonly DeclaredSince[] {
     return this.#common.history;

@@ -43,12 +43,13 @@ async function findDeniedReaders(
   receipts: readonly Receipt[],
 ): Promise<readonly string[]> {
   if (permissionsChangedAt === undefined || checksNoSignatures()) return [];
-  const recent = receipts.filter(({ lastRead = 0 }) => lastRead > permissionsChangedAt());
+  const changedAt = await permissionsChangedAt();
+  const recent = receipts.filter(({ lastRead = 0 }) => lastRead > changedAt);
   const readers = new Set(recent.map(({ holder }) => originOf(holder))).difference(
     new Set([account, UNKNOWN_HOLDER]),
   );
   if (readers.size === 0) return [];
   const paths = await reach.originsOf([await loadGate()]);
   // After a concurrent change, the graph and the reads may be of different permissions.
-  return permissionsChangedAt() < reach.openedAt ? [...readers.difference(paths)] : [];
+  return (await permissionsChangedAt()) < reach.openedAt ? [...readers.difference(paths)] : [];
 }

@@ -1,6 +1,7 @@
 /** Data that collectors read from the running system, bound in `operator/`. Nothing here changes a key. */
 
 import type { AccountId } from '../../core/ids.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { DeclarationsEntry } from '../../platform/audit/declaration-entries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Receipt } from '../../platform/audit/views/receipts.ts';
@@ -86,7 +87,7 @@ export interface Sources {
   /** Returns the history of declarations, oldest first. The last entry is current. */
   readonly declarations: () => Promise<readonly DeclaredSince[]>;
   /** Returns the journal entries that record a change of the declarations. */
-  readonly declarationsEntries: () => readonly DeclarationsEntry[];
+  readonly declarationsEntries: () => MaybePromise<readonly DeclarationsEntry[]>;
   /** Returns all completed backups, including deleted ones. */
   readonly backups: () => Promise<readonly KnownBackup[]>;
   /** Returns the ids of the keys in the domain state. */
@@ -102,7 +103,7 @@ export interface Sources {
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
   /** Returns when permissions may last have changed. Absent for a tenant, whose graph lacks the other accounts. */
-  readonly permissionsChangedAt?: () => number;
+  readonly permissionsChangedAt?: () => MaybePromise<number>;
   /** Whether the server is running with `--dev`. */
   readonly checksNoSignatures: () => boolean;
   /** Returns the approved actions that the viewer may see. Without it, they are read from `rows`. */

@@ -21,6 +21,7 @@ export async function assemblePage(
 ): Promise<ReportPage> {
   const { journal, now } = parts;
   const { machine, history, backups } = collector;
+  await journal.catchUp();
   const entries = journal.size;
   return {
     format: REPORT_FORMAT,

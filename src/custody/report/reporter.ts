@@ -15,7 +15,6 @@ import { countObjects } from '../collect/objects.ts';
 import type { Reach } from '../collect/reach.ts';
 import type { Sources } from '../collect/sources.ts';
 import { type Permitted, whoCan } from '../collect/who-can.ts';
-import { missingDeclarations } from '../declarations.ts';
 import { diagramsOf } from '../diagram.ts';
 import { TooManyWays } from '../evaluate/fixpoint.ts';
 import { explain } from '../explain.ts';
@@ -43,7 +42,7 @@ import { accessWords } from './verdict-words.ts';
 import { shortName } from './words.ts';
 
 export interface ReporterParts extends Sources {
-  readonly journal: Pick<Journal, 'size' | 'read'>;
+  readonly journal: Pick<Journal, 'size' | 'read' | 'catchUp'>;
   /** Whether to answer as if this machine were switched off. */
   readonly isStopped?: boolean;
   readonly whatIf?: readonly WhatIf[];
@@ -335,8 +334,8 @@ export class Reporter {
     return [...this.#missing(collector).map(({ reason }) => reason), ...collector.warnings];
   }
 
-  #missing({ history }: Collector): readonly Omitted[] {
-    return missingDeclarations(this.#parts.declarationsEntries(), history).map(missingOf);
+  #missing({ lostDeclarations }: Collector): readonly Omitted[] {
+    return lostDeclarations.map(missingOf);
   }
 
   #page(collector: Collector, subjects: readonly SubjectReport[], omitted: ReportPage['omitted']) {

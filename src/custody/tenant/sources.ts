@@ -38,6 +38,7 @@ export async function tenantSources(
   const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
   const otherMachine = own.some(({ elsewhere }) => elsewhere) ? clusters.otherMachine : undefined;
   const hsm = new Clusters({ ...clusters, rows, otherMachine });
+  const entries = await all.declarationsEntries();
   const history = await all.declarations();
   const declared = [all.declared, ...history.map(({ facts }) => facts)].flat();
   const viewer = await viewerOf(all, account, await hsm.names(), await idParts(rows, declared));
@@ -63,7 +64,7 @@ export async function tenantSources(
     declared: declarationsFor(viewer, all.declared),
     declarations: async () =>
       shown.filter((entry, i) => !isDeepStrictEqual(entry, { ...shown[i - 1], from: entry.from })),
-    declarationsEntries: () => missingDeclarations(all.declarationsEntries(), history),
+    declarationsEntries: () => missingDeclarations(entries, history),
     async keyOutputs(arn) {
       const { ciphertexts, dataKeys, plaintexts } = await all.keyOutputs(arn);
       return {
@@ -75,7 +76,7 @@ export async function tenantSources(
     checksNoSignatures: all.checksNoSignatures,
     receipts: async (topic) => receiptsFor(account, await all.receipts(topic)),
     // The journal's size would show how busy the other tenants are.
-    journal: { size: 0, read: async function* () {} },
+    journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     admit: (found, collected) => {
       requireJudgeable(found, collected);
       return pace();

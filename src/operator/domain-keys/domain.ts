@@ -33,8 +33,6 @@ export interface DomainParts extends EventParts {
   readonly store: Store;
   readonly engine: Engine;
   readonly journal: Journal & RecordingJournal;
-  /** The name of the journal's node. */
-  readonly node: string;
   readonly log: Log;
   /** Whether the server runs with `--dev`. If so, it refuses a data folder that was created without `--dev`. */
   readonly dev?: boolean;
@@ -110,9 +108,11 @@ export class Domain {
    * deliberate, and the state is rotated to an epoch after the journal's last.
    */
   async start(rows: Rows, restored = false): Promise<void> {
-    const { journal, node } = this.#parts;
-    this.#recorded = new RecordedStates(rows, journal, node);
+    const { journal } = this.#parts;
+    this.#recorded = new RecordedStates(rows, journal);
     const recorded = await this.#recorded.read();
+    // Another node may have changed the state since `load`.
+    if (journal.isShared && recorded.epoch > this.inForce.epoch) await this.refresh();
     if (recorded.epoch === 0 && !restored) await this.#recordFirst(rows);
     else await this.#compare(recorded, restored);
     // A backup may hold a session key that was revoked later, and the states of older releases hold none.

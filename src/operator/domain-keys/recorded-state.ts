@@ -6,6 +6,7 @@
 
 import type { Journal, JournalEntry } from '../../platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
+import { isConflict } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
 
@@ -30,7 +31,11 @@ const NONE: Checkpoint = { index: 0, epoch: 0, sha256: '', at: 0 };
 const CHECKPOINT_INTERVAL = 50_000;
 const NAME_FIELD = Buffer.from(`"name":"${STATE_EVENT}"`);
 
-export interface RecordingJournal extends Pick<Journal, 'size' | 'read'> {
+export interface RecordingJournal extends Pick<Journal, 'size' | 'read' | 'catchUp'> {
+  /** The name in the id of the checkpoint row. */
+  readonly name: string;
+  /** Whether other nodes record states too. */
+  readonly isShared: boolean;
   /** Index of the first entry of the current segment. */
   readonly lastSegment: number;
   /** Prevents retention from deleting this entry and later ones. */
@@ -46,7 +51,11 @@ export const recordedSince = async (
   mark: Checkpoint = NONE,
 ): Promise<RecordedState> => {
   let last: RecordedState = mark;
-  for await (const entry of journal.read(mark.index)) last = stateIn(entry) ?? last;
+  for await (const entry of journal.read(mark.index)) {
+    const state = stateIn(entry);
+    // A node may record a state just after another node has replaced it.
+    if (state !== undefined && state.epoch >= last.epoch) last = state;
+  }
   return { epoch: last.epoch, sha256: last.sha256, at: last.at };
 };
 
@@ -62,7 +71,7 @@ function stateIn(entry: JournalEntry): RecordedState | undefined {
 }
 
 /**
- * Tracks the last state in one node's journal. Calls must not overlap with each other, or with the writing of a state's
+ * Tracks the last state in the journal. Calls must not overlap with each other, or with the writing of a state's
  * entry.
  */
 export class RecordedStates {
@@ -72,15 +81,16 @@ export class RecordedStates {
   #index = 0;
   #last: RecordedState = NONE;
 
-  constructor(rows: Rows, journal: RecordingJournal, node: string) {
+  constructor(rows: Rows, journal: RecordingJournal) {
     this.#rows = rows;
     this.#journal = journal;
-    this.#rowId = `domain-recorded/${node}`;
+    this.#rowId = `domain-recorded/${journal.name}`;
   }
 
   /** Returns the last recorded state. Rejects with RowError if the checkpoint row fails verification. */
   async read(): Promise<RecordedState> {
     const stored = await this.#rows.get(checkpointTable, this.#rowId);
+    await this.#journal.catchUp();
     // A checkpoint beyond the end of the journal belongs to another journal.
     const mark = stored !== undefined && stored.value.index <= this.#journal.size ? stored.value : NONE;
     this.#index = mark.index;
@@ -105,10 +115,28 @@ export class RecordedStates {
   }
 
   async save(): Promise<void> {
+    if (this.#journal.isShared) return this.#saveShared();
     const index = this.#journal.size;
     const before = await this.#rows.get(checkpointTable, this.#rowId);
     const value: Checkpoint = { ...this.#last, index };
     await this.#rows.commit(checkpointTable.upsert(this.#rowId, before, value));
+    this.#index = index;
+  }
+
+  /** Other nodes may have recorded states, so the entries are read. The first node that finds this due does it. */
+  async #saveShared(): Promise<void> {
+    const before = await this.#rows.get(checkpointTable, this.#rowId);
+    await this.#journal.catchUp();
+    const index = this.#journal.size;
+    const mark = before !== undefined && before.value.index <= index ? before.value : NONE;
+    this.#index = mark.index;
+    if (!this.behind) return;
+    const value: Checkpoint = { ...(await recordedSince(this.#journal, mark)), index };
+    try {
+      await this.#rows.commit(checkpointTable.upsert(this.#rowId, before, value));
+    } catch (error) {
+      if (!isConflict(error)) throw error;
+    }
     this.#index = index;
   }
 }

@@ -184,6 +184,14 @@ export const problemRows = {
       'If you have the files, stop the server and put them back. Otherwise find out who removed them, ' +
       'and compare the journal with your shipped copy.',
   },
+  JournalTampered: {
+    level: 'critical',
+    minutes: 0,
+    summary: 'Events were forged in the database, or removed from it, within the last seven days.',
+    advice:
+      'Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it happened, ' +
+      'and the table `lockholm.log_refused` has what was forged.',
+  },
   StateUnreadable: {
     level: 'critical',
     minutes: 5,

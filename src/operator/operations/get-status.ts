@@ -118,6 +118,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         parts.hsms(),
         server.problems(),
         server.seal({ call: 'describe' }),
+        journal.catchUp(),
       ]);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();

@@ -4,6 +4,7 @@
  */
 import { assertDefined } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import type { PostgresJournal } from '../../platform/audit/postgres/journal.ts';
 import { viewRowFacts } from '../../platform/audit/views/view-rows.ts';
 import type { Row, Store } from '../../platform/database/contract.ts';
 import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
@@ -19,6 +20,8 @@ export interface SealRotationParts {
   readonly log: Log;
   /** Ends all other writes, and empties the outbox. */
   readonly finishAudit: () => Promise<void>;
+  /** The journal, if it has MACs. */
+  readonly journal?: Pick<PostgresJournal, 'replaceMacs'> | undefined;
 }
 
 const PAGE = 500;
@@ -32,6 +35,9 @@ export async function replaceKeys(generation: number, parts: SealRotationParts):
   await finishAudit();
   if (!domain.inForce.hasFormerRowKey) return;
   await replaceMacs(parts);
+  await parts.journal?.replaceMacs((blocks) => {
+    if (blocks % LOG_EVERY < 2000) parts.log.info('the seal is being rotated', { blocks });
+  });
   // An event that is left there would be refused without the former key.
   if ((await store.outbox(1)).length > 0) throw new Error('the outbox is not empty: start the server again');
   await domain.retireRowKey();

@@ -5,6 +5,7 @@
 import type { FaultNames } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { EngineError } from '../../engine/protocol/messages.ts';
+import { JournalError } from '../audit/contract.ts';
 import { isConflict } from '../database/conflict.ts';
 import { StoreError } from '../database/contract.ts';
 import type { Admission } from './journal-budget.ts';
@@ -19,11 +20,12 @@ const transientCodes: readonly string[] = ['unavailable', 'sealed'];
 export function toServiceError(error: unknown, names: FaultNames): ServiceError {
   if (error instanceof ServiceError) return error;
   if (isConflict(error)) return tooManyChanges(error);
-  if (error instanceof EngineError && transientCodes.includes(error.code)) {
+  const cause = error instanceof JournalError ? error.cause : error;
+  if (cause instanceof EngineError && transientCodes.includes(cause.code)) {
     const message = 'The request was rejected because the keys are not available now. Retry the request.';
     return new ServiceError(names.unavailable, message, 'server', error);
   }
-  if (error instanceof StoreError && error.code === 'unavailable') {
+  if (cause instanceof StoreError && cause.code === 'unavailable') {
     const message = 'The request failed because the database is not available now. Retry the request.';
     return new ServiceError(names.unavailable, message, 'server', error);
   }

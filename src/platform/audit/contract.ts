@@ -69,14 +69,19 @@ export interface Journal {
    * Resolves when the event and its copies are durable. Rejects with JournalError when the journal cannot be written.
    */
   append(event: EncodedEvent): Promise<void>;
+  /**
+   * Makes `size`, `lastTime` and reads include every event that any node had acknowledged before this call. Until then
+   * they may lag, even behind this node's appends. Rejects with JournalError.
+   */
+  catchUp(): Promise<void>;
   /** Number of durable entries. */
   readonly size: number;
   /** Time of the last durable entry, ms since the epoch; 0 when empty. */
   readonly lastTime: number;
   /** Returns the durable entries from `index` on, in order. */
   read(index: number): AsyncIterable<JournalEntry>;
-  /** Calls `listener` with each new entry once it is durable, in order. Returns a function that unsubscribes. */
-  subscribe(listener: (entry: JournalEntry) => void): () => void;
+  /** Calls `listener` after each successful write of this process. Returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void;
   close(): Promise<void>;
 }
 
@@ -98,12 +103,28 @@ export interface AccountStep {
 }
 
 /** The journal, indexed by the `account` of its envelopes. */
-export interface AccountLog extends Pick<Journal, 'size'> {
+export interface AccountLog extends Pick<Journal, 'size' | 'catchUp'> {
   /**
-   * Yields the retained entries of a range, ordered by index. It MUST include every acknowledged entry, and the work
+   * Yields the retained entries of a range, ordered by index. It MUST include every entry below `size`, and the work
    * between two steps MUST be bounded, so that a caller can stop and continue later. Rejects with JournalError.
    */
   readAccount(range: AccountRange): AsyncIterable<AccountStep>;
+}
+
+/** What the server needs of either journal. */
+export interface ServerJournal extends Journal, AccountLog {
+  /** Whether other nodes append to it too. */
+  readonly isShared: boolean;
+  /** The name in the ids of derived rows. */
+  readonly name: string;
+  /** Index of the oldest entry that is kept. */
+  readonly first: number;
+  /** Index of the first entry of the current segment, which retention never removes. */
+  readonly lastSegment: number;
+  /** Why the last write failed, until one succeeds. */
+  readonly failure: JournalError | undefined;
+  /** Protects the entries from `index` on against retention. */
+  keepFrom(index: number): void;
 }
 
 export type JournalErrorCode = 'full' | 'corrupt' | 'closed' | 'unavailable';

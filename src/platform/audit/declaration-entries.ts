@@ -6,10 +6,11 @@
  * stored list is deleted or rolled back, it is completed by rereading more of the journal.
  */
 
+import { coalesceRuns } from '../database/coalesce-runs.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { settingTable } from '../database/table.ts';
-import type { JournalEntry } from './contract.ts';
-import { entryFacts, entryTime } from './entry.ts';
+import type { JournalEntry, ServerJournal } from './contract.ts';
+import { entryFacts, entryTime, envelopeIncludes } from './entry.ts';
 import type { FileJournal } from './journal/journal.ts';
 
 export const DECLARATIONS_CHANGED = 'DeclarationsChanged';
@@ -84,9 +85,7 @@ export class DeclarationEntries {
 
   #apply(entry: JournalEntry): void {
     this.#index = entry.index + 1;
-    const { id, time, type, name } = entryFacts(entry);
-    if (type !== 'LockholmEvent' || name !== DECLARATIONS_CHANGED) return;
-    if (!this.#entries.some((known) => known.id === id)) this.#entries.push({ id, time });
+    addEntry(this.#entries, entry);
   }
 
   /** Stores the list. Errors are reported, not thrown. */
@@ -109,12 +108,59 @@ export class DeclarationEntries {
   }
 }
 
+function addEntry(entries: DeclarationsEntry[], entry: JournalEntry): void {
+  const { id, time, type, name } = entryFacts(entry);
+  if (type !== 'LockholmEvent' || name !== DECLARATIONS_CHANGED) return;
+  if (!entries.some((known) => known.id === id)) entries.push({ id, time });
+}
+
+/** The list of a journal that nodes share. It reads the journal only when it is asked, and the leader stores it. */
+export class SharedDeclarationEntries {
+  readonly #rows: DeclarationEntriesParts['rows'];
+  readonly #journal: ServerJournal;
+  #list: StoredList = { index: 0, entries: [] };
+
+  constructor(rows: DeclarationEntriesParts['rows'], journal: ServerJournal) {
+    this.#rows = rows;
+    this.#journal = journal;
+  }
+
+  /** Oldest first. Rejects like `DeclarationEntries.open`. */
+  async all(): Promise<readonly DeclarationsEntry[]> {
+    await this.#update();
+    return this.#list.entries;
+  }
+
+  /** Stores the list, and returns the index before which it needs no entry. */
+  async store(): Promise<number> {
+    await this.#update();
+    const [id, list] = [idOf(this.#journal.name), this.#list];
+    const stored = await this.#rows.get(listTable, id);
+    if (stored?.value.index !== list.index) await this.#rows.commit(listTable.upsert(id, stored, list));
+    return list.index;
+  }
+
+  readonly #update = coalesceRuns(async () => {
+    const journal = this.#journal;
+    const stored = (await this.#rows.get(listTable, idOf(journal.name)))?.value;
+    await journal.catchUp();
+    const isNewer = stored !== undefined && stored.index > this.#list.index;
+    const known = await clampToJournal(isNewer ? stored : this.#list, journal);
+    const list = { index: known.index, entries: [...known.entries] };
+    for await (const entry of journal.read(list.index)) {
+      if (envelopeIncludes(entry, DECLARATIONS_CHANGED)) addEntry(list.entries, entry);
+      list.index = entry.index + 1;
+    }
+    this.#list = list;
+  });
+}
+
 const idOf = (node: string): string => `declaration-entries/${node}`;
 
 /** Moves the list's index into the journal's range. If retention removed unread entries, adds a placeholder. */
 async function clampToJournal(
   { index, entries }: StoredList,
-  journal: DeclarationEntriesParts['journal'],
+  journal: Pick<ServerJournal, 'read' | 'size' | 'first'>,
 ): Promise<StoredList> {
   const { first, size } = journal;
   if (index > size) return { index: first, entries };

@@ -126,6 +126,8 @@ export type EntryFacts = Pick<
 > & {
   /** Set only for an entry that was just appended. */
   readonly caller?: Caller;
+  /** Set only for an entry that was read from storage. */
+  readonly node?: string;
   /** These two replace `caller` for an entry that was read from disk. */
   readonly accessKeyId?: string;
   readonly principalId?: string;
@@ -153,6 +155,7 @@ export function entryFacts(entry: JournalEntry | (EncodedEvent & { facts?: Event
     additionalEventData: body?.additionalEventData ?? null,
     region: envelope.region,
     readOnly: envelope.readOnly,
+    node: envelope.node,
     ...callerIn(entry),
   };
 }

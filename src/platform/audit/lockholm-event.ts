@@ -6,6 +6,8 @@ import type { JsonObject } from '../../core/json.ts';
 import type { EventFacts } from './contract.ts';
 
 export const LOCKHOLM_SOURCE = 'lockholm';
+/** Batches of events were forged or removed in the database. */
+export const JOURNAL_TAMPERED = 'JournalTampered';
 
 /**
  * The account and Region that an event belongs to. Events of the whole node belong to an account that the server

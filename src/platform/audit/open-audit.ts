@@ -6,9 +6,11 @@
 
 import { systemClock } from '../../core/clock.ts';
 import { assertDefined } from '../../core/ids.ts';
+import type { MaybePromise } from '../../core/maybe-promise.ts';
 import type { Store } from '../database/contract.ts';
-import type { RowAuthenticator } from '../database/rows-contract.ts';
-import type { EncodedEvent, EventFacts } from './contract.ts';
+import type { RowAuthenticator, Rows } from '../database/rows-contract.ts';
+import type { EncodedEvent, EventFacts, ServerJournal } from './contract.ts';
+import { DeclarationEntries, type DeclarationsEntry } from './declaration-entries.ts';
 import { createEncoder } from './event.ts';
 import { type FileJournal, type JournalOptions, openJournal } from './journal/journal.ts';
 import { retryWhileFull } from './journal/retry-full-journal.ts';
@@ -35,15 +37,21 @@ export interface StartupRecovery extends Replayed {
   readonly closedSessions: readonly string[];
 }
 
-export interface Audit {
+export interface DeclarationList {
+  /** Returns the journal's changes of declarations, oldest first. */
+  all(): MaybePromise<readonly DeclarationsEntry[]>;
+  close(): Promise<void>;
+}
+
+export interface Audit<J extends ServerJournal = ServerJournal> {
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  readonly journal: FileJournal;
+  readonly journal: J;
   /**
    * MUST be called for each event that was committed with rows, once it is in the journal. MUST NOT be called before
    * `begin`.
    */
   readonly journalled: (eventId: string) => void;
-  readonly sessions: CounterSessions;
+  readonly sessions: Pick<CounterSessions, 'opened' | 'ended'>;
   readonly lastUsage: LastUsage;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
@@ -52,8 +60,8 @@ export interface Audit {
   /** Returns who was issued credentials, or who received plaintext of a key or bucket. */
   readonly receipts: (topic: string) => Promise<readonly Receipt[]>;
   /** Returns when permissions may last have changed, in ms since the epoch. */
-  readonly permissionsChangedAt: () => number;
-  readonly refusals: Refusals;
+  readonly permissionsChangedAt: () => MaybePromise<number>;
+  readonly refusals: Pick<Refusals, 'find'>;
   /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
   readonly lastTimeFound: number;
   /** How many entries were missing from the end of the journal when it was opened, according to the store. */
@@ -64,13 +72,15 @@ export interface Audit {
    * JournalError or StoreError.
    */
   begin(authenticator: RowAuthenticator): Promise<StartupRecovery>;
+  /** MUST be called once, after `begin`. */
+  openDeclarations(rows: Rows): Promise<DeclarationList>;
   /** Ends all work that needs the authenticator, and stores the views. Events can still be appended. */
   finish(): Promise<void>;
   close(): Promise<void>;
 }
 
 /** Opens the journal. Rejects with JournalError or StoreError. */
-export async function openAudit(options: AuditOptions): Promise<Audit> {
+export async function openAudit(options: AuditOptions): Promise<Audit<FileJournal>> {
   const { clock = systemClock, home } = options;
   const journal = await openJournal(options.folder, options);
   try {
@@ -120,6 +130,10 @@ export async function openAudit(options: AuditOptions): Promise<Audit> {
         outbox = new Outbox(checked);
         stopTrying = retryWhileFull(parts);
         return { ...replayed, closedSessions };
+      },
+      async openDeclarations(rows) {
+        const list = await DeclarationEntries.open({ ...parts, rows });
+        return { all: () => list.all, close: () => list.close() };
       },
       finish,
       async close() {

@@ -40,6 +40,12 @@ export interface OutboxRow extends Omit<OutboxEvent, 'copies'> {
   readonly mac: Uint8Array;
 }
 
+/** Events in the form in which PostgreSQL keeps them: docs/formats/journal-postgres.md. */
+export interface LogBatch {
+  readonly data: Uint8Array;
+  readonly mac: Uint8Array;
+}
+
 /** The state in which a commit must find a row. */
 export interface RowState extends RowRef {
   /** 0 if the row must not exist. */
@@ -74,6 +80,8 @@ export interface StoreChange {
   readonly event?: OutboxRow;
   /** Further events, written like `event`. */
   readonly copies?: readonly OutboxRow[];
+  /** Replaces `event` and `copies` on PostgreSQL, where the commit writes to the journal itself. */
+  readonly batch?: LogBatch;
 }
 
 /** Returns the states that a change requires of the rows that it names. */

@@ -46,7 +46,7 @@ export interface Rows {
 
 /** The input of a row's MAC: docs/formats/row-mac.md. */
 export interface MacFacts extends Omit<Row, 'table' | 'mac'> {
-  readonly table: TableName | 'outbox';
+  readonly table: TableName | 'outbox' | `log/${string}`;
 }
 
 /** Computes and checks row MACs. A rejection means that the engine failed, not that a row is forged. */

@@ -37,7 +37,7 @@ export interface SharedPlatform {
   readonly backup: BackupView;
   /** Reads the journal and the views that are derived from it. */
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
-    readonly journal: Pick<Journal, 'read' | 'subscribe'> & AccountLog;
+    readonly journal: Pick<Journal, 'read'> & AccountLog;
   };
   /** A reload of the settings replaces `current`. */
   readonly live: { readonly current: ServiceSettings };

@@ -35,7 +35,7 @@ export interface BackupSiblings {
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
 export async function bindBackup(
   { settings, live, log, clock, closing, seal }: StartContext,
-  { store, commits, node, audit: { journal }, events }: StoreAndJournal,
+  { store, commits, node, fileJournal, events }: StoreAndJournal,
   { domain, rows, authenticator }: Unsealed,
   { host, clusters, volumeHost, guard, suspension }: BackupSiblings,
 ) {
@@ -58,7 +58,9 @@ export async function bindBackup(
     clock,
     store,
     rows,
-    journal,
+    get journal() {
+      return assertDefined(fileJournal, 'journal in files');
+    },
     authenticator,
     domain,
     clusters: { take: (known, renew, save) => clusters.take(known, renew, save, commits.hasUnsavedHsmKeys) },

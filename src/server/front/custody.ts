@@ -78,7 +78,7 @@ function sourcesOf(
       return server.facts();
     },
     declarations: () => declarationsIn(rows),
-    declarationsEntries: () => unsealed.declarations.all,
+    declarationsEntries: () => unsealed.declarations.all(),
     backups: () => knownBackups(rows, data),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,

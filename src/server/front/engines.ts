@@ -5,10 +5,10 @@ import { EngineClient } from '../../engine/protocol/client.ts';
 import type { Lane } from '../../engine/protocol/ipc.ts';
 import type { Domain } from '../../operator/domain-keys/domain.ts';
 import { EngineWatch } from '../../operator/engine-watch.ts';
-import type { CounterSessions } from '../../platform/audit/views/counter-sessions.ts';
+import type { Audit } from '../../platform/audit/open-audit.ts';
 
 export interface EngineObservers {
-  readonly sessions: CounterSessions;
+  readonly sessions: Audit['sessions'];
   readonly domain: () => Domain | undefined;
   readonly log: Log;
 }

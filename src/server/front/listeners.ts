@@ -264,6 +264,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
     ...orderOperations(services.orders),
     ...bindCustody(bound, server),
+    ...(storage.shared ? [storage.shared.operation] : []),
   ];
   return operatorService(
     { ...parts, engines: () => watch.states() },

@@ -59,7 +59,7 @@ export function startMonitoring(server: Monitored) {
     {
       folder: journalPath(settings.data),
       name: 'journal',
-      refused: () => storage.audit.journal.failure?.code === 'full',
+      refused: () => storage.fileJournal?.failure?.code === 'full',
     },
   ]);
   closing.defer(() => disks.stop());
@@ -123,6 +123,10 @@ function detectorsOf(
               (kind === 'volume' || captured === undefined) &&
               (captured ?? created) < clock.now() - STALE_MS.snapshot,
           ),
+    JournalTampered() {
+      const time = storage.shared?.journal.tamperedAt ?? 0;
+      return time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
+    },
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     BackupStale: (stored) =>
       settings.dev || backups.suspension.isDrill()

@@ -51,7 +51,7 @@ export async function recordOpening({ OpenedBy }: SealState, { events }: StoreAn
 export async function rotateSeal(
   { Generation, Retired }: SealState,
   { log }: StartContext,
-  { store, postgres, audit }: StoreAndJournal,
+  { store, postgres, audit, shared }: StoreAndJournal,
   { domain, authenticator, restore, declarations }: Unsealed,
 ): Promise<readonly string[]> {
   const open = () => openRows(domain.guardedStore, authenticator);
@@ -72,7 +72,7 @@ export async function rotateSeal(
     if (postgres !== undefined) await endGeneration(await open(), Generation - 1);
     await audit.finish();
   };
-  await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit });
+  await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit, journal: shared?.journal });
   // The seal may be a copy from the middle of a rotation that this data completed long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

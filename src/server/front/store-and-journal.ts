@@ -2,24 +2,27 @@
 
 import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { Clock } from '../../core/clock.ts';
-import { HOME_REGION } from '../../core/ids.ts';
+import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
 import { fenceSeal } from '../../operator/seal/fence.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
-import { openAudit } from '../../platform/audit/open-audit.ts';
+import { createEncoder } from '../../platform/audit/event.ts';
+import { type Audit, openAudit } from '../../platform/audit/open-audit.ts';
+import { openSharedAudit } from '../../platform/audit/postgres/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
 import { lockDataFolder } from '../../platform/database/data-lock.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { fenceCommits, Leadership } from '../../platform/database/leader.ts';
+import { liveNodes } from '../../platform/database/nodes.ts';
 import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { connectToPostgres } from './postgres.ts';
+import { connectSharedJournal } from './shared-journal.ts';
 
 /** The values that every step of a start may use. */
 export interface StartContext {
@@ -46,31 +49,62 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const database = closing.adopt(postgres ?? (await openSqliteStore(storePath(data))), (open) =>
     open.close(),
   );
-  const commits = new CommitTracker(database, data, () => live.current.backupOutage === 'refuse');
+  const node = postgres === undefined ? await nodeName(data) : newNodeName();
+  const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
+  const identity = { node, home, clock, encodeEvent: createEncoder(node) };
+  const shared = postgres && (await connectSharedJournal(postgres, identity, data, closing));
+  const commits = new CommitTracker(
+    shared?.journal.journalCommits(database) ?? database,
+    data,
+    () => live.current.backupOutage === 'refuse',
+  );
   // The generation of the seal is known only once the domain state is loaded.
   const sealFence: { generation?: number } = {};
   const store =
     postgres === undefined
       ? commits.store
       : fenceCommits(fenceSeal(commits.store, () => sealFence.generation));
-  const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const leader = postgres === undefined ? Leadership.sole() : new Leadership();
   // Whether accounts are suspended is known only once rows can be read.
   const retention = { isPaused: (): boolean => true };
-  const opened = await openAudit({
-    folder: postgres === undefined ? journalPath(data) : join(journalPath(data), node),
-    store,
-    node,
-    home: { account: OPERATOR_ACCOUNT, region: HOME_REGION },
-    segmentBytes,
-    ...(retentionDays > 0 && { retentionDays }),
-    isRetentionPaused: () => retention.isPaused(),
-    report: (error) => log.warn('the journal needs attention', { error }),
-  });
+  const report = (error: Error) => log.warn('the journal needs attention', { error });
+  const parts = { ...identity, store, report };
+  const inFiles =
+    shared === undefined
+      ? await openAudit({
+          ...parts,
+          folder: journalPath(data),
+          segmentBytes,
+          ...(retentionDays > 0 && { retentionDays }),
+          isRetentionPaused: () => retention.isPaused(),
+        })
+      : undefined;
+  const opened: Audit =
+    inFiles ??
+    openSharedAudit({
+      ...parts,
+      journal: assertDefined(shared, 'journal').journal,
+      leader,
+      liveNodes: async (rows) => new Set((await liveNodes(rows)).map(({ id }) => id)),
+      retentionDays: () =>
+        retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined,
+    });
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
-  return { store, postgres, commits, node, leader, sealFence, audit, events, retention };
+  return {
+    store,
+    postgres,
+    commits,
+    node,
+    leader,
+    sealFence,
+    audit,
+    shared,
+    fileJournal: inFiles?.journal,
+    events,
+    retention,
+  };
 }
 
 /** `events`: journals the actions of Lockholm itself. */

@@ -6,7 +6,6 @@ import { readRestoreMark, verifyRestored } from '../../operator/backup/restore/m
 import { Domain } from '../../operator/domain-keys/domain.ts';
 import { reloadingEngine } from '../../operator/domain-keys/reloading-engine.ts';
 import { domainRow } from '../../operator/domain-keys/state-row.ts';
-import { DeclarationEntries } from '../../platform/audit/declaration-entries.ts';
 import type { Audit, StartupRecovery } from '../../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { openRows } from '../../platform/database/rows.ts';
@@ -20,7 +19,7 @@ import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 export async function unseal(
   opening: StartContext,
   pairs: EnginePairs,
-  { store, postgres, sealFence, node, audit, events }: StoreAndJournal,
+  { store, postgres, sealFence, audit, events }: StoreAndJournal,
 ) {
   const { settings, live, log, seal, closing } = opening;
   let domain: Domain | undefined;
@@ -30,7 +29,7 @@ export async function unseal(
     log,
   });
   closing.defer(() => client.close());
-  const parts = { ...events, store, engine: client, node, dev: settings.dev };
+  const parts = { ...events, store, engine: client, dev: settings.dev };
   domain = closing.adopt(new Domain({ ...parts, log: (event, facts) => log.warn(event, facts) }), (open) =>
     open.stop(),
   );
@@ -49,12 +48,7 @@ export async function unseal(
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
-  const { journal } = audit;
-  const warn = (error: Error) => log.warn('the list of changed declarations was not stored', { error });
-  const declarations = closing.adopt(
-    await DeclarationEntries.open({ rows, journal, node, report: warn }),
-    (open) => open.close(),
-  );
+  const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');

@@ -62,6 +62,7 @@ export class LogSearch {
 
   /** Visits one page. Rejects with InvalidTimeRangeException, InvalidNextTokenException or ThrottlingException. */
   async visit(account: AccountId, request: SearchRequest, visitor: Visitor): Promise<SearchResult> {
+    await this.#log.catchUp();
     const { size } = this.#log;
     const range = rangeOf(account, request, size);
     const next = await this.#inTurn(account, async () => {

@@ -36,6 +36,14 @@ class GrowableBuffer {
   }
 }
 
+/** Throws RangeError for an event that no journal can hold. */
+export function checkEventSize({ envelope, body }: EncodedEvent): void {
+  if (envelope.length === 0 || envelope.length > ENVELOPE_MAX)
+    throw new RangeError('an envelope has 1 to 4096 bytes');
+  if (body.length <= SALT_SIZE || body.length > BODY_MAX)
+    throw new RangeError('a body has 17 to 262144 bytes');
+}
+
 /** Collects events for a single write. It can be reused after `clear`. */
 export class Batch {
   readonly #log = new GrowableBuffer();
@@ -52,10 +60,7 @@ export class Batch {
   /** Adds an event and returns the batch's promise. Throws RangeError if the event's size is outside the limits. */
   add(event: EncodedEvent): Promise<void> {
     const { envelope, body } = event;
-    if (envelope.length === 0 || envelope.length > ENVELOPE_MAX)
-      throw new RangeError('an envelope has 1 to 4096 bytes');
-    if (body.length <= SALT_SIZE || body.length > BODY_MAX)
-      throw new RangeError('a body has 17 to 262144 bytes');
+    checkEventSize(event);
     this.#addEnvelope(envelope);
     const at = frame(this.#bodies, body.length, this.#events.length);
     this.#bodies.buffer.set(body, at);

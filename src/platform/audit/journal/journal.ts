@@ -6,13 +6,12 @@ import { mkdir } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { type Clock, DAY_MS, systemClock } from '../../../core/clock.ts';
 import {
-  type AccountLog,
   type AccountRange,
   type AccountStep,
   type EncodedEvent,
-  type Journal,
   type JournalEntry,
   JournalError,
+  type ServerJournal,
 } from '../contract.ts';
 import { entryTime, eventId } from '../entry.ts';
 import { writeAccountIndex } from './account-index.ts';
@@ -97,7 +96,8 @@ function failure(cause: unknown): JournalError {
 }
 
 /** The only writer of a journal folder, created by `openJournal`. It also rotates and expires segments. */
-export class FileJournal implements Journal, AccountLog {
+export class FileJournal implements ServerJournal {
+  readonly isShared = false;
   readonly #folder: string;
   readonly #options: JournalOptions;
   readonly #closed: SegmentInfo[];
@@ -144,6 +144,9 @@ export class FileJournal implements Journal, AccountLog {
     }
   }
 
+  /** A file has one writer, so this journal never lags. */
+  async catchUp(): Promise<void> {}
+
   /** Resolves when all earlier appends have settled. */
   async settled(): Promise<void> {
     await this.#lastAppend.catch(() => undefined);
@@ -155,6 +158,9 @@ export class FileJournal implements Journal, AccountLog {
    */
   get failure(): JournalError | undefined {
     return this.#failure;
+  }
+  get name(): string {
+    return this.#options.node;
   }
   get size(): number {
     return this.#writer.first + this.#writer.count;
@@ -182,6 +188,7 @@ export class FileJournal implements Journal, AccountLog {
     return this.#lastEvent === undefined ? this.#lastTimeFound : entryTime(this.#lastEvent);
   }
 
+  /** Calls `listener` with each new entry once it is durable, in order. */
   subscribe(listener: (entry: JournalEntry) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);

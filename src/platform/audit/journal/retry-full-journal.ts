@@ -1,14 +1,13 @@
 /**
- * Retries a journal whose disk was full by appending an event. A server that is not ready may get no more calls, so it
- * would not notice otherwise that there is disk space again.
+ * Retries a journal whose disk was full, or whose database was unreachable, by appending an event. A server that is not
+ * ready may get no more calls, so it would not notice otherwise that the journal can be written again.
  */
 import type { Clock } from '../../../core/clock.ts';
-import type { EncodedEvent, EventFacts } from '../contract.ts';
+import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
-import type { FileJournal } from './journal.ts';
 
 export interface RetryParts {
-  readonly journal: Pick<FileJournal, 'append' | 'failure'>;
+  readonly journal: Pick<ServerJournal, 'append' | 'failure'> & { readonly isShared?: boolean };
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly home: EventAccount;
   readonly clock: Clock;
@@ -21,17 +20,21 @@ const EVERY_MS = 1_000;
 /** Starts the retries. Returns a function that stops them. */
 export function retryWhileFull({ journal, encodeEvent, home, clock, everyMs }: RetryParts): () => void {
   let since: string | undefined;
+  let isTrying = false;
   const attempt = async (): Promise<void> => {
     const now = clock.now();
     since ??= new Date(now).toISOString();
+    isTrying = true;
     try {
       await journal.append(encodeEvent(lockholmEvent('JournalResumed', home, now, { refusedSince: since })));
     } catch {
       // The disk is still full. `journal.failure` has the reason, and the next attempt follows.
     }
+    isTrying = false;
   };
   const timer = setInterval(() => {
-    if (journal.failure?.code === 'full') void attempt();
+    if (isTrying) return;
+    if (journal.isShared ? journal.failure : journal.failure?.code === 'full') void attempt();
     else since = undefined;
   }, everyMs ?? EVERY_MS).unref();
   return () => clearInterval(timer);

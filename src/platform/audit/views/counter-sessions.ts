@@ -10,7 +10,7 @@ import type { CountersView } from './counters.ts';
 export interface CounterSessionsParts {
   readonly journal: Pick<FileJournal, 'append' | 'settled'>;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
-  readonly view: CountersView;
+  readonly view: Pick<CountersView, 'open' | 'counters'>;
   readonly home: EventAccount;
   readonly clock: Clock;
 }

@@ -4,8 +4,12 @@ import type { EntryFacts } from '../entry.ts';
 import { type Counter, counterEventOf } from './counter-events.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
+/** The sessions of HSMs have other names, and the journal neither opens nor closes them. */
+const ENGINE_SESSION = /^[0-9a-f]{32}$/;
+
 interface Session {
   readonly lane: string;
+  readonly node: string | undefined;
   readonly counters: Map<string, Counter>;
   /** Key materials whose rows are out of date. */
   changed: Set<string>;
@@ -14,6 +18,8 @@ interface Session {
 export interface OpenSession {
   readonly session: string;
   readonly lane: string;
+  /** The node whose engine it is. It is set only if several nodes share the journal. */
+  readonly node?: string;
 }
 
 /** Holds the counters of open sessions in memory, and tracks which of their rows need to be flushed. */
@@ -26,13 +32,15 @@ export class CountersView {
     | { readonly closed: readonly string[]; readonly changed: ReadonlyMap<Session, Set<string>> }
     | undefined;
   readonly #node: string;
+  readonly #isShared: boolean;
 
-  constructor(node: string) {
+  constructor(node: string, isShared = false) {
     this.#node = node;
+    this.#isShared = isShared;
   }
 
   get open(): readonly OpenSession[] {
-    return [...this.#sessions].map(([session, { lane }]) => ({ session, lane }));
+    return [...this.#sessions].map(([session, { lane, node }]) => ({ session, lane, ...(node && { node }) }));
   }
 
   counters(session: string): readonly Counter[] {
@@ -40,7 +48,11 @@ export class CountersView {
   }
 
   apply(facts: EntryFacts): void {
+    const node = this.#isShared ? facts.node : undefined;
     for (const { session, materialId, keyArn, counter } of facts.uses) {
+      // The leader may have closed the session of a node that was only frozen.
+      if (node && !this.#sessions.has(session) && ENGINE_SESSION.test(session))
+        this.begin({ session, lane: 'unknown', node });
       const open = this.#sessions.get(session);
       const known = open?.counters.get(materialId);
       if (open === undefined || (known !== undefined && known.last >= counter)) continue;
@@ -48,14 +60,14 @@ export class CountersView {
       open.changed.add(materialId);
     }
     const event = facts.type === 'LockholmEvent' ? counterEventOf(facts) : undefined;
-    if (event?.kind === 'opened') this.begin(event);
+    if (event?.kind === 'opened') this.begin({ ...event, ...(node && { node }) });
     else if (event?.closed === true && this.#sessions.delete(event.session)) this.#closed.push(event.session);
   }
 
   /** Adds an open session. */
-  begin({ session, lane }: OpenSession): void {
+  begin({ session, lane, node }: OpenSession): void {
     if (!this.#sessions.has(session)) {
-      this.#sessions.set(session, { lane, counters: new Map(), changed: new Set() });
+      this.#sessions.set(session, { lane, node, counters: new Map(), changed: new Set() });
     }
   }
 
@@ -65,7 +77,11 @@ export class CountersView {
       for await (const { id, value } of rows.scan(this.#prefix(session))) {
         const materialId = id.slice(this.#prefix(session).length);
         const { key, last } = value ?? {};
-        if (typeof key === 'string' && typeof last === 'number')
+        if (
+          typeof key === 'string' &&
+          typeof last === 'number' &&
+          last > (counters.get(materialId)?.last ?? 0)
+        )
           counters.set(materialId, { keyArn: key, materialId, last });
       }
     }
@@ -86,7 +102,8 @@ export class CountersView {
     const closed = this.#closed;
     this.#closed = [];
     this.#flushing = { closed, changed };
-    for (const session of closed) {
+    // A session that was reopened keeps its rows until it is closed again.
+    for (const session of closed.filter((each) => !this.#sessions.has(each))) {
       for await (const { id } of rows.scan(this.#prefix(session))) changes.push([id, undefined]);
     }
     return changes;
@@ -103,7 +120,7 @@ export class CountersView {
 
   /** Returns the open sessions for the position row. */
   toJson(): Json {
-    return this.open.map(({ session, lane }) => [session, lane]);
+    return this.open.map(({ session, lane, node }) => (node ? [session, lane, node] : [session, lane]));
   }
 
   #prefix(session: string): string {
@@ -114,5 +131,9 @@ export class CountersView {
 /** Returns the sessions that `CountersView.toJson` stored in a position row, if any. */
 export function parseOpenSessions(row: JsonObject): readonly OpenSession[] {
   if (!Array.isArray(row.open)) return [];
-  return row.open.map(([session, lane]) => ({ session: String(session), lane: String(lane) }));
+  return row.open.map(([session, lane, node]) => ({
+    session: String(session),
+    lane: String(lane),
+    ...(node && { node: String(node) }),
+  }));
 }

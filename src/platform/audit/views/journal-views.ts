@@ -7,8 +7,9 @@
 import { type Clock, systemClock } from '../../../core/clock.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import { isOwnerCopy, type JournalEntry } from '../contract.ts';
-import { entryFacts, entryTime } from '../entry.ts';
+import { type EntryFacts, entryFacts, entryTime } from '../entry.ts';
 import type { FileJournal } from '../journal/journal.ts';
+import { JOURNAL_TAMPERED } from '../lockholm-event.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { type CountersView, parseOpenSessions } from './counters.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
@@ -18,7 +19,9 @@ import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export interface JournalViewsParts {
   readonly rows: ViewRows;
-  readonly journal: Pick<FileJournal, 'read' | 'size' | 'first' | 'subscribe'>;
+  readonly journal: Pick<FileJournal, 'read' | 'size' | 'first'> & Partial<Pick<FileJournal, 'subscribe'>>;
+  /** Set if nodes share the journal (shared-views.ts). The views then advance and flush only when they are told to. */
+  readonly role?: 'leader' | 'reader';
   readonly counters: CountersView;
   readonly node: string;
   readonly clock?: Clock;
@@ -30,6 +33,11 @@ const WRITE_MS = 60_000;
 /** Flush thresholds. They bound the entries to reread after a kill, and the keys held in memory. */
 const WRITE_ENTRIES = 200_000;
 const WRITE_KEYS = 20_000;
+/** On a shared journal, each node that is asked a question reads the entries since the last flush. */
+const SHARED_WRITE_ENTRIES = 50_000;
+
+/** A node found a derived row that is not authentic. */
+export const ROW_REFUSED = 'DerivedRowRefused';
 
 /** Frequent writes that take no permission away. Any other write counts as a change of permissions. */
 const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
@@ -43,7 +51,7 @@ const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
   'CompleteMultipartUpload',
 ]);
 
-const positionId = (node: string): string => `position/${node}`;
+export const positionId = (node: string): string => `position/${node}`;
 
 /** The content of a position row: the next entry to read, and since when uses are tracked. */
 interface Position {
@@ -54,7 +62,7 @@ interface Position {
 export interface LastUsage {
   /** The last successful cryptographic use of a key. */
   readonly get: (keyArn: string) => Promise<KeyUsage | undefined>;
-  /** Since when uses are tracked, ms since the epoch. */
+  /** Since when uses are tracked, ms since the epoch. It MUST be read after `get`. */
   readonly trackingStart: number;
 }
 
@@ -87,11 +95,11 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
   return views;
 }
 
-function parsePosition({ index, since }: JsonObject): Position | undefined {
+export function parsePosition({ index, since }: JsonObject): Position | undefined {
   return typeof index === 'number' && typeof since === 'number' ? { index, since } : undefined;
 }
 
-async function firstTime({ journal, clock = systemClock }: JournalViewsParts): Promise<number> {
+export async function firstTime({ journal, clock = systemClock }: JournalViewsParts): Promise<number> {
   for await (const entry of journal.read(journal.first)) return entryTime(entry);
   return clock.now();
 }
@@ -125,7 +133,7 @@ export class JournalViews {
   #needsRebuild = false;
   #isClosed = false;
   #writing: Promise<void> | undefined;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: NodeJS.Timeout | undefined;
 
   constructor(parts: JournalViewsParts, position: Position) {
     const { journal, node } = parts;
@@ -134,7 +142,7 @@ export class JournalViews {
     this.permissionsChangedAt = this.#clock.now();
     this.#lastUsage = new LastUsageView(node);
     this.counters = parts.counters;
-    this.#keyOutputs = new KeyOutputsView(node);
+    this.#keyOutputs = new KeyOutputsView(node, parts.role === 'reader');
     this.#accessKeys = new AccessKeyUsesView(node);
     this.#receipts = new ReceiptsView(node);
     this.receipts = (topic) => this.#receipts.get(parts.rows, topic);
@@ -146,42 +154,73 @@ export class JournalViews {
     };
     this.missingEntries = Math.max(0, position.index - journal.size);
     this.#applied = position.index;
-    parts.rows.onUnauthentic = (id) => this.#requestRebuild(id);
-    this.#timer = setInterval(() => void this.write(), WRITE_MS).unref();
+    if (parts.role !== 'reader') parts.rows.onUnauthentic = (id) => this.#requestRebuild(id);
+    if (parts.role === undefined) this.#timer = setInterval(() => void this.write(), WRITE_MS).unref();
   }
 
-  /** Applies the entries after the stored position, or all entries without one. Only `openJournalViews` calls this. */
+  /** Applies the entries after the stored position, or all entries without one. It MUST be called once, first. */
   async catchUp(row: JsonObject | undefined, hasGap: boolean): Promise<void> {
-    const { journal, rows } = this.#parts;
+    const { journal, rows, role } = this.#parts;
     for (const session of parseOpenSessions(row ?? {})) this.counters.begin(session);
-    await this.counters.load(rows);
+    if (role !== 'reader') await this.counters.load(rows);
+    if (typeof row?.changedAt === 'number' && role !== undefined) this.permissionsChangedAt = row.changedAt;
     const from = row === undefined ? 0 : this.#applied;
     if (hasGap || from < journal.first) this.#receipts.recordGap(await firstTime(this.#parts));
     this.#applied = Math.max(from, journal.first);
-    let hasUses = false;
+    let needsCounts = role !== 'reader';
     for await (const entry of journal.read(this.#applied)) {
       const facts = entryFacts(entry);
       if (row === undefined && facts.name === 'JournalCutShort') this.#receipts.recordGap(facts.time);
       // After a clean stop no key use is left to apply, so the counts of all keys need not be read.
-      if (!hasUses && facts.uses.length > 0) {
-        hasUses = true;
+      if (needsCounts && facts.uses.length > 0) {
+        needsCounts = false;
         await this.#keyOutputs.load(rows);
       }
       this.#apply(entry, facts);
+      if (role === 'leader') await this.#lead(facts);
     }
     this.#keyOutputs.loaded();
-    journal.subscribe((entry) => this.#apply(entry));
+    journal.subscribe?.((entry) => this.#apply(entry));
+  }
+
+  /** The index of the next entry to apply. */
+  get applied(): number {
+    return this.#applied;
+  }
+  /** The index up to which this process has stored the rows, or -1. */
+  get written(): number {
+    return this.#written;
+  }
+  get needsRebuild(): boolean {
+    return this.#needsRebuild;
+  }
+
+  /** Applies the new entries of a shared journal. Calls MUST NOT overlap. */
+  async advance(): Promise<void> {
+    for await (const entry of this.#parts.journal.read(this.#applied)) {
+      const facts = entryFacts(entry);
+      if (entry.index > this.#applied) this.#receipts.recordGap(facts.time);
+      this.#apply(entry, facts);
+      if (this.#parts.role !== 'leader') continue;
+      if (this.#isDue || facts.name === ROW_REFUSED) await this.#lead(facts);
+    }
+  }
+
+  /** Checks a row that another node refused, and flushes if that is due. Rejects if the rows cannot be written. */
+  async #lead({ type, name, additionalEventData }: EntryFacts): Promise<void> {
+    if (type === 'LockholmEvent' && name === ROW_REFUSED)
+      await this.#parts.rows.get(String(additionalEventData?.row));
+    if (!this.#isDue) return;
+    await this.write();
+    if (this.#written !== this.#applied) throw new Error('the journal views could not be stored');
   }
 
   #requestRebuild(id: string): void {
     if (this.#needsRebuild) return;
     this.#needsRebuild = true;
-    const { report = process.emitWarning } = this.#parts;
-    report(
-      new Error(
-        `row last-usage ${id} is not authentic. Find out who can write to the store, and restart the server to rebuild the row from the journal`,
-      ),
-    );
+    const { report = process.emitWarning, role } = this.#parts;
+    const advice = role ? '' : ', and restart the server to rebuild the row from the journal';
+    report(new Error(`row last-usage ${id} is not authentic. Find out who can write to the store${advice}`));
   }
 
   /** Writes the rows. Never rejects. */
@@ -210,15 +249,21 @@ export class JournalViews {
       this.counters.apply(facts);
     }
     if (!facts.readOnly && !KEEPS_PERMISSIONS.has(facts.name)) this.permissionsChangedAt = this.#clock.now();
+    if (facts.name === JOURNAL_TAMPERED && facts.type === 'LockholmEvent')
+      this.#receipts.recordGap(facts.time);
     this.#applied = entry.index + 1;
+    if (this.#parts.role === undefined && this.#isDue && !this.#isClosed) void this.write();
+  }
+
+  get #isDue(): boolean {
     const keys = Math.max(
       this.#lastUsage.size,
       this.#keyOutputs.size,
       this.#accessKeys.size,
       this.#receipts.size,
     );
-    const due = this.#applied - this.#written >= WRITE_ENTRIES || keys >= WRITE_KEYS;
-    if (due && !this.#isClosed) void this.write();
+    const entries = this.#parts.role === undefined ? WRITE_ENTRIES : SHARED_WRITE_ENTRIES;
+    return this.#applied - this.#written >= entries || keys >= WRITE_KEYS;
   }
 
   /** Flushes all views. The position row is written last, so that it is never ahead of the data. */
@@ -226,7 +271,12 @@ export class JournalViews {
     const { rows, node, report = process.emitWarning } = this.#parts;
     const index = this.#applied;
     if (index === this.#written && !this.#needsRebuild) return;
-    const reached = { index, since: this.lastUsage.trackingStart, open: this.counters.toJson() };
+    const reached = {
+      index,
+      since: this.lastUsage.trackingStart,
+      open: this.counters.toJson(),
+      ...(this.#parts.role && { changedAt: this.permissionsChangedAt }),
+    };
     const usage = [...this.#lastUsage.beginFlush(), ...this.#accessKeys.beginFlush()];
     const flushing = this.#keyOutputs.beginFlush(rows);
     try {

@@ -50,9 +50,12 @@ export class KeyOutputsView {
   /** For each key, the first journal entry that its row does not include yet. */
   #counted = new Map<string, number>();
   readonly #node: string;
+  readonly #isReader: boolean;
 
-  constructor(node: string) {
+  /** A reader never flushes. The leader's row may come to cover any of its entries, so it keeps them apart. */
+  constructor(node: string, isReader = false) {
     this.#node = node;
+    this.#isReader = isReader;
   }
 
   get size(): number {
@@ -131,8 +134,8 @@ export class KeyOutputsView {
   }
 
   #open(key: string): Sums {
-    const parts = this.#recent.get(key) ?? [noSums()];
-    this.#recent.set(key, parts);
+    const parts = this.#recent.getOrInsertComputed(key, () => []);
+    if (parts.length === 0 || this.#isReader) parts.push(noSums());
     const last = parts.at(-1);
     if (last === undefined) throw new TypeError('a key without sums');
     return last;

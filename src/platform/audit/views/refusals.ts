@@ -4,9 +4,12 @@
  * would be too expensive. The operator's `lockholm policy explain` searches the whole journal.
  */
 import type { Refusal } from '../../../core/call.ts';
+import { FairQueue } from '../../../core/fair-queue.ts';
 import { accountInArn } from '../../../core/ids.ts';
 import { LruCache, MIB, smallValue } from '../../../core/lru-cache.ts';
-import { type EventFacts, isOwnerCopy, type Journal, type JournalEntry } from '../contract.ts';
+import { type AccountLog, type EventFacts, isOwnerCopy, type JournalEntry } from '../contract.ts';
+import { envelopeIncludes, parseEvent } from '../entry.ts';
+import type { FileJournal } from '../journal/journal.ts';
 
 /** The limit is per account, so that one account cannot evict the refusals of others. */
 const MAX_REFUSALS = 100;
@@ -14,11 +17,11 @@ const ACCOUNT_BYTES = 24 * 1024;
 
 /** A bounded in-memory index that follows the journal from the moment it is constructed. */
 export class Refusals {
-  readonly #journal: Pick<Journal, 'read' | 'subscribe'>;
+  readonly #journal: Pick<FileJournal, 'read' | 'subscribe'>;
   /** Indexes of entries by request id, by account. */
   readonly #accounts = new LruCache<LruCache<number>>({ bytes: 48 * MIB, sizeOf: () => ACCOUNT_BYTES });
 
-  constructor(journal: Pick<Journal, 'read' | 'subscribe'>) {
+  constructor(journal: Pick<FileJournal, 'read' | 'subscribe'>) {
     this.#journal = journal;
     journal.subscribe((entry) => this.#apply(entry));
   }
@@ -42,6 +45,33 @@ export class Refusals {
     }
     refusals.set(facts.requestId, entry.index);
   }
+}
+
+/** The limits of one search. A block has at most 1 MiB. */
+const SEARCH_ENTRIES = 10_000;
+const SEARCH_BLOCKS = 200;
+
+/** Searches an account's recent entries instead, because any node may have refused the request. */
+export function searchRefusals(log: AccountLog): Pick<Refusals, 'find'> {
+  const queue = new FairQueue(1);
+  const search = async (account: string, requestId: string) => {
+    const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };
+    let [entries, blocks] = [0, 0];
+    for await (const { entry } of log.readAccount(range)) {
+      if (entry === undefined ? ++blocks > SEARCH_BLOCKS : ++entries > SEARCH_ENTRIES) break;
+      if (entry === undefined || !envelopeIncludes(entry, requestId)) continue;
+      const { envelope, body: { decision } = {} } = parseEvent(entry);
+      if (envelope.requestId !== requestId || isOwnerCopy(envelope)) continue;
+      if (decision !== undefined && 'missing' in decision && mayKnow(account, decision)) return entry;
+    }
+    return undefined;
+  };
+  return {
+    async find(account, requestId) {
+      await log.catchUp();
+      return queue.run(account, () => search(account, requestId));
+    },
+  };
 }
 
 /**

@@ -96,6 +96,7 @@ function encodeChange(change: StoreChange): string {
       mac: base64(mac),
       replaces: base64(replaces),
     })),
+    batch: change.batch && { data: base64(change.batch.data), mac: base64(change.batch.mac) },
     events: eventsOf(change).map(({ id, envelope, body, mac }) => ({
       id,
       envelope: base64(envelope),

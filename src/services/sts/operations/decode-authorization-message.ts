@@ -17,7 +17,7 @@ export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage'
     const entry = await refusals.find(account, EncodedMessage);
     if (entry !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(entry))) };
     throw invalidAuthorizationMessage(
-      "The message must be the id of a request that was refused since the server's start, among the account's last 100",
+      "The message must be the id of one of the account's recently refused requests",
     );
   },
 });

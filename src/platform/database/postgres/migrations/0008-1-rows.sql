@@ -139,6 +139,10 @@ BEGIN
   INSERT INTO lockholm.outbox (event_id, envelope, body, mac)
     SELECT id, decode(envelope, 'base64'), decode(body, 'base64'), decode(mac, 'base64')
     FROM jsonb_to_recordset(change->'events') AS (id text, envelope text, body text, mac text);
+  IF change ? 'batch' THEN
+    INSERT INTO lockholm.log_batch (data, mac)
+      VALUES (decode(change->'batch'->>'data', 'base64'), decode(change->'batch'->>'mac', 'base64'));
+  END IF;
 END $$;
 
 -- Commits a group of changes. It is one statement, so a node that freezes cannot keep the lock.

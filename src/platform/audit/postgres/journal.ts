@@ -1,0 +1,233 @@
+/** The journal that all nodes on one database share: docs/formats/journal-postgres.md. */
+import { type Clock, DAY_MS } from '../../../core/clock.ts';
+import { assertDefined } from '../../../core/ids.ts';
+import { coalesceRuns } from '../../database/coalesce-runs.ts';
+import { eventsOf, type Store } from '../../database/contract.ts';
+import type { Queryable } from '../../database/postgres/database.ts';
+import type { RowAuthenticator } from '../../database/rows-contract.ts';
+import { withCommit } from '../../database/with-commit.ts';
+import {
+  type AccountRange,
+  type AccountStep,
+  type EncodedEvent,
+  type EventFacts,
+  type JournalEntry,
+  JournalError,
+  type ServerJournal,
+} from '../contract.ts';
+import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
+import { Appender, journalFailure } from './appender.ts';
+import { damaged, type Head } from './format.ts';
+import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
+import { expireSegments, replaceLogMacs } from './maintenance.ts';
+import { numberBatches, type Tampering } from './numbering.ts';
+import { LogReader } from './reader.ts';
+
+export interface PostgresJournalOptions {
+  readonly database: Queryable;
+  readonly clock: Clock;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly home: EventAccount;
+}
+
+/** Numbering gives up after this many runs in which the journal does not grow. */
+const FRUITLESS_RUNS = 100;
+
+/** Until `open` it appears empty, and nothing can be appended, because both need an engine. */
+export class PostgresJournal implements ServerJournal {
+  readonly isShared = true;
+  readonly #options: PostgresJournalOptions;
+  #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
+  #stored: StoredHead | undefined;
+  #isClosed = false;
+  #keepFrom = 0;
+  #ownLoss = 0;
+
+  constructor(options: PostgresJournalOptions) {
+    this.#options = options;
+  }
+
+  /** Reads the head. A database without a journal gets a new one, which is called `name`. Rejects with JournalError. */
+  async open(authenticator: RowAuthenticator, name: string): Promise<void> {
+    const parts = { database: this.#options.database, authenticator };
+    try {
+      await createHead(parts, name);
+      this.#stored = await readHead(parts);
+    } catch (error) {
+      throw journalFailure(error);
+    }
+    const head = () => this.#head;
+    this.#opened = { parts, reader: new LogReader(parts, head), appender: new Appender(parts, head) };
+  }
+
+  get size(): number {
+    return this.#stored?.head.size ?? 0;
+  }
+  /** Index of the oldest entry that is kept. */
+  get first(): number {
+    return this.#stored?.head.first ?? 0;
+  }
+  /** Index of the first entry of the current segment, which retention never removes. */
+  get lastSegment(): number {
+    return this.#stored?.head.segment ?? 0;
+  }
+  get lastTime(): number {
+    return this.#stored?.head.lastTime ?? 0;
+  }
+  /** The name in the ids of derived rows. It is the same on every node. */
+  get name(): string {
+    return this.#head.name;
+  }
+  /** When batches were last found to be forged or missing, in ms since the epoch; 0 if never. */
+  get tamperedAt(): number {
+    return Math.max(this.#stored?.head.tampered ?? 0, this.#ownLoss);
+  }
+  /** Why the last append failed, until one succeeds. */
+  get failure(): JournalError | undefined {
+    return this.#opened?.appender.failure;
+  }
+
+  /** Rejects with RangeError for an event that the format cannot hold, else with JournalError. */
+  append(event: EncodedEvent): Promise<void> {
+    try {
+      return this.#open.appender.append(event);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  /** Returns a store whose commits insert their events into this journal, so that it needs no outbox. */
+  journalCommits(store: Store): Store {
+    return withCommit(store, async (change) =>
+      eventsOf(change).length === 0 ? store.commit(change) : this.#open.appender.commit(store, change),
+    );
+  }
+
+  /** Resolves when all earlier appends have settled. */
+  async settled(): Promise<void> {
+    await this.#opened?.appender.settled();
+  }
+
+  subscribe(listener: () => void): () => void {
+    const { listeners } = this.#open.appender;
+    listeners.add(listener);
+    return () => listeners.delete(listener);
+  }
+
+  readonly catchUp = coalesceRuns(() =>
+    this.#catchUp().catch((error: unknown) => {
+      throw journalFailure(error);
+    }),
+  );
+
+  /** Yields entries from `index`, or from `first` if that is later. */
+  async *read(index: number): AsyncGenerator<JournalEntry> {
+    for (let next = Math.max(index, this.first); next < this.size; next = Math.max(next, this.first)) {
+      try {
+        for await (const entry of this.#open.reader.read(next)) {
+          yield entry;
+          next = entry.index + 1;
+        }
+      } catch (error) {
+        await this.#rethrowUnlessExpired(error, next);
+      }
+    }
+  }
+
+  async *readAccount(range: AccountRange): AsyncGenerator<AccountStep> {
+    for (let { from, to } = range; ; ) {
+      try {
+        for await (const step of this.#open.reader.readAccount({ ...range, from, to })) {
+          yield step;
+          if (range.newestFirst) to = step.index;
+          else from = step.index + 1;
+        }
+        return;
+      } catch (error) {
+        await this.#rethrowUnlessExpired(error, from);
+        from = this.first;
+      }
+    }
+  }
+
+  /** Returns an index before which all events are older than `time`. */
+  indexBefore(time: number): Promise<number> {
+    return this.#open.reader.indexBefore(time);
+  }
+
+  /** Protects the entries from `index` on against retention. Until this is called, all entries are protected. */
+  keepFrom(index: number): void {
+    this.#keepFrom = index;
+  }
+
+  /** Drops expired segments before `needed`. The time is capped at a day after the last entry, as for files. */
+  async expire(retentionDays: number, needed: number): Promise<void> {
+    const { parts, reader } = this.#open;
+    await this.catchUp();
+    const before = Math.min(this.#options.clock.now(), this.lastTime + DAY_MS) - retentionDays * DAY_MS;
+    await expireSegments(parts, reader, before, Math.min(needed, this.#keepFrom));
+    await this.catchUp();
+  }
+
+  /** Moves the journal to the current row key. No other node may be running. */
+  async replaceMacs(progress: (blocks: number) => void): Promise<void> {
+    await this.settled();
+    await this.catchUp();
+    await replaceLogMacs(this.#open.parts, this.#open.reader, progress);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.settled();
+  }
+
+  get #open() {
+    if (this.#opened === undefined || this.#isClosed)
+      throw new JournalError('closed', 'the journal is closed');
+    return this.#opened;
+  }
+  get #head(): Head {
+    return assertDefined(this.#stored, 'head of the journal').head;
+  }
+
+  /** Numbers the batches that were waiting at the first look. Later ones are left, so that this ends under load. */
+  async #catchUp(): Promise<void> {
+    const { parts, appender } = this.#open;
+    const { clock } = this.#options;
+    const { name, acknowledged, isIdle } = appender.writer;
+    let newest: bigint | undefined;
+    for (let fruitless = 0; ; ) {
+      const { waiting, ...stored } = await readHead(parts, this.#stored);
+      fruitless = stored.head.size > this.size ? 0 : fruitless + 1;
+      this.#accept(stored);
+      newest ??= waiting?.[1];
+      if (waiting === undefined || newest === undefined || waiting[0] > newest) break;
+      if (fruitless > FRUITLESS_RUNS)
+        throw new JournalError('unavailable', 'The journal has too many batches that are not authentic.');
+      await numberBatches(parts, stored, [waiting[0], newest], clock.now(), this.#alarm);
+    }
+    // If all batches of this node are removed, no successor reveals it to another node.
+    if (!isIdle && (this.#head.writers[name]?.next ?? 0) <= acknowledged) this.#ownLoss = clock.now();
+  }
+
+  #accept(stored: StoredHead): void {
+    const [known, { id, size, last }] = [this.#head, stored.head];
+    if (id !== known.id || size < known.size || (size === known.size && last !== known.last))
+      throw damaged(`it no longer has the ${known.size} entries that this node has seen`);
+    this.#stored = stored;
+  }
+
+  readonly #alarm = (found: Tampering): EncodedEvent => {
+    const { encodeEvent, home, clock } = this.#options;
+    return encodeEvent(lockholmEvent(JOURNAL_TAMPERED, home, clock.now(), { ...found }));
+  };
+
+  /** The leader's retention may have removed a segment since this node read the head. */
+  async #rethrowUnlessExpired(error: unknown, index: number): Promise<void> {
+    if (error instanceof JournalError && error.code === 'corrupt') {
+      await this.catchUp();
+      if (index < this.first) return;
+    }
+    throw journalFailure(error);
+  }
+}

@@ -1,0 +1,58 @@
+/** Retention, and the journal's part of a rotation of the seal. */
+import { blockFacts } from './format.ts';
+import { extendLog, type LogParts, readHead } from './head.ts';
+import { HEADER_COLUMNS, type HeaderRow, type LogReader } from './reader.ts';
+
+const PAGE = 2000;
+const TRIES = 10;
+
+/**
+ * Drops the segments that ended before the time `before` and the index `needed`. The head moves first, so that a missing
+ * segment is never mistaken for one that was removed on purpose. What cannot be done now is left for the next call.
+ */
+export async function expireSegments(parts: LogParts, reader: LogReader, before: number, needed: number) {
+  let stored = await readHead(parts);
+  let { first } = stored.head;
+  const segments = await reader.segments();
+  for (const segment of segments) {
+    if (segment <= first) continue;
+    if (segment > Math.min(needed, stored.head.segment)) break;
+    // The list of segments has no MAC, so the age comes from a verified block.
+    if ((await reader.headerAt(segment - 1)).time >= before) break;
+    first = segment;
+  }
+  for (let tries = 0; tries < TRIES && stored.head.first < first; tries += 1)
+    stored = (await extendLog(parts, stored, { now: 0, changes: { first } })) ?? (await readHead(parts));
+  // The lock is taken only for segments that still exist.
+  const sql = `SELECT lockholm.log_drop_segment(first) FROM lockholm.log_segment WHERE first = $1`;
+  for (const [i, segment] of segments.entries())
+    if ((segments[i + 1] ?? Number.POSITIVE_INFINITY) <= stored.head.first)
+      await parts.database.query(sql, [segment]);
+}
+
+/** A block that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
+export async function replaceLogMacs(parts: LogParts, reader: LogReader, progress: (blocks: number) => void) {
+  const { database, authenticator } = parts;
+  const { id } = (await readHead(parts)).head;
+  const read = `SELECT ${HEADER_COLUMNS} FROM lockholm.log_block b
+    WHERE segment = $1 AND first > $2 ORDER BY b.first LIMIT ${PAGE}`;
+  const write = `UPDATE lockholm.log_block b SET mac = new.mac FROM unnest($2::bigint[], $3::bytea[]) AS new (first, mac)
+    WHERE segment = $1 AND b.first = new.first`;
+  let done = 0;
+  for (const segment of await reader.segments())
+    for (let after: number | undefined = -1; after !== undefined; ) {
+      const rows: readonly HeaderRow[] = await database.query<HeaderRow>(read, [segment, after]);
+      const facts = rows.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
+      const [valid, macs] = await Promise.all([
+        authenticator.verify(facts),
+        authenticator.authenticate(facts),
+      ]);
+      const authentic = <T>(items: readonly T[]) => items.filter((_, i) => valid[i]);
+      await database.query(write, [segment, authentic(rows).map(({ first }) => first), authentic(macs)]);
+      done += rows.length;
+      if (rows.length === PAGE) progress(done);
+      after = rows[PAGE - 1]?.first;
+    }
+  if ((await extendLog(parts, await readHead(parts), { now: 0 })) === undefined)
+    throw new Error('another node is writing to the journal: stop all nodes, and start one again');
+}

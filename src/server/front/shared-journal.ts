@@ -1,0 +1,30 @@
+/** Connects the journal in PostgreSQL with a node's store, leader and data folder. */
+import { randomBytes } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { journalTokenPath } from '../../operator/data-files.ts';
+import { readState } from '../../operator/domain-keys/state-row.ts';
+import { readJournal } from '../../operator/operations/read-journal.ts';
+import { damaged } from '../../platform/audit/postgres/format.ts';
+import { hasHead } from '../../platform/audit/postgres/head.ts';
+import { PostgresJournal, type PostgresJournalOptions } from '../../platform/audit/postgres/journal.ts';
+import { replaceFileDurably } from '../../platform/database/durable-file.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+
+/** Returns the journal, and the operation by which commands read it. Rejects with JournalError or StoreError. */
+export async function connectSharedJournal(
+  postgres: PostgresStore,
+  options: Omit<PostgresJournalOptions, 'database'>,
+  data: string,
+  closing: AsyncDisposableStack,
+) {
+  const { database } = postgres;
+  // A new domain state would hide that the keys of this journal were lost.
+  if ((await hasHead(database)) && (await readState(postgres)) === undefined)
+    throw damaged('the domain state that it belongs to is missing');
+  const journal = new PostgresJournal({ ...options, database });
+  const token = randomBytes(32).toString('hex');
+  await replaceFileDurably(journalTokenPath(data), token, 0o600);
+  closing.defer(() => rm(journalTokenPath(data), { force: true }));
+  const stopping = closing.adopt(new AbortController(), (running) => running.abort());
+  return { journal, operation: readJournal(journal, token, stopping.signal) };
+}

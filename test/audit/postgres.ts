@@ -1,0 +1,32 @@
+/** Journals on one database, as several nodes have them. */
+import type { TestContext } from 'node:test';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { PostgresJournal } from '../../src/platform/audit/postgres/journal.ts';
+import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
+import type { Queryable } from '../../src/platform/database/postgres/database.ts';
+import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
+import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
+import { NODE } from './sample.ts';
+
+export const authenticator = new HmacAuthenticator('journal');
+export const home = { account: '000000000000', region: 'us-east-1' };
+
+/** Creates the tables, and drops them after the test, once `closing` has run. */
+export async function emptyDatabase(t: TestContext, url: string) {
+  const store = await openPostgresStore(parsePostgresUrl(url));
+  const closing = new AsyncDisposableStack();
+  t.after(async () => {
+    await closing.disposeAsync();
+    await store.database.query('DROP SCHEMA lockholm CASCADE');
+    await store.close();
+  });
+  const clock = { time: Date.UTC(2026, 10, 25), now: () => clock.time };
+  const create = (node = NODE, database: Queryable = store.database) =>
+    new PostgresJournal({ database, clock, home, encodeEvent: createEncoder(node) });
+  const open = async (database?: Queryable, keys = authenticator) => {
+    const journal = create(NODE, database);
+    await journal.open(keys, NODE);
+    return journal;
+  };
+  return { store, database: store.database, clock, closing, create, open };
+}
