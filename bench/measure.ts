@@ -14,7 +14,7 @@ export interface Measurement extends LoadResult {
 
 /** Selects whose CPU time is counted: the server (by process id) with its descendants, the load process, or both. */
 export interface Measured {
-  readonly server?: number;
+  readonly server?: number | readonly number[];
   readonly load?: boolean;
 }
 
@@ -48,7 +48,7 @@ export const measureTurn = <Plan extends Span>(
   });
 
 const pids = ({ pid }: ChildProcess, { server, load = false }: Measured): readonly number[] =>
-  [server, load ? pid : undefined].filter((each) => each !== undefined);
+  [server, load ? pid : undefined].flat().filter((each) => each !== undefined);
 
 const turnOf = (result: LoadResult, before: number | undefined, after: number | undefined): Measurement => {
   const cpu = before === undefined || after === undefined ? undefined : after - before;

@@ -13,7 +13,7 @@ import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { journalSuite } from './journal-suite.ts';
-import { authenticator, emptyDatabase } from './postgres.ts';
+import { authenticator, emptyDatabase, FENCE } from './postgres.ts';
 import { ACCOUNT, collect, event } from './sample.ts';
 
 await requirePrograms('postgres');
@@ -246,8 +246,8 @@ describe('upkeep', () => {
     assert.equal((await collect(behind.readAccount(everything))).filter(({ entry }) => entry).length, 3);
   });
 
-  it('moves the journal to a new row key', async (t) => {
-    const { open } = await emptyDatabase(t, url);
+  it('moves the journal to a new row key, and shuts out a node with the former one', async (t) => {
+    const { store, open } = await emptyDatabase(t, url);
     const before = await open();
     const written = [await number(before), event()];
     await before.append(written[1] ?? event());
@@ -259,7 +259,12 @@ describe('upkeep', () => {
         return (await next.verify(rows)).map((isValid, i) => isValid || old[i] === true);
       },
     } satisfies Partial<HmacAuthenticator>);
-    await (await open(undefined, both)).replaceMacs(() => undefined);
+    const rotating = await open(undefined, both);
+    await rotating.replaceMacs(() => undefined);
+    await assert.rejects(before.catchUp(), corrupt);
+    await store.commit({ put: [row(FENCE.id)] });
+    await assert.rejects(before.append(event()), /the seal was rotated/);
+    await rotating.catchUp();
     assert.deepEqual(ids(await entriesOf(await open(undefined, next))), ids(written));
     await assert.rejects(open(), corrupt);
   });

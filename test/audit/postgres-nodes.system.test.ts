@@ -29,7 +29,8 @@ after(async () => {
 });
 const [a, b] = cluster.nodes as [TestServer, TestServer];
 const { credentials } = cluster;
-const kmsOf = ({ endpoint }: TestServer) => new KMS({ endpoint, region: 'us-east-1', credentials, maxAttempts: 1 });
+const kmsOf = ({ endpoint }: TestServer) =>
+  new KMS({ endpoint, region: 'us-east-1', credentials, maxAttempts: 1 });
 const KeyId = (await kmsOf(a).createKey({})).KeyMetadata?.Arn ?? '';
 const encrypt = async (kms = kmsOf(a)) =>
   (await kms.encrypt({ KeyId, Plaintext: Buffer.from('hello') })).$metadata.requestId ?? '';
@@ -43,10 +44,16 @@ test('a use on one node is at once in the log, the last usage and the custody re
   const id = await encrypt();
   assert.equal((await kmsOf(b).getKeyLastUsage({ KeyId })).KeyLastUsage?.KmsRequestId, id);
   const later = await encrypt();
-  const found = await new AwsClient({ ...credentials, service: 'cloudtrail', region: 'us-east-1' }).fetch(b.endpoint, {
-    headers: { 'X-Amz-Target': 'CloudTrail_20131101.LookupEvents', 'Content-Type': 'application/x-amz-json-1.1' },
-    body: '{"MaxResults":1}',
-  });
+  const found = await new AwsClient({ ...credentials, service: 'cloudtrail', region: 'us-east-1' }).fetch(
+    b.endpoint,
+    {
+      headers: {
+        'X-Amz-Target': 'CloudTrail_20131101.LookupEvents',
+        'Content-Type': 'application/x-amz-json-1.1',
+      },
+      body: '{"MaxResults":1}',
+    },
+  );
   assert((await found.text()).includes(later));
   await encrypt();
   assert.match(await onB('custody', 'report', KeyId, '--json'), /"ciphertexts": ?3\b/);
@@ -83,23 +90,40 @@ test('each acknowledged call is in the log exactly once, although connections br
   let isBreaking = true;
   const load = [a, a, b, b].map(kmsOf).map(async (kms, i) => {
     while (isBreaking) {
-      const tag = () => kms.tagResource({ KeyId, Tags: [{ TagKey: 'n', TagValue: `${acknowledged.length}` }] });
+      const tag = () =>
+        kms.tagResource({ KeyId, Tags: [{ TagKey: 'n', TagValue: `${acknowledged.length}` }] });
       acknowledged.push(i % 2 ? await encrypt(kms) : ((await tag()).$metadata.requestId ?? ''));
     }
   });
   const breaking = async () => {
     for (let i = 0; i < 10; i += 1) {
       await encrypt();
-      await sql(url, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lockholm'");
+      await sql(
+        url,
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lockholm'",
+      );
     }
     isBreaking = false;
   };
   await Promise.all([breaking(), ...load]);
   await a.stop();
   const counts = Map.groupBy(await collect(readJournal(b.data)), (entry) => parseEnvelope(entry).requestId);
-  assert.deepEqual(acknowledged.filter((id) => counts.get(id)?.length !== 1), []);
+  assert.deepEqual(
+    acknowledged.filter((id) => counts.get(id)?.length !== 1),
+    [],
+  );
   const { gaps, repeated, late, open } = await checkCounters(readJournal(b.data));
-  assert.deepEqual({ gaps, repeated, late, open: open.length }, { gaps: [], repeated: [], late: [], open: 2 });
+  assert.deepEqual(
+    { gaps, repeated, late, open: open.length },
+    { gaps: [], repeated: [], late: [], open: 2 },
+  );
+  assert.doesNotMatch(await onB('status'), /forged/);
+});
+
+test('the journal stays readable after a rotation of the seal', async () => {
+  const before = await collect(readJournal(b.data));
+  await onB('seal', 'rotate', '--yes');
+  assert.deepEqual((await collect(readJournal(b.data))).slice(0, before.length), before);
   assert.doesNotMatch(await onB('status'), /forged/);
 });
 

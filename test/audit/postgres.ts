@@ -9,6 +9,8 @@ import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { NODE } from './sample.ts';
 
 export const authenticator = new HmacAuthenticator('journal');
+/** Once this row exists, no journal appends. */
+export const FENCE = { table: 'setting', id: 'ended' };
 export const home = { account: '000000000000', region: 'us-east-1' };
 
 /** Creates the tables, and drops them after the test, once `closing` has run. */
@@ -22,7 +24,7 @@ export async function emptyDatabase(t: TestContext, url: string) {
   });
   const clock = { time: Date.UTC(2026, 10, 25), now: () => clock.time };
   const create = (node = NODE, database: Queryable = store.database) =>
-    new PostgresJournal({ database, clock, home, encodeEvent: createEncoder(node) });
+    new PostgresJournal({ database, clock, home, encodeEvent: createEncoder(node), fence: () => FENCE });
   const open = async (database?: Queryable, keys = authenticator) => {
     const journal = create(NODE, database);
     await journal.open(keys, NODE);

@@ -52,7 +52,14 @@ const rules: readonly Rule[] = [
   {
     name: 'random bytes outside the engine are salts and ids, the token for reading the journal, what encrypts key material for its import, and what a server and the machine of its HSMs know each other by',
     pattern: /\b(?:randomBytes|randomFill(?:Sync)?|getRandomValues)\b/,
-    allowed: ['engine/', 'hsm/', 'core/', 'platform/audit/', 'hsm-host/preshared-key.ts', 'server/front/shared-journal.ts'],
+    allowed: [
+      'engine/',
+      'hsm/',
+      'core/',
+      'platform/audit/',
+      'hsm-host/preshared-key.ts',
+      'server/front/shared-journal.ts',
+    ],
     catches: ['randomBytes(32)', 'randomFillSync(b)'],
   },
   {

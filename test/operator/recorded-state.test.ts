@@ -35,7 +35,8 @@ function watched() {
   };
   return { from, journal };
 }
-const states = (name: string, journal = watched().journal) => new RecordedStates(node.rows, Object.assign(journal, { name }));
+const states = (name: string, journal = watched().journal) =>
+  new RecordedStates(node.rows, Object.assign(journal, { name }));
 
 test('the last state is found by reading the journal from the saved mark', async () => {
   const { epoch } = await node.domain.rotate();

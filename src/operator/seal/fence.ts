@@ -4,17 +4,20 @@
  */
 
 import { ignoreConflict, isConflict } from '../../platform/database/conflict.ts';
-import { type Store, StoreError } from '../../platform/database/contract.ts';
+import { type RowState, type Store, StoreError } from '../../platform/database/contract.ts';
 import { endedSealTable } from '../../platform/database/nodes.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { withCommit } from '../../platform/database/with-commit.ts';
 
+/** Returns the condition that a generation has not ended. */
+export const endedSeal = (generation: number | undefined): RowState | undefined =>
+  generation === undefined ? undefined : { table: endedSealTable.name, id: String(generation), version: 0 };
+
 /** Returns a store that refuses commits once a generation has ended. `generation` returns undefined to allow all. */
 export function fenceSeal(store: Store, generation: () => number | undefined): Store {
   return withCommit(store, async (change) => {
-    const own = generation();
-    if (own === undefined) return store.commit(change);
-    const ended = { table: endedSealTable.name, id: String(own), version: 0 };
+    const ended = endedSeal(generation());
+    if (ended === undefined) return store.commit(change);
     try {
       return await store.commit({ ...change, expect: [...(change.expect ?? []), ended] });
     } catch (error) {

@@ -21,7 +21,7 @@ export interface SealRotationParts {
   /** Ends all other writes, and empties the outbox. */
   readonly finishAudit: () => Promise<void>;
   /** The journal, if it has MACs. */
-  readonly journal?: Pick<PostgresJournal, 'replaceMacs'> | undefined;
+  readonly journal?: Pick<PostgresJournal, 'replaceMacs' | 'catchUp'> | undefined;
 }
 
 const PAGE = 500;
@@ -30,14 +30,15 @@ const LOG_EVERY = 100_000;
 
 /** Moves the domain state and all rows to new keys. The tokens follow in the background, as after any rotation. */
 export async function replaceKeys(generation: number, parts: SealRotationParts): Promise<void> {
-  const { domain, store, finishAudit } = parts;
+  const { domain, store, journal, log, finishAudit } = parts;
   if (domain.inForce.sealGeneration !== generation) await domain.beginSealRotation(generation);
+  if (domain.inForce.hasFormerRowKey)
+    await journal?.replaceMacs((blocks) => log.info('the seal is being rotated', { blocks }));
   await finishAudit();
   if (!domain.inForce.hasFormerRowKey) return;
   await replaceMacs(parts);
-  await parts.journal?.replaceMacs((blocks) => {
-    if (blocks % LOG_EVERY < 2000) parts.log.info('the seal is being rotated', { blocks });
-  });
+  // Batches under the former key must be numbered while it is still known.
+  await journal?.catchUp();
   // An event that is left there would be refused without the former key.
   if ((await store.outbox(1)).length > 0) throw new Error('the outbox is not empty: start the server again');
   await domain.retireRowKey();

@@ -7,7 +7,7 @@ import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
-import { fenceSeal } from '../../operator/seal/fence.ts';
+import { endedSeal, fenceSeal } from '../../operator/seal/fence.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
 import { type Audit, openAudit } from '../../platform/audit/open-audit.ts';
@@ -52,14 +52,15 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
   const identity = { node, home, clock, encodeEvent: createEncoder(node) };
-  const shared = postgres && (await connectSharedJournal(postgres, identity, data, closing));
+  // The generation of the seal is known only once the domain state is loaded.
+  const sealFence: { generation?: number } = {};
+  const fence = () => endedSeal(sealFence.generation);
+  const shared = postgres && (await connectSharedJournal(postgres, { ...identity, fence }, data, closing));
   const commits = new CommitTracker(
     shared?.journal.journalCommits(database) ?? database,
     data,
     () => live.current.backupOutage === 'refuse',
   );
-  // The generation of the seal is known only once the domain state is loaded.
-  const sealFence: { generation?: number } = {};
   const store =
     postgres === undefined
       ? commits.store

@@ -5,6 +5,7 @@ import { MIB } from '../../../core/lru-cache.ts';
 import {
   eventsOf,
   type LogBatch,
+  type RowRef,
   type Store,
   type StoreChange,
   StoreError,
@@ -19,6 +20,9 @@ import { Writer } from './writers.ts';
 /** Later calls go into the next batch. The events of one call are never split. */
 const BATCH_BYTES = MIB;
 
+/** Returns a row whose existence means that this node's row key is being replaced, so that it must not append. */
+export type Fence = () => RowRef | undefined;
+
 interface PendingBatch extends PromiseWithResolvers<void> {
   readonly events: LogRecord[];
   bytes: number;
@@ -31,6 +35,7 @@ export class Appender {
   readonly listeners = new Set<() => void>();
   readonly #parts: LogParts;
   readonly #head: () => Head;
+  readonly #fence: Fence;
   readonly #commitDelay = new CommitDelay();
   /** The envelopes of events that a commit has inserted. */
   readonly #committed = new WeakSet<Uint8Array>();
@@ -39,7 +44,8 @@ export class Appender {
   #work: Promise<void> | undefined;
   #lastAppend: Promise<void> = Promise.resolve();
 
-  constructor(parts: LogParts, head: () => Head) {
+  constructor(parts: LogParts, head: () => Head, fence: Fence = () => undefined) {
+    this.#fence = fence;
     this.#parts = parts;
     this.#head = head;
   }
@@ -87,10 +93,16 @@ export class Appender {
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       await this.#commitDelay.waitFor(batch.events);
       this.#queue.shift();
+      const fence = this.#fence();
       try {
         // The pool repeats a statement whose answer was lost. Numbering drops the second copy.
         await this.#write(batch.events, ({ data, mac }) =>
-          this.#parts.database.query('SELECT lockholm.log_append($1, $2)', [data, mac]),
+          this.#parts.database.query('SELECT lockholm.log_append($1, $2, $3, $4)', [
+            data,
+            mac,
+            fence?.table,
+            fence?.id,
+          ]),
         );
         batch.resolve();
       } catch (error) {

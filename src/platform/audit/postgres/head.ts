@@ -38,7 +38,7 @@ export const MAC_COLUMN = bounded('mac', 64);
 
 const READ = `SELECT ${bounded('content', HEAD_MAX)}, ${MAC_COLUMN},
   (SELECT min(id) FROM lockholm.log_batch) AS oldest, (SELECT max(id) FROM lockholm.log_batch) AS newest
-  FROM lockholm.log_head`;
+  FROM lockholm.log_head WHERE lockholm.require_primary()`;
 
 /** Returns the head, and the range of ids of the waiting batches. A head that equals `known` is not verified again. */
 export async function readHead(

@@ -16,7 +16,7 @@ import {
   type ServerJournal,
 } from '../contract.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
-import { Appender, journalFailure } from './appender.ts';
+import { Appender, type Fence, journalFailure } from './appender.ts';
 import { damaged, type Head } from './format.ts';
 import { createHead, type LogParts, readHead, type StoredHead } from './head.ts';
 import { expireSegments, replaceLogMacs } from './maintenance.ts';
@@ -28,6 +28,7 @@ export interface PostgresJournalOptions {
   readonly clock: Clock;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly home: EventAccount;
+  readonly fence?: Fence;
 }
 
 /** Numbering gives up after this many runs in which the journal does not grow. */
@@ -57,7 +58,11 @@ export class PostgresJournal implements ServerJournal {
       throw journalFailure(error);
     }
     const head = () => this.#head;
-    this.#opened = { parts, reader: new LogReader(parts, head), appender: new Appender(parts, head) };
+    this.#opened = {
+      parts,
+      reader: new LogReader(parts, head),
+      appender: new Appender(parts, head, this.#options.fence),
+    };
   }
 
   get size(): number {
@@ -169,11 +174,9 @@ export class PostgresJournal implements ServerJournal {
     await this.catchUp();
   }
 
-  /** Moves the journal to the current row key. No other node may be running. */
+  /** Moves the journal to the current row key. It MUST be called before anything is appended under that key. */
   async replaceMacs(progress: (blocks: number) => void): Promise<void> {
-    await this.settled();
-    await this.catchUp();
-    await replaceLogMacs(this.#open.parts, this.#open.reader, progress);
+    await replaceLogMacs(this.#open.parts, progress);
   }
 
   async close(): Promise<void> {

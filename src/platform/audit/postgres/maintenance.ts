@@ -1,9 +1,10 @@
 /** Retention, and the journal's part of a rotation of the seal. */
 import { blockFacts } from './format.ts';
-import { extendLog, type LogParts, readHead } from './head.ts';
-import { HEADER_COLUMNS, type HeaderRow, type LogReader } from './reader.ts';
+import { extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
+import { HEADER_COLUMNS, type HeaderRow, LogReader } from './reader.ts';
 
 const PAGE = 2000;
+const REPORT_EVERY = 100_000;
 const TRIES = 10;
 
 /**
@@ -31,15 +32,22 @@ export async function expireSegments(parts: LogParts, reader: LogReader, before:
 }
 
 /** A block that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
-export async function replaceLogMacs(parts: LogParts, reader: LogReader, progress: (blocks: number) => void) {
+export async function replaceLogMacs(parts: LogParts, progress: (blocks: number) => void) {
   const { database, authenticator } = parts;
-  const { id } = (await readHead(parts)).head;
+  // The head comes first. A node that has only the former key then cannot number, or refuse batches as forged.
+  let stored: StoredHead | undefined;
+  for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
+    stored = await extendLog(parts, await readHead(parts), { now: 0 });
+  if (stored === undefined)
+    throw new Error('another node is writing to the journal: stop all nodes, and start one again');
+  const { head } = stored;
+  const { id } = head;
   const read = `SELECT ${HEADER_COLUMNS} FROM lockholm.log_block b
     WHERE segment = $1 AND first > $2 ORDER BY b.first LIMIT ${PAGE}`;
   const write = `UPDATE lockholm.log_block b SET mac = new.mac FROM unnest($2::bigint[], $3::bytea[]) AS new (first, mac)
     WHERE segment = $1 AND b.first = new.first`;
-  let done = 0;
-  for (const segment of await reader.segments())
+  let [done, reported] = [0, 0];
+  for (const segment of await new LogReader(parts, () => head).segments())
     for (let after: number | undefined = -1; after !== undefined; ) {
       const rows: readonly HeaderRow[] = await database.query<HeaderRow>(read, [segment, after]);
       const facts = rows.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
@@ -50,9 +58,10 @@ export async function replaceLogMacs(parts: LogParts, reader: LogReader, progres
       const authentic = <T>(items: readonly T[]) => items.filter((_, i) => valid[i]);
       await database.query(write, [segment, authentic(rows).map(({ first }) => first), authentic(macs)]);
       done += rows.length;
-      if (rows.length === PAGE) progress(done);
+      if (done - reported >= REPORT_EVERY) {
+        reported = done;
+        progress(done);
+      }
       after = rows[PAGE - 1]?.first;
     }
-  if ((await extendLog(parts, await readHead(parts), { now: 0 })) === undefined)
-    throw new Error('another node is writing to the journal: stop all nodes, and start one again');
 }

@@ -16,7 +16,7 @@ const SKEW_MS = 300_000;
 
 export const HEADER_COLUMNS = `first::float8, ${bounded('header', 512)}, ${MAC_COLUMN}`;
 const COLUMNS = `${HEADER_COLUMNS}, ${bounded('data', BLOCK_MAX)}`;
-const IN_SEGMENT = 'FROM lockholm.log_block b WHERE segment = $1';
+const IN_SEGMENT = 'FROM lockholm.log_block b WHERE lockholm.require_primary() AND segment = $1';
 const CONTAINING = `(SELECT max(first) ${IN_SEGMENT} AND first <= $2)`;
 const PAGE = `SELECT ${COLUMNS} FROM (
     SELECT *, sum(octet_length(data)) OVER (ORDER BY first) - octet_length(data) AS before
@@ -58,7 +58,8 @@ export class LogReader {
   /** Returns the first index of each segment, in order. Expired segments may be among them. */
   async segments(): Promise<readonly number[]> {
     if (!this.#segments.includes(this.#head().segment)) {
-      const sql = 'SELECT first::float8 FROM lockholm.log_segment ORDER BY 1 LIMIT 100000';
+      const sql =
+        'SELECT first::float8 FROM lockholm.log_segment WHERE lockholm.require_primary() ORDER BY 1 LIMIT 100000';
       this.#segments = (await this.#parts.database.query<{ first: number }>(sql)).map(({ first }) => first);
     }
     return this.#segments;

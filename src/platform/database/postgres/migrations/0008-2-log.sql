@@ -37,8 +37,13 @@ CREATE TABLE lockholm.log_account (
   PRIMARY KEY (segment, account, first)
 ) PARTITION BY LIST (segment);
 
-CREATE FUNCTION lockholm.log_append(new_data bytea, new_mac bytea) RETURNS void LANGUAGE plpgsql AS $$
+-- The fence is a row that exists once the node's row key is being replaced.
+CREATE FUNCTION lockholm.log_append(new_data bytea, new_mac bytea, fence_table text DEFAULT NULL, fence_id text DEFAULT NULL)
+RETURNS void LANGUAGE plpgsql SET enable_seqscan = off SET jit = off AS $$
 BEGIN
+  IF EXISTS (SELECT FROM lockholm.stored_row WHERE tbl = fence_table COLLATE "C" AND id = fence_id COLLATE "C") THEN
+    RAISE 'the seal was rotated: restart this node with the new seal';
+  END IF;
   PERFORM lockholm.require_durability();
   INSERT INTO lockholm.log_batch (data, mac) VALUES (new_data, new_mac);
 END $$;
