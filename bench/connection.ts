@@ -1,6 +1,7 @@
 /** The connections of the HTTP load generator. */
 import { connect, type Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
+import { connect as connectTls } from 'node:tls';
 import { type Answer, AnswerReader } from './answer.ts';
 
 /** A request on the wire: `first`, followed by `times` copies of `piece`. */
@@ -15,6 +16,7 @@ export interface RequestBytes {
 export interface Load {
   readonly host: string;
   readonly port: number;
+  readonly ca?: string | undefined;
   next(): RequestBytes;
   answered(answer: Answer, milliseconds: number, to: RequestBytes): void;
   failed(reason: string): void;
@@ -47,15 +49,18 @@ export class Connection {
 
   /** Connects and sends a request. Its latency is measured from `since`, so it includes the time to connect. */
   #connect(since: number): void {
-    const { host, port } = this.#load;
+    const { host, port, ca } = this.#load;
     const onread = {
       buffer: this.#received,
       callback: (length: number) => this.#receive(socket, this.#received.subarray(0, length)),
     };
-    const socket: Socket = connect({ host, port, noDelay: true, onread });
+    const options = { host, port, onread };
+    const socket: Socket = (
+      ca === undefined ? connect(options) : connectTls({ ...options, ca })
+    ).setNoDelay();
     this.#socket = socket;
     this.#answers = new AnswerReader();
-    socket.on('connect', () => this.#send(socket, since));
+    socket.on(ca === undefined ? 'connect' : 'secureConnect', () => this.#send(socket, since));
     socket.on('error', (error) => this.#lost(socket, error.message));
     socket.on('close', () => this.#lost(socket, 'the server closed the connection before it answered'));
   }

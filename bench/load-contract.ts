@@ -10,6 +10,8 @@ export interface Span {
 export interface LoadPlan extends Span {
   readonly host: string;
   readonly port: number;
+  /** If set, connections use TLS and trust this authority, in PEM. */
+  readonly ca?: string;
   readonly connections: number;
   /** Sent round-robin. */
   readonly requests: readonly LoadRequest[];

@@ -35,6 +35,7 @@ runLoad<LoadPlan>(async (plan, measuring) => {
   const load: Load = {
     host: plan.host,
     port: plan.port,
+    ca: plan.ca,
     next: () => requests[sent++ % requests.length] ?? { first: Buffer.alloc(0) },
     answered: (answer, milliseconds, request) => {
       const wrong = flaw(answer, request);

@@ -15,6 +15,7 @@ import { policy } from './groups/policy.ts';
 import { s3 } from './groups/s3.ts';
 import { slowCalls } from './groups/slow-calls.ts';
 import { volumes } from './groups/volumes.ts';
+import { xks } from './groups/xks.ts';
 import { type Choices, type Options, readOptions, UsageError, usage } from './options.ts';
 import { benchPath } from './paths.ts';
 import { renderReport } from './render.ts';
@@ -28,6 +29,7 @@ const groups: readonly Group[] = [
   slowCalls,
   keyStore,
   device,
+  xks,
   hsm,
   s3,
   volumes,

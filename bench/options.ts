@@ -69,6 +69,7 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   slow-calls Encrypt with and without concurrent RSA key pair generation
   key-store  Encrypt, Decrypt, GenerateDataKey through a custom key store of two HSMs, beside the default store
   device     the same through a key store on SoftHSM, beside one on virtual HSMs
+  xks        the XKS proxy's Encrypt, without and with an integrity value, beside that of KMS; all with TLS; the aim is 0.7
   hsm        AES-GCM in an HSM over TLS, beside SoftHSM in the caller's process (Debian package softhsm2)
   s3         PutObject and GetObject of 4 KiB, 1 MiB and 256 MiB, 1 GiB in 8 parallel parts, read and copied, and lists of
              100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO (with and

@@ -8,6 +8,7 @@ import { scanAll } from '../platform/database/scan-all.ts';
 import { defaultsTable, listDisks } from '../services/ec2/index.ts';
 import { aliasesByKey } from '../services/kms/index.ts';
 import { bucketsByAccount, getBucket, type StoredBucket, uploadTable } from '../services/s3/index.ts';
+import { listProxies } from '../services/xks/index.ts';
 import { type KeyName, kmsKeyHistory } from './collect/key-history.ts';
 import { contentsOf, keyNameOf } from './collect/objects.ts';
 import type { Sources } from './collect/sources.ts';
@@ -26,7 +27,11 @@ export async function listKeyDependents(
     throw new SubjectError(`${arn} is not the ARN of a key of your account`);
   const names = await namesOf(rows, key);
   const disks = (await listDisks(rows)).filter(({ dataKey }) => dataKey?.keyArn === arn);
+  const proxies = (await listProxies(rows, key)).filter(({ keys }) =>
+    keys.some(({ keyId }) => keyId === key.id),
+  );
   const all: readonly KeyDependent[] = [
+    ...proxies.map(({ name }) => ({ Kind: 'xks-proxy', Name: name }) as const),
     ...(await Array.fromAsync(bucketsUnder(rows, key, arn, names))),
     ...disks.map(({ kind, id, attachment }) => ({
       Kind: kind,

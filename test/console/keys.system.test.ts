@@ -239,6 +239,8 @@ test('disabling and deleting a key first show the data that needs it', async (t)
     Encrypted: 'true',
     KmsKeyId: Arn,
   });
+  await json('xks', 'LockholmXks.CreateProxy', { Name: 'to-aws' });
+  await json('xks', 'LockholmXks.PutExternalKey', { Name: 'to-aws', KeyName: 'a', KeyId });
   const page = await open(t, `/keys/${KeyId}`);
   const held = Promise.withResolvers<void>();
   await page.route('**/', async (route) => {
@@ -250,6 +252,7 @@ test('disabling and deleting a key first show the data that needs it', async (t)
   held.resolve();
   await row(dialog, 'ledger').getByText('1 object').waitFor();
   await row(dialog, 'vol-').waitFor();
+  await row(dialog, 'to-aws').getByText('XKS proxy').waitFor();
   // The table is inside the form, but its controls must not submit it.
   await button(dialog, 'Refresh dependent resources').click();
   await dialog.getByRole('searchbox').press('Enter');

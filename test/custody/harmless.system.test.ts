@@ -154,6 +154,14 @@ async function useOtherServices(key: string): Promise<void> {
   await perform('tag:TagResources', { ResourceARNList, Tags: { open: 'yes' } });
   await perform('tag:UntagResources', { ResourceARNList, TagKeys: ['open'] });
   await perform('tag:GetTagValues', { Key: 'env' });
+  const proxy = { Name: 'probe' };
+  await perform('xks:CreateProxy', proxy);
+  await perform('xks:DescribeProxy', proxy);
+  const { AccessKeyId } = JSON.parse(await perform('xks:CreateProxyCredential', proxy));
+  const exposed = await firm.call('xks:PutExternalKey', { ...proxy, KeyName: 'a', KeyId: key }, as);
+  assert.match(exposed.text, /not authorized to perform: kms:PutKeyPolicy/);
+  await perform('xks:DeleteProxyCredential', { ...proxy, AccessKeyId });
+  await perform('xks:DeleteProxy', proxy);
   await perform('lockholm:AskCustody', { Who: 'anybody', Subject: key });
   await perform('lockholm:ExplainCustody', { Actor: 'staff', Subject: key });
   await perform('lockholm:DescribeCustody', { Subject: key });

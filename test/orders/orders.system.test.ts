@@ -201,6 +201,13 @@ test('given ciphertexts are decrypted, except data keys of services and those of
   );
 });
 
+test('an order that names an XKS proxy gets a statement', async () => {
+  const { Arn } = (await call('xks:CreateProxy', { Name: 'aws' })).Proxy;
+  const { items } = await produce(await open([Arn]));
+  assert.partialDeepStrictEqual(items, [{ statement: { kind: 'refused' } }]);
+  assert.match(items[0].statement.reason, /stored by the provider/);
+});
+
 test('a damaged object yields its intact start and a statement; a changed archive is not exported', async () => {
   const body = randomBytes(3 * MIB);
   await s3('PUT', '/mail/damaged/a', { body });

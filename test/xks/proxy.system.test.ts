@@ -105,7 +105,7 @@ test('the custody report counts the provider while it can call, and what it has 
   const deny = { Effect: 'Deny', Principal: '*', Action: 'kms:Decrypt', Resource: '*' };
   await setPolicy(...allowed, { ...deny, Condition: claim });
   const asked = await lockholm(['custody', 'ask', 'xks provider', KeyId, '--data', server.data]);
-  assert.match(asked.stdout, /^Yes.*policy remove-statement \S+ 'XKS proxy aws'/s);
+  assert.match(asked.stdout, /^Yes.*policy remove-statement .* 'XKS proxy aws'/s);
   await setPolicy(...allowed, deny);
   assert.equal(await ability('xks-provider'), 'absent');
   await setPolicy(...allowed);

@@ -28,8 +28,16 @@ const useDependents = ({ Arn: KeyArn = '' }: KeyMetadata) =>
 
 const count = (n: number, noun: string): string => `${n.toLocaleString('en')} ${noun}${n === 1 ? '' : 's'}`;
 
-const pathOf = ({ Kind, Name }: KeyDependent): string =>
-  ({ bucket: `/buckets/${Name}`, volume: `/volumes/${Name}`, snapshot: `/volumes/snapshots/${Name}` })[Kind];
+const paths = {
+  bucket: '/buckets',
+  volume: '/volumes',
+  snapshot: '/volumes/snapshots',
+  'xks-proxy': undefined,
+};
+const linkTo = ({ Kind, Name }: KeyDependent) =>
+  paths[Kind] ? <Link to={`${paths[Kind]}/${Name}`}>{Name}</Link> : Name;
+const isProxy = ({ Kind }: KeyDependent): boolean => Kind === 'xks-proxy';
+const BEHIND_PROXY = 'All data that AWS, or another caller of the proxy, keeps under the key';
 
 const dependencyOf = ({ Kind, Objects, HasUploads, IsDefault, IsAttached }: KeyDependent): string =>
   Kind === 'bucket'
@@ -58,15 +66,15 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
           title="Dependent resources"
           variant="embedded"
           list={asList(query, ({ Dependents }) => Dependents)}
-          idOf={pathOf}
+          idOf={({ Kind, Name }) => `${Kind}/${Name}`}
           columns={[
             {
               header: 'Name',
               value: ({ Name }) => Name,
-              cell: (each) => <Link to={pathOf(each)}>{each.Name}</Link>,
+              cell: linkTo,
             },
-            { header: 'Type', value: ({ Kind }) => inWords(Kind) },
-            { header: 'Data', value: dependencyOf },
+            { header: 'Type', value: (each) => (isProxy(each) ? 'XKS proxy' : inWords(each.Kind)) },
+            { header: 'Data', value: (each) => (isProxy(each) ? BEHIND_PROXY : dependencyOf(each)) },
           ]}
           empty=""
         />

@@ -301,7 +301,7 @@ export interface ListKeyDependentsRequest {
   readonly KeyArn: string;
 }
 
-export type DependentKind = 'bucket' | 'volume' | 'snapshot';
+export type DependentKind = 'bucket' | 'volume' | 'snapshot' | 'xks-proxy';
 
 export interface KeyDependent {
   readonly Kind: DependentKind;
@@ -821,7 +821,7 @@ const listKeyDependentsRequest: StructureShape = {
   required: ['KeyArn'],
 };
 
-export const dependentKindValues = ['bucket', 'volume', 'snapshot'] as const;
+export const dependentKindValues = ['bucket', 'volume', 'snapshot', 'xks-proxy'] as const;
 const dependentKind: Shape = { type: 'string', enum: dependentKindValues };
 
 const keyDependent: StructureShape = {

@@ -52,7 +52,7 @@ export const xksService = defineService({
     DeleteProxyCredential: 'none',
     DeleteExternalKey: 'none',
   },
-  inConsole: ['DescribeProxy', 'ListProxies'],
+  inConsole: [],
   content: 'none',
   init: 'none',
   jobs: () => ({}),
