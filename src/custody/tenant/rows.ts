@@ -19,6 +19,7 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
       'hsm-backup',
       'export-receipt',
       'key-store',
+      'external-key-store',
       'store-credential',
     ],
     ...['key', 'material', 'import-key', 'lineage', 'alias', 'alias-by-key', 'grant', 'grant-by-grantee'],
