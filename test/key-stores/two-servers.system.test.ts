@@ -28,20 +28,36 @@ test('objects are readable only while the second server’s key is enabled', asy
   const address = await freeAddress();
   await writeFile(path('cert.pem'), cert);
   await writeFile(path('key.pem'), key, { mode: 0o600 });
-  await writeFile(path('allow.yaml'), `localhost: {networks: [127.0.0.1], port: ${address.split(':')[1]}, ca: cert.pem, timeout-ms: 60000}`);
-  const holder = await start(`--xks-listen=${address}`, `--xks-tls-cert=${path('cert.pem')}`, `--xks-tls-key=${path('key.pem')}`);
+  await writeFile(
+    path('allow.yaml'),
+    `localhost: {networks: [127.0.0.1], port: ${address.split(':')[1]}, ca: cert.pem, timeout-ms: 60000}`,
+  );
+  const holder = await start(
+    `--xks-listen=${address}`,
+    `--xks-tls-cert=${path('cert.pem')}`,
+    `--xks-tls-key=${path('key.pem')}`,
+  );
   const provider = await start(`--xks-allow-list=${path('allow.yaml')}`);
   const [{ KeyArn: KeyId, KeyName }] = (await run(holder, 'xks create vault')).Proxy.Keys;
-  await run(provider, 'key-store create-external vault --proxy https://localhost --proxy-file vault.xks.json');
+  await run(
+    provider,
+    'key-store create-external vault --proxy https://localhost --proxy-file vault.xks.json',
+  );
   await run(provider, `key create records --key-store vault --external-key ${KeyName}`);
 
   const { credentials } = provider.kms.config;
-  const s3 = new S3Client({ endpoint: provider.endpoint, region: 'us-east-1', credentials, forcePathStyle: true });
+  const s3 = new S3Client({
+    endpoint: provider.endpoint,
+    region: 'us-east-1',
+    credentials,
+    forcePathStyle: true,
+  });
   closing.defer(() => s3.destroy());
   const Bucket = 'records';
   const encrypted = { Bucket, ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'alias/records' } as const;
   const put = (Key: string) => s3.send(new PutObjectCommand({ ...encrypted, Key, Body: `text of ${Key}` }));
-  const get = async (Key: string) => (await s3.send(new GetObjectCommand({ Bucket, Key }))).Body?.transformToString();
+  const get = async (Key: string) =>
+    (await s3.send(new GetObjectCommand({ Bucket, Key }))).Body?.transformToString();
   await s3.send(new CreateBucketCommand({ Bucket }));
   await put('a');
   await holder.kms.send(new RotateKeyOnDemandCommand({ KeyId }));
