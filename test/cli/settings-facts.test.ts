@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { file, load, problems } from './settings-fixture.ts';
+
+test('declared facts name who declared them and when', () => {
+  const config = file(`facts:
+  - fact: law
+    party: operator
+    law: EU
+    declared-by: Head of compliance
+    declared-at: 2026-11-24T09:30:00+01:00
+  - { fact: chooses, party: deployer, process: engine, mode: auto, declared-by: A, declared-at: 2026-11-24 }
+  - { fact: approve, act: use, group: [Ann, Bob], k: 2, declared-by: A, declared-at: 2026-11-24 }
+`);
+  assert.deepEqual(load({ config }).facts, [
+    {
+      fact: 'law',
+      about: { party: 'operator', law: 'EU' },
+      declaredBy: 'Head of compliance',
+      declaredAt: '2026-11-24T09:30:00+01:00',
+    },
+    {
+      fact: 'chooses',
+      about: { party: 'deployer', process: 'engine', mode: 'auto' },
+      declaredBy: 'A',
+      declaredAt: '2026-11-24',
+    },
+    {
+      fact: 'approve',
+      about: { act: 'use', group: 'Ann, Bob', k: '2' },
+      declaredBy: 'A',
+      declaredAt: '2026-11-24',
+    },
+  ]);
+});
+
+test('a fact with missing or extra fields is refused with its line number', () => {
+  const said = (fact: string) =>
+    problems(() => load({ config: file(`# facts\nfacts:\n  - ${fact}\n`) }))[0] ?? '';
+  const by = 'declared-by: A, declared-at: 2026-11-24';
+  const cases: readonly (readonly [fact: string, wanted: RegExp])[] = [
+    [
+      `{ fact: lwa, ${by} }`,
+      /^lockholm\.yaml:3: facts: .* fact must be one of party, law, .*\(did you mean "law"\?\)$/,
+    ],
+    [`{ fact: law, party: p, ${by} }`, /law needs law$/],
+    [`{ fact: law, party: p, law: EU, declared-at: 2026-11-24 }`, /law needs declared-by$/],
+    [`{ fact: law, party: p, law: EU, lwa: x, ${by} }`, /not "lwa" \(did you mean "law"\?\)$/],
+    [`{ fact: law, party: 7, law: EU, ${by} }`, /party must be a string of 1 to 500 characters/],
+    [`{ fact: chooses, party: p, process: x, mode: never, ${by} }`, /mode must be one of auto, tenant$/],
+    [`{ fact: approve, act: read, group: [a], k: 1, ${by} }`, /act must be one of use$/],
+    [`{ fact: approve, act: use, group: [a], k: none, ${by} }`, /k must be an integer from 1 to 9999$/],
+    [`{ fact: approve, act: use, group: ['a, b'], k: 1, ${by} }`, /group must be a list of parties/],
+    [`{ fact: approve, act: use, k: 1, ${by} }`, /group must be a list of parties/],
+    [`{ fact: place, place: p, kind: backup, until: soon, ${by} }`, /until must be a date such as/],
+    [
+      `{ fact: law, party: p, law: EU, declared-by: A, declared-at: last week }`,
+      /declared-at must be a date such as/,
+    ],
+    [
+      `{ fact: law, party: p, law: EU, declared-by: A, declared-at: 2026-13-45 }`,
+      /declared-at must be a date such as/,
+    ],
+    ['law', /a fact, such as/],
+  ];
+  for (const [fact, wanted] of cases) assert.match(said(fact), wanted, fact);
+});
