@@ -1,6 +1,6 @@
 /** AES-256 keys that never leave a token, and AES-GCM with them. */
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE } from '../core/gcm.ts';
-import { CKA, CKK_AES, CKM, CKO_SECRET_KEY, type Result } from './constants.ts';
+import { CKA, CKK, CKM, CKO, type Result } from './constants.ts';
 import { Pkcs11Error } from './errors.ts';
 import { type Module, WORD, wordAt, words } from './module.ts';
 
@@ -8,7 +8,7 @@ import { type Module, WORD, wordAt, words } from './module.ts';
 export type KeyHandle = bigint;
 type Attributes = { readonly [N in keyof typeof CKA]?: boolean | number | Buffer };
 
-const aesKey = { CLASS: CKO_SECRET_KEY, KEY_TYPE: CKK_AES, TOKEN: true } as const;
+const aesKey = { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES, TOKEN: true } as const;
 const AES_KEY_SIZE = 32;
 const ID_SIZE = 16;
 /** The index of `ulAADLen` in CK_GCM_PARAMS. */

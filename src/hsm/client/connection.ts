@@ -3,7 +3,14 @@ import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
 import { HsmError } from '../protocol/errors.ts';
 import { Link } from '../protocol/link.ts';
-import { ALPN, type MessageName, messages, type ReplyOf, type RequestOf } from '../protocol/messages.ts';
+import {
+  ALPN,
+  KEY_PAIR_DEADLINE_MS,
+  type MessageName,
+  messages,
+  type ReplyOf,
+  type RequestOf,
+} from '../protocol/messages.ts';
 import { checkPeer, type HsmPeer, type Trust } from './trust.ts';
 
 export interface HsmAddress {
@@ -62,7 +69,8 @@ export class HsmConnection {
 
   /** Sends a request. Bytes in the reply alias the receive buffer: copy them to keep them. Rejects with HsmError. */
   call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
-    return this.#link.call(name, request) as Promise<ReplyOf<N>>;
+    const deadlineMs = name === 'generateKeyPair' ? KEY_PAIR_DEADLINE_MS : undefined;
+    return this.#link.call(name, request, deadlineMs) as Promise<ReplyOf<N>>;
   }
 
   close(): void {

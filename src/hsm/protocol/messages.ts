@@ -1,6 +1,6 @@
 /**
  * Every message between clients and HSMs, defined once for both (docs/formats/hsm-protocol.md). Only clients send
- * requests. A stored key leaves the HSM only if it is extractable, only wrapped, and only to its owner.
+ * requests. A stored key leaves the HSM only if it is extractable, only to its owner, and only with a receipt.
  *
  * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM must be in.
  * Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
@@ -16,7 +16,9 @@ import {
   u32,
   u64,
 } from '../../engine/protocol/codec.ts';
+import { template } from './attributes.ts';
 import { define as defineMessage, empty, type Form } from './link.ts';
+import { mechanism } from './mechanisms.ts';
 import { keyInfo, memberInfo, userInfo } from './values.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
@@ -28,6 +30,7 @@ export type When = 'any' | 'locked' | 'initialized' | 'active';
 const handle = { handle: text } as const;
 /** `uses`: how often this HSM used the key in this session. */
 const uses = { uses: u64 } as const;
+const keyAndMechanism = { ...handle, mechanism } as const;
 const page = { after: text, limit: u32 } as const;
 
 const define = <const Code extends number, Request, Reply>(
@@ -241,6 +244,103 @@ export const messages = {
     struct({ ...handle, sealed: bytes, aad: bytes, destinationHandle: text, destinationAad: bytes }),
     struct({ sealed: bytes, ...uses, destinationUses: u64 }),
   ),
+
+  // Objects and mechanisms of PKCS #11 (docs/decisions/hsm-objects.md). They include the keys of the messages above,
+  // and `deleteKey` is C_DestroyObject. Unless its template has CKA_TOKEN, an object lasts as long as this login.
+  /** C_CreateObject. A secret or private key that arrives this way has the origin `imported`. */
+  createObject: define(70, 'crypto-user', 'active', struct({ template }), struct(handle)),
+  /** C_GenerateKey. `mechanism` is a CKM number. */
+  generateSecret: define(71, 'crypto-user', 'active', struct({ mechanism: u32, template }), struct(handle)),
+  /** C_GenerateKeyPair. With RSA it can take up to KEY_PAIR_DEADLINE_MS. */
+  generateKeyPair: define(
+    72,
+    'crypto-user',
+    'active',
+    struct({ mechanism: u32, publicTemplate: template, privateTemplate: template }),
+    struct({ publicHandle: text, privateHandle: text }),
+  ),
+  /** C_FindObjects: all objects that the user may use and that match, sorted. Secret values never match. */
+  findObjects: define(73, 'crypto-user', 'active', struct({ template }), struct({ handles: list(text) })),
+  /**
+   * C_GetAttributeValue. `attributes`: those of `types` that can be read; if `types` is empty, all except secret
+   * values. `sensitive`: those that exist but cannot be read. The object does not have the others.
+   */
+  getAttributes: define(
+    74,
+    'crypto-user',
+    'active',
+    struct({ ...handle, types: list(u32) }),
+    struct({ attributes: template, sensitive: list(u32) }),
+  ),
+  /** C_SetAttributeValue, for the owner. If one attribute is refused, none is changed. */
+  setAttributes: define(75, 'crypto-user', 'active', struct({ ...handle, template }), empty),
+  /** C_CopyObject, for the owner. The copy has the same lineage. */
+  copyObject: define(76, 'crypto-user', 'active', struct({ ...handle, template }), struct(handle)),
+  /** Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. */
+  trustKey: define(77, 'admin', 'active', struct({ ...handle, template, trusted: flag }), struct(handle)),
+  /**
+   * The checks of C_SignInit and its siblings. The HSM keeps no state, and repeats them in the operation. `function`:
+   * CKA_SIGN, CKA_VERIFY, CKA_ENCRYPT or CKA_DECRYPT. `size`: bytes of a signature or RSA ciphertext; 0 for AES.
+   */
+  checkOperation: define(
+    80,
+    'crypto-user',
+    'active',
+    struct({ ...keyAndMechanism, function: u32 }),
+    struct({ size: u32 }),
+  ),
+  /**
+   * C_Sign. An ECDSA signature is r || s. With `isDigest`, the client has applied the hash of an RSA or ECDSA
+   * mechanism itself, so that a message can have any length.
+   */
+  sign: define(
+    81,
+    'crypto-user',
+    'active',
+    struct({ ...keyAndMechanism, data: bytes, isDigest: flag }),
+    struct({ signature: bytes }),
+  ),
+  /** C_Verify. Fails as `invalid-signature` or `signature-length`. */
+  verify: define(
+    82,
+    'crypto-user',
+    'active',
+    struct({ ...keyAndMechanism, data: bytes, isDigest: flag, signature: bytes }),
+    empty,
+  ),
+  /** C_Encrypt. With GCM the tag follows the ciphertext. */
+  encryptData: define(
+    83,
+    'crypto-user',
+    'active',
+    struct({ ...keyAndMechanism, plaintext: bytes }),
+    struct({ ciphertext: bytes }),
+  ),
+  decryptData: define(
+    84,
+    'crypto-user',
+    'active',
+    struct({ ...keyAndMechanism, ciphertext: bytes }),
+    struct({ plaintext: bytes }),
+  ),
+  /** C_DeriveKey. */
+  deriveKey: define(85, 'crypto-user', 'active', struct({ ...keyAndMechanism, template }), struct(handle)),
+  /** C_WrapKey, for the owner. Every call stores a receipt, so a client SHOULD NOT call it only to learn the size. */
+  wrapObject: define(
+    86,
+    'crypto-user',
+    'active',
+    struct({ ...keyAndMechanism, wrappingHandle: text }),
+    struct({ wrapped: bytes, receipt: bytes }),
+  ),
+  /** C_UnwrapKey. A private key is wrapped as PKCS #8. */
+  unwrapObject: define(
+    87,
+    'crypto-user',
+    'active',
+    struct({ wrappingHandle: text, mechanism, wrapped: bytes, template }),
+    struct(handle),
+  ),
 } as const;
 
 export type Messages = typeof messages;
@@ -253,3 +353,5 @@ export const MAX_FRAME_BEFORE_LOGIN = 1024;
 /** Maximum plaintext of one call, so that its reply always fits into a frame. */
 export const MAX_PLAINTEXT = 512 * 1024;
 export const MAX_AAD = 64 * 1024;
+/** RSA key pairs are generated one at a time, and one can take many seconds. */
+export const KEY_PAIR_DEADLINE_MS = 120_000;
