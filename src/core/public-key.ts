@@ -18,7 +18,7 @@ const MAX_EXPONENT = 2n ** 32n;
 
 /**
  * Parses the public key of a recipient. Returns undefined unless it is an RSA key of 2048, 3072 or 4096 bits with an
- * exponent below 2^32.
+ * exponent above 1 and below 2^32.
  */
 export function recipientKey(spki: Uint8Array): KeyObject | undefined {
   let key: KeyObject;
@@ -28,7 +28,8 @@ export function recipientKey(spki: Uint8Array): KeyObject | undefined {
     return undefined;
   }
   const { modulusLength, publicExponent = MAX_EXPONENT } = key.asymmetricKeyDetails ?? {};
-  const fits = RECIPIENT_SIZES.includes(modulusLength) && publicExponent < MAX_EXPONENT;
+  const fits =
+    RECIPIENT_SIZES.includes(modulusLength) && publicExponent > 1n && publicExponent < MAX_EXPONENT;
   return key.asymmetricKeyType === 'rsa' && fits ? key : undefined;
 }
 

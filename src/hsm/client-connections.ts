@@ -11,15 +11,25 @@ import { errorOrigin, type Log } from '../engine/protocol/log.ts';
 import { spkiOfKey } from './certificates.ts';
 import { lockedParts } from './files/open-store.ts';
 import { AES_KEY_SIZE } from './keys/keys.ts';
+import { RsaGenerator } from './objects/generate.ts';
 import { clusterOperations } from './operations/cluster.ts';
 import { keyOperations } from './operations/keys.ts';
-import { type Hsm, type Operations, refusalOpcodes, removals } from './operations/operation.ts';
+import { mechanismOperations } from './operations/mechanisms.ts';
+import { objectOperations } from './operations/objects.ts';
+import {
+  type Hsm,
+  keyStoreMessages,
+  type Operations,
+  refusalOpcodes,
+  removals,
+} from './operations/operation.ts';
 import { useOperations } from './operations/use.ts';
 import { userOperations } from './operations/users.ts';
 import { HsmError } from './protocol/errors.ts';
 import { type Handlers, Link, routesOf } from './protocol/link.ts';
 import {
   ALPN,
+  FIRST_APPLICATION_CODE,
   MAX_FRAME_BEFORE_LOGIN,
   type MessageName,
   messages,
@@ -27,6 +37,7 @@ import {
   type RequestOf,
 } from './protocol/messages.ts';
 import { HANDLE, hsmStates, MAX_SESSIONS, userRoles } from './protocol/values.ts';
+import { Scheduler } from './scheduler.ts';
 import type { HsmStateMachine } from './state-machine.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { CodeProof } from './unlock/code-proof.ts';
@@ -46,6 +57,7 @@ const beforeLogin = [
 const whileLocked: readonly (MessageName | undefined)[] = ['info', 'beginUnlock', 'finishUnlock'];
 type BeforeLogin = (typeof beforeLogin)[number];
 type AfterLogin = Exclude<MessageName, BeforeLogin>;
+type Run = (request: unknown, session: Session) => unknown;
 
 const HANDSHAKE_MS = 10_000;
 /** The idle timeout of a connection that has not logged in. */
@@ -69,6 +81,8 @@ export class ClientConnections {
     perSource: MAX_SESSIONS + UNAUTHENTICATED,
     unauthenticatedPerSource: UNAUTHENTICATED_PER_SOURCE,
   });
+  readonly #scheduler = new Scheduler();
+  readonly #rsa = new RsaGenerator(() => this.#scheduler.isKeyStoreBusy);
   #tls: { readonly use: TlsIdentity['use']; readonly context: SecureContext } | undefined;
   #built: { readonly for: Hsm; readonly operations: Operations<AfterLogin> } | undefined;
 
@@ -253,7 +267,7 @@ export class ClientConnections {
       throw new HsmError('user-logged-in', `user ${user} is logged in elsewhere`);
     if (sessions.size >= MAX_SESSIONS) throw new HsmError('busy', `${MAX_SESSIONS} clients are logged in`);
     this.#limit.authenticate(socket);
-    const session: Session = { user, role: userRoles[role] ?? 'appliance', version, end };
+    const session: Session = { user, role: userRoles[role] ?? 'appliance', version, objects: new Map(), end };
     hsm.audit.write('LOGIN', { user });
     sessions.add(session);
     return session;
@@ -265,25 +279,35 @@ export class ClientConnections {
     for (const name of byCode.values()) {
       if (beforeLogin.some((each) => each === name)) continue;
       const opcode = refusalOpcodes[name];
-      const run = (request: unknown): unknown => {
-        const operation = this.#operations()[name as AfterLogin] as (r: unknown, s: Session) => unknown;
-        return operation(request, loggedIn());
+      const run: Run = (request, session) =>
+        (this.#operations()[name as AfterLogin] as Run)(request, session);
+      const audited: Run =
+        opcode === undefined ? run : (request, session) => this.#audited(opcode, run, request, session);
+      const isForKeyStore = keyStoreMessages.includes(name);
+      const isForApplication = messages[name].code >= FIRST_APPLICATION_CODE;
+      handlers[name] = (request) => {
+        const session = loggedIn();
+        if (isForKeyStore) this.#scheduler.noteKeyStoreCall();
+        if (!isForApplication) return audited(request, session);
+        return this.#scheduler.run(session, request, (copy) => {
+          this.#machine.sessions.requireOpen(session);
+          return audited(copy, session);
+        });
       };
-      handlers[name] =
-        opcode === undefined ? run : (request) => this.#audited(opcode, run, request, loggedIn());
     }
     return handlers as unknown as Pick<Handlers<typeof messages>, AfterLogin>;
   }
 
   async #audited(
     opcode: NonNullable<(typeof refusalOpcodes)[MessageName]>,
-    run: (request: unknown) => unknown,
+    run: Run,
     request: unknown,
-    { user }: Session,
+    session: Session,
   ): Promise<unknown> {
+    const { user } = session;
     try {
       if (!removals.includes(opcode)) this.#machine.unlocked.hsm.vault.store.requireSpace();
-      return await run(request);
+      return await run(request, session);
     } catch (error) {
       const result = error instanceof HsmError ? error.code : 'internal';
       const { handle } = request as { handle?: string };
@@ -306,6 +330,8 @@ export class ClientConnections {
         ...clusterOperations(hsm, hooks),
         ...keyOperations(hsm),
         ...useOperations(hsm),
+        ...objectOperations(hsm, this.#rsa),
+        ...mechanismOperations(hsm),
       };
       this.#built = { for: hsm, operations };
     }

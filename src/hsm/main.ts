@@ -92,7 +92,7 @@ function hostLink(socket: Socket, machine: HsmStateMachine): Link<typeof toHost>
     readBackup: (request) => machine.backups.read(request),
     writeBackup: ({ part }) => done(() => machine.writeBackup(part)),
     restore: (request) => done(() => machine.restore(request)),
-    unwrapped: ({ after }) => ({ keys: machine.unlocked.keys.unwrapped(after) }),
+    unwrapped: ({ after }) => ({ keys: machine.unlocked.keys.fromOutside(after) }),
     readAudit: ({ first, limit }) => ({ lines: machine.audit?.read(first, limit) ?? [] }),
     exports: ({ after }) => ({ exports: machine.exports.page(after, () => machine.unlocked) }),
     stop: () => done(() => machine.stop()),

@@ -4,8 +4,9 @@ import { spkiOfKey } from './certificates.ts';
 import type { HostReply } from './client/host-link.ts';
 import type { Superblock } from './files/superblock.ts';
 import type { ExportReceipts } from './keys/export-receipts.ts';
+import { wasOutside } from './keys/keys.ts';
 import type { PeerLinks } from './members/peer-links.ts';
-import { type HsmState, hsmStates, keyOrigins } from './protocol/values.ts';
+import { type HsmState, hsmStates } from './protocol/values.ts';
 import type { UnlockedHsm } from './unlocked-hsm.ts';
 
 const NO_TAG = Buffer.alloc(16);
@@ -24,8 +25,8 @@ interface StatusSources {
   readonly peers: PeerLinks | undefined;
 }
 
-const unwrappedIn = ({ vault }: UnlockedHsm): number =>
-  [...vault.entries('key')].filter(([, { origin }]) => keyOrigins[origin] === 'unwrapped').length;
+const fromOutsideIn = ({ vault }: UnlockedHsm): number =>
+  [...vault.entries('key')].filter(([, key]) => wasOutside(key)).length;
 
 /** Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory. */
 export function describe(
@@ -47,7 +48,7 @@ export function describe(
     online: peers?.live ?? [],
     users: hsm?.vault.count('user') ?? 0,
     keys: hsm?.vault.count('key') ?? 0,
-    exports: hsm === undefined ? exports.kept : hsm.vault.count('export') + unwrappedIn(hsm),
+    exports: hsm === undefined ? exports.kept : hsm.vault.count('export') + fromOutsideIn(hsm),
     activated: (hsm?.cluster.unlockKey.length ?? 0) > 0,
     deviceProblem,
   };

@@ -130,7 +130,9 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
   );
   const flushMark = () => rollbackMark.flush();
   const hsm = new UnlockedHsm({ ...parts, vault, uses: new UseCounts(audit), flushMark });
+  const keys = new Keys(hsm);
   vault.changed = (kind, id) => {
+    if (kind === 'attribute') keys.attributeChanged(id);
     if (kind === 'member') peers.closeUnapproved();
     if (kind === 'key' && vault.get('key', id) === undefined) hsm.uses.end(id);
     if (kind === 'device') device.changed();
@@ -138,7 +140,7 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
     if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
   };
   audit.signWith((signed) => signWith(hsm.identity.key)(signed));
-  return { hsm, users: new Users(hsm), keys: new Keys(hsm), device: new Device(hsm, device) };
+  return { hsm, users: new Users(hsm), keys, device: new Device(hsm, device) };
 }
 
 /** Writes the counts that are only in memory to the audit log, and leaves the device. */

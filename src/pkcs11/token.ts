@@ -66,9 +66,9 @@ export class Pkcs11Token {
   /** Returns the names of the mechanisms that Lockholm needs and the token lacks. Needs no login. */
   missingMechanisms(): readonly string[] {
     const offered = listOf((out, count) => this.#module.C_GetMechanismList(this.#slot, out, count));
-    return Object.entries(CKM)
-      .filter(([, number]) => !offered.includes(BigInt(number)))
-      .map(([name]) => `CKM_${name}`);
+    return (['AES_KEY_GEN', 'AES_GCM'] as const)
+      .filter((name) => !offered.includes(BigInt(CKM[name])))
+      .map((name) => `CKM_${name}`);
   }
 
   /** Tries the PIN once, and not at all if a wrong one would lock the token. Throws `wrong-pin`, `pin-locked`. */

@@ -18,6 +18,7 @@ const rules: readonly Rule[] = [
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
       'core/gcm.ts',
+      'core/algorithms/',
       'engine/',
       'hsm/',
       'pkcs11/',
@@ -46,7 +47,7 @@ const rules: readonly Rule[] = [
   {
     name: 'keys are exported in engine/ and hsm/ only, public ones in one file of core/, those of TLS in server/tls/',
     pattern: /\.export\(/,
-    allowed: ['engine/', 'hsm/', 'core/public-key.ts', 'server/tls/'],
+    allowed: ['engine/', 'hsm/', 'core/algorithms/', 'core/public-key.ts', 'server/tls/'],
     catches: ['key.export({ format })'],
   },
   {

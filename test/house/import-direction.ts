@@ -75,6 +75,8 @@ export const forbiddenImport = (from: string, specifier: string): string | undef
   if (within(to, 'engine/') && fromRank !== toRank && !within(to, 'engine/protocol/')) {
     return `${from} imports ${to}: only engine/protocol/ may be imported from outside engine/`;
   }
+  if (within(to, 'core/algorithms/') && !/^(?:core\/algorithms|engine|hsm)\//.test(from))
+    return `${from} imports ${to}: only engine/ and hsm/ use key material`;
   if (within(to, 'hsm/') && fromRank !== toRank && !/^hsm\/(?:client|protocol)\//.test(to)) {
     return `${from} imports ${to}: only hsm/client/ and hsm/protocol/ may be imported from outside hsm/`;
   }

@@ -74,6 +74,7 @@ test('the import order rule detects violations', () => {
     ['services/kms/keys.ts', '../../engine/tokens.ts'],
     ['services/kms/keys.ts', '../../engine/seal/file.ts'],
     ['hsm/keys.ts', '../engine/tokens.ts'],
+    ['services/kms/keys.ts', '../../core/algorithms/key-wrap.ts'],
     ['services/kms/keys.ts', '../../hsm/users.ts'],
     ['services/x.ts', '../hsm/users.ts'],
     ['server/x.ts', '../hsm/main.ts'],

@@ -5,13 +5,17 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { keyOf } from '../../src/hsm/keys/keys.ts';
 import { newAesKey } from '../../src/hsm/keys/message-cipher.ts';
+import { CKK } from '../../src/pkcs11/constants.ts';
+import { templateOf } from '../../src/hsm/protocol/attributes.ts';
 import { readAuditLine } from '../../src/hsm/protocol/audit.ts';
 import type { Mode } from '../../src/hsm/protocol/values.ts';
+import type { Session } from '../../src/hsm/users/sessions.ts';
 import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
 
 const root = cutFolder();
 after(() => rmSync(root, { recursive: true, force: true }));
 const folder = (): string => join(root, randomBytes(4).toString('hex'));
+const sessionOf = (user: string): Session => ({ user, role: 'crypto-user', version: '', objects: new Map(), end: () => undefined });
 
 async function again(hsm: LocalHsm): Promise<LocalHsm> {
   hsm.machine.stop();
@@ -64,11 +68,25 @@ test("a stored share of a key store's key is not valid", async () => {
     unlocked.vault.put('share', `${usage}/alice`, {});
   }
   assert.deepEqual(
-    keys.find('alice', '', '', 9).map(([handle]) => handle),
+    keys.allVisible(sessionOf('alice')).map(({ handle }) => handle),
     ['data'],
   );
-  assert.throws(() => keys.forUse('kms', 'alice', 'kms'), { code: 'not-found' });
-  assert.deepEqual(keys.info('kms', keys.visible('kms', 'kmsuser')).sharedWith, []);
+  assert.throws(() => keys.forUse('kms', sessionOf('alice'), 'kms'), { code: 'not-found' });
+  assert.deepEqual(keys.info(keys.visible('kms', sessionOf('kmsuser'))).sharedWith, []);
+  hsm.drop();
+});
+
+test('a key that needs approvals is refused, because this version cannot check them', async () => {
+  const hsm = await new LocalHsm({ folder: folder() }).start();
+  await hsm.activate();
+  const { hsm: unlocked, keys } = hsm.machine.unlocked;
+  const attributes = templateOf({ TOKEN: true, KEY_TYPE: CKK.AES });
+  const made = { label: 'k', usage: 'data', origin: 'generated', extractable: false, material: newAesKey(32) } as const;
+  for (const usageQuorum of [0, 1]) {
+    const extension = { attributes, original: '', managementQuorum: 1 - usageQuorum, usageQuorum };
+    unlocked.vault.put('key', 'handle', keyOf('alice', { ...made, extension }));
+    assert.throws(() => keys.visible('handle', sessionOf('alice')), { code: 'not-allowed' });
+  }
   hsm.drop();
 });
 

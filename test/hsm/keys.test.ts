@@ -231,7 +231,7 @@ test('other keys cannot be exported, and a wrapping key must have the right usag
   const { key: wrapping } = await alice.call('importPublicKey', { label: 'import', publicKey: spki });
   const under = { wrappingHandle: wrapping.handle, mechanism: 0 };
   assert.equal(await refusal(alice.call('wrapKey', { handle: stays.handle, ...under })), 'not-extractable');
-  assert.equal(await refusal(alice.call('wrapKey', { handle: wrapping.handle, ...under })), 'key-usage');
+  assert.equal(await refusal(alice.call('wrapKey', { handle: wrapping.handle, ...under })), 'not-wrappable');
   const data = { handle: leaves.handle, wrappingHandle: stays.handle, mechanism: mechanism('AES_KW') };
   assert.equal(await refusal(alice.call('wrapKey', data)), 'key-usage');
   assert.equal(await refusal(alice.call('wrapKey', { ...data, mechanism: 99 })), 'refused');

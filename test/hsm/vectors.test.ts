@@ -4,6 +4,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { decodeValue, encodeValue } from '../../src/hsm/files/objects.ts';
+import { objectOf } from '../../src/hsm/objects/object.ts';
 import { openMessage } from '../../src/hsm/keys/message-cipher.ts';
 import { checkAudit } from '../../src/hsm/protocol/audit.ts';
 import { readReceipt } from '../../src/hsm/protocol/receipts.ts';
@@ -70,6 +72,17 @@ test('old wraps of the storage key and old messages can be decrypted', () => {
   assert.deepEqual(byCode?.export(), bytes(unlockWrap.secret));
   const opened = openMessage(createSecretKey(bytes(message.key)), bytes(message.sealed), bytes(message.aad));
   assert.deepEqual(opened, bytes(message.plaintext));
+});
+
+test('records of keys keep their bytes and their attributes, defaults included', () => {
+  const records = readVectors<readonly { name: string; record: string; attributes: object }[]>('hsm-keys');
+  assert.equal(records.length, 9);
+  for (const { name, record, attributes } of records) {
+    const key = decodeValue('key', Buffer.from(record, 'hex'));
+    assert.equal(encodeValue('key', key).toString('hex'), record, name);
+    const resolved = [...objectOf('', key).attributes].map(([type, value]) => [type, Buffer.from(value).toString('hex')]);
+    assert.deepEqual(Object.fromEntries(resolved), attributes, name);
+  }
 });
 
 test('an old receipt is valid', () => {

@@ -48,6 +48,8 @@ export interface MaterialHistory {
   readonly inHsm?: HsmMaterialName;
   /** Whether the material came from outside, so that its earlier holders are unknown. */
   readonly wasOutside?: boolean;
+  /** How a single key of HSMs came to be there. */
+  readonly hsmOrigin?: ExportedKey['origin'];
   /**
    * What holds the material. A `client` sends it with each request (SSE-C), and the server does not store it. The
    * material of a key in an external key store counts as the engine's alone: docs/decisions/external-key-stores.md.
@@ -254,6 +256,7 @@ export function hsmKeyHistory(cluster: ClusterRecord, { origin, ...left }: Expor
     backend: 'hsm',
     inHsm,
     wasOutside,
+    hsmOrigin: origin,
   };
   return { nameInFacts: hsmKeySubject(cluster.id, left), account, materials: [material] };
 }

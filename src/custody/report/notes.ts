@@ -22,6 +22,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately.',
+        'It is not about session keys that applications import, unwrap, derive or create as readable: the HSMs keep no record of those.',
       ]
     : []),
   ...(found.kind === 'bucket' || found.kind === 'object'
@@ -140,15 +141,31 @@ function isLockedHere({ facts: { facts } }: Collected): boolean {
 const outsideOriginNote = (material: MaterialHistory): string =>
   material.backend === 'client'
     ? `Clients send the key with each request for such an object. Whoever runs the server can take it then, and read every object under it from then on. The server stores no key, and cannot say who else has it. ${soleHolderHint(material)}`
-    : `The key was brought into the HSMs: whoever had it before may have it still. ${soleHolderHint(material)}`;
+    : `${originNotes[material.hsmOrigin ?? 'unwrapped'] ?? 'The key was brought into the HSMs: whoever had it before may have it still.'} ${soleHolderHint(material)}`;
+
+const originNotes: Readonly<Record<string, string>> = {
+  imported:
+    'The key was imported into the HSMs in clear: whoever had it before, or runs the machine that sent it, may have it still.',
+  derived:
+    'The key was derived by ECDH: the peer has it, and so may every user of the private key that derived it.',
+  readable:
+    'The key was generated as extractable and not sensitive: its owner, and whoever runs its owner’s machine, may have read it.',
+};
 
 const soleHolderHint = ({ id }: MaterialHistory): string =>
   `If only one party has it, declare: ${declareSole(id)}.`;
 
-const untracedExportNote = ({ hsmId, time, publicKeyHash }: HsmExport, material: MaterialHistory): string =>
-  `HSM ${hsmId} exported the key at ${new Date(time).toISOString()} under ${
-    publicKeyHash === undefined ? 'another key of the HSMs' : `the public key with SHA-256 ${publicKeyHash}`
-  }, and it was not imported into this server: whoever can unwrap it has the key. ${soleHolderHint(material)}`;
+const untracedExportNote = (
+  { hsmId, time, publicKeyHash, isInClear }: HsmExport,
+  material: MaterialHistory,
+): string =>
+  isInClear
+    ? `HSM ${hsmId} gave the key to its owner in clear at ${new Date(time).toISOString()}: whoever runs the machine that read it may have it. ${soleHolderHint(material)}`
+    : `HSM ${hsmId} exported the key at ${new Date(time).toISOString()} under ${
+        publicKeyHash === undefined
+          ? 'another key of the HSMs'
+          : `the public key with SHA-256 ${publicKeyHash}`
+      }, and it was not imported into this server: whoever can unwrap it has the key. ${soleHolderHint(material)}`;
 
 const unreachableClusters = ({ holdings, silent }: Collected): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (silent.get(cluster.id) ?? []) : []));

@@ -117,8 +117,11 @@ export class Reader {
     const at = this.#take(size);
     return this.#buffer.toString('utf8', at, at + size);
   }
+  get isAtEnd(): boolean {
+    return this.#at === this.#end;
+  }
   end(): void {
-    if (this.#at !== this.#end) throw new FrameError('bytes left over at the end of a frame');
+    if (!this.isAtEnd) throw new FrameError('bytes left over at the end of a frame');
   }
 }
 

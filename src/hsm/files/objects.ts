@@ -10,6 +10,7 @@ import {
   FrameError,
   flag,
   list,
+  type OptionalField,
   Reader,
   struct,
   text,
@@ -18,6 +19,7 @@ import {
   u64,
   Writer,
 } from '../../engine/protocol/codec.ts';
+import { template } from '../protocol/attributes.ts';
 
 const privateKey: Field<KeyObject> = {
   write(writer, key) {
@@ -25,7 +27,12 @@ const privateKey: Field<KeyObject> = {
     bytes.write(writer, der);
     der.fill(0);
   },
-  read: (reader) => createPrivateKey({ key: Buffer.from(bytes.read(reader)), format: 'der', type: 'pkcs8' }),
+  read(reader) {
+    const der = Buffer.from(bytes.read(reader));
+    const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
+    der.fill(0);
+    return key;
+  },
 };
 
 /** A key that a device holds under this label. */
@@ -33,16 +40,18 @@ export interface DeviceKey {
   readonly type: 'device';
   readonly label: string;
 }
-export type Material = KeyObject | DeviceKey;
+/** Certificates and data objects have no material. Their content is an attribute. */
+export type Material = KeyObject | DeviceKey | { readonly type: 'none' };
 
 /** The index is stored. */
-const materialTypes: readonly Material['type'][] = ['public', 'secret', 'device'];
+const materialTypes: readonly Material['type'][] = ['public', 'secret', 'device', 'private', 'none'];
 
-/** An RSA public key, an AES key, or the label of an AES key in a device. */
 const material: Field<Material> = {
   write(writer, key) {
     u8.write(writer, materialTypes.indexOf(key.type));
+    if (key.type === 'none') return;
     if (key.type === 'device') return text.write(writer, key.label);
+    if (key.type === 'private') return privateKey.write(writer, key);
     const raw = key.type === 'secret' ? key.export() : key.export({ type: 'spki', format: 'der' });
     bytes.write(writer, raw);
     raw.fill(0);
@@ -50,13 +59,35 @@ const material: Field<Material> = {
   read(reader) {
     const type = materialTypes[u8.read(reader)];
     if (type === undefined) throw new FrameError('an unknown type of material');
+    if (type === 'none') return { type };
     if (type === 'device') return { type, label: text.read(reader) };
+    if (type === 'private') return privateKey.read(reader);
     const raw = Buffer.from(bytes.read(reader));
     const key =
       type === 'secret' ? createSecretKey(raw) : createPublicKey({ key: raw, format: 'der', type: 'spki' });
     raw.fill(0);
     return key;
   },
+};
+
+/**
+ * `original`: in a copy, the handle of the first object of its lineage. The quorums are reserved for the number of
+ * approvals that managing and using the key needs; this version writes 0, and refuses a key with other values.
+ */
+const extensionFields = struct({
+  attributes: template,
+  original: text,
+  managementQuorum: u8,
+  usageQuorum: u8,
+});
+
+/** The end of a key's record. It has no presence flag, so a record without it is the same as in earlier versions. */
+const extension: OptionalField<FieldType<typeof extensionFields>> = {
+  optional: true,
+  write(writer, value) {
+    if (value !== undefined) extensionFields.write(writer, value);
+  },
+  read: (reader) => (reader.isAtEnd ? undefined : extensionFields.read(reader)),
 };
 
 /** The numbers are part of the format. */
@@ -84,7 +115,7 @@ export const kinds = {
   user: { number: 3, value: struct({ role: u8, salt: bytes, verifier: bytes, version: text }) },
   /** Keyed by user name. Unused: earlier versions locked users after five wrong passwords. */
   lock: { number: 4, value: struct({ version: text }) },
-  /** Keyed by handle. */
+  /** Keyed by handle. Never changed, so that no concurrent change can bring a deleted key back. */
   key: {
     number: 5,
     value: struct({
@@ -98,6 +129,7 @@ export const kinds = {
       lineage: text,
       checkValue: bytes,
       material,
+      extension,
     }),
   },
   /** Keyed by `<handle>/<user>`. */
@@ -106,6 +138,8 @@ export const kinds = {
   export: { number: 7, value: struct({ receipt: bytes }) },
   /** One object with id `device`, in a cluster whose keys are in a device. `pin` is empty after it was refused. */
   device: { number: 8, value: struct({ name: text, pin: text }) },
+  /** Keyed by `<handle>/<type in decimal>`: the value of an attribute that was changed after the key's creation. */
+  attribute: { number: 9, value: struct({ value: bytes }) },
   /** Not replicated: one object with id `identity`. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
   /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */
@@ -121,6 +155,7 @@ export const kinds = {
 
 export type KindName = keyof typeof kinds;
 export type ValueOf<K extends KindName> = FieldType<(typeof kinds)[K]['value']>;
+export type Key = ValueOf<'key'>;
 /** Kinds from this number on are not replicated. */
 export const OWN_KINDS = 128;
 

@@ -72,7 +72,11 @@ export class Device {
     const { name } = this;
     const { vault, audit } = this.#hsm;
     if (name === undefined) throw new HsmError('refused', 'this cluster was created without a device');
-    if ([...vault.entries('key')].some(([, { material }]) => material.type === 'secret'))
+    if (
+      [...vault.entries('key')].some(
+        ([, { material }]) => material.type === 'secret' || material.type === 'private',
+      )
+    )
       throw new HsmError('refused', 'this cluster has keys in software, so it cannot use a device');
     this.#hsm.requireAllMembers();
     const link = await this.#connect(pin, true);

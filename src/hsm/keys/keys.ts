@@ -1,112 +1,139 @@
-/** Keys: who may use them, for what, and what the HSM reports about them. */
+/** Keys and other objects: who may use them, and what the HSM reports about them. */
 import { createCipheriv, createHash, type KeyObject, randomBytes } from 'node:crypto';
-import type { Material, ValueOf } from '../files/objects.ts';
+import { CKA, CKK, CKO } from '../../pkcs11/constants.ts';
+import type { Key, Material, ValueOf } from '../files/objects.ts';
+import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';
+import { isSecretSize, publicKeyOf } from '../objects/material.ts';
+import { type HsmObject, hasSecret, objectOf } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {
   type KeyOrigin,
   type KeyUsage,
   keyOrigins,
   keyUsages,
-  LABEL,
   MAX_EXPORTS,
   MAX_EXPORTS_OF_KEY,
   MAX_KEYS,
 } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
-
-export type Key = ValueOf<'key'>;
+import type { Session } from '../users/sessions.ts';
 
 const HANDLE_SIZE = 8;
 const LINEAGE_SIZE = 16;
 export const AES_KEY_SIZE = 32;
-const MAX_UNWRAPPED_AT_ONCE = 500;
+const CHECK_VALUE_SIZE = 3;
+const MAX_FROM_OUTSIDE_AT_ONCE = 500;
 
-export interface NewKey {
-  readonly label: string;
+export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' | 'extension'> {
   readonly usage: KeyUsage;
   readonly origin: KeyOrigin;
-  readonly extractable: boolean;
-  readonly material: Material;
 }
 
-/** Looks up keys in the vault and enforces ownership, sharing, usage and quotas. */
+/** Looks up objects in the vault and in sessions, and enforces ownership, sharing and quotas. */
 export class Keys {
   readonly #hsm: UnlockedHsm;
+  readonly #resolved = new WeakMap<Key, HsmObject>();
 
   constructor(hsm: UnlockedHsm) {
     this.#hsm = hsm;
   }
 
-  /**
-   * Returns a key that the user owns or that is shared with the user. Throws `not-found`, also for keys of other
-   * users, and `key-usage`.
-   */
-  forUse(handle: string, user: string, usage: KeyUsage): Key {
-    const key = this.visible(handle, user);
+  /** MUST be called when an object of kind `attribute` has changed. */
+  attributeChanged(id: string): void {
+    const key = this.#hsm.vault.get('key', id.slice(0, 2 * HANDLE_SIZE));
+    if (key !== undefined) this.#resolved.delete(key);
+  }
+
+  /** Returns a stored key of this usage that the user may use. Throws `not-found`, `key-usage`. */
+  forUse(handle: string, session: Session, usage: KeyUsage): HsmObject {
+    const key = this.#stored(handle, session.user);
     if (keyUsages[key.usage] !== usage)
       throw new HsmError('key-usage', `the key is for ${keyUsages[key.usage]}, not for ${usage}`);
     return key;
   }
 
-  /** Returns a key that the user may use. Throws `not-found` for any other, so as not to reveal that it exists. */
-  visible(handle: string, user: string): Key {
-    const key = this.#hsm.vault.get('key', handle);
-    if (key === undefined || !this.#mayUse(handle, key, user))
-      throw new HsmError('not-found', 'the user has no key with this handle');
+  /** Returns an object that the session may use. Throws `not-found` for any other, so as not to reveal that it exists. */
+  visible(handle: string, session: Session): HsmObject {
+    return session.objects.get(handle) ?? this.#stored(handle, session.user);
+  }
+
+  /** Returns an object that the user owns. Throws `not-found`, or `not-allowed` if the user may only use it. */
+  owned(handle: string, session: Session): HsmObject {
+    const key = this.visible(handle, session);
+    if (key.owner !== session.user)
+      throw new HsmError('not-allowed', 'only the owner of the key may do this');
     return key;
   }
 
-  /** Returns a key that the user owns. Throws `not-found`, or `not-allowed` if the user may only use it. */
-  owned(handle: string, user: string): Key {
-    const key = this.visible(handle, user);
-    if (key.owner !== user) throw new HsmError('not-allowed', 'only the owner of the key may do this');
-    return key;
+  /** Returns the objects that the session may use, in the order of their handles. */
+  allVisible({ user, objects }: Session): readonly HsmObject[] {
+    return [...this.allStored().filter((each) => this.#mayUse(each, user)), ...objects.values()].sort(
+      byHandle,
+    );
   }
 
-  /** A page in the order of handles, which starts after the handle `after`. */
-  find(user: string, label: string, after: string, limit: number): readonly (readonly [string, Key])[] {
-    return [...this.#hsm.vault.entries('key')]
-      .filter(([handle, key]) => handle > after && (label === '' || key.label === label))
-      .filter(([handle, key]) => this.#mayUse(handle, key, user))
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .slice(0, limit);
+  /** Returns the stored objects of all users. */
+  allStored(): readonly HsmObject[] {
+    return [...this.#hsm.vault.entries('key')].map(([handle, key]) => this.#resolve(handle, key));
   }
 
-  /** Throws `refused` if the label is invalid, and `full` if the cluster has the maximum number of keys. */
-  requireQuota(label: string): void {
-    if (!LABEL.test(label))
-      throw new HsmError('refused', 'a label must have 1 to 126 printable ASCII characters');
-    if (this.#hsm.vault.count('key') >= MAX_KEYS) throw new HsmError('full', 'there are 3,300 keys');
+  /** Returns the keys of all users and sessions that have this material, or are the other half of its pair. */
+  withMaterial(material: KeyObject): readonly HsmObject[] {
+    const wanted = publicKeyOf(material);
+    const candidates = [checkValue(material, CKK.AES), checkValue(material, CKK.GENERIC_SECRET)];
+    return this.#all().filter(
+      (each) =>
+        candidates.some((candidate) => candidate.equals(each.checkValue)) &&
+        publicKeyOf(inSoftware(each)).equals(wanted) &&
+        (material.type === 'public' || hasSecret(each)),
+    );
   }
 
-  info(handle: string, key: Key) {
+  /** Returns the handles of all objects that are copies of one another. */
+  withLineage(lineage: string): readonly string[] {
+    return this.#all().flatMap((each) => (each.lineage === lineage ? each.handle : []));
+  }
+
+  /** Whether an administrator has ever set or cleared CKA_TRUSTED of the key or of its public half. */
+  wasEverTrusted({ handle }: HsmObject): boolean {
+    return this.#hsm.vault.get('attribute', `${handle}/${CKA.TRUSTED}`) !== undefined;
+  }
+
+  /** Throws `full` unless the cluster has room for this many more objects. */
+  requireQuota(more: number): void {
+    if (this.#hsm.vault.count('key') + more > MAX_KEYS) throw new HsmError('full', 'there are 3,300 keys');
+  }
+
+  info(key: HsmObject) {
     const { material: _, ...shown } = key;
     return {
-      handle,
       ...shown,
-      sharedWith: isShareable(key) ? this.sharees(handle) : [],
-      exports: this.exports(handle).length,
-      uses: this.#hsm.uses.total(handle),
+      sharedWith: isShareable(key) ? this.sharees(key.handle) : [],
+      exports: this.exports(receiptPrefix(key)).length,
+      uses: this.#hsm.uses.total(key.handle),
     };
   }
 
   /** Returns the users that have a stored share of the key, even if its usage forbids sharing. */
   sharees(handle: string): readonly string[] {
-    return this.#ofHandle('share', handle).map(([id]) => id.slice(handle.length + 1));
+    return this.#withPrefix('share', `${handle}/`).map(([id]) => id.slice(handle.length + 1));
   }
 
   /** Throws `full`. Receipts are never deleted and must fit into a backup, so their number is limited. */
-  requireExportQuota(handle: string): void {
-    if (this.exports(handle).length >= MAX_EXPORTS_OF_KEY || this.#hsm.vault.count('export') >= MAX_EXPORTS)
+  requireExportQuota(key: HsmObject): void {
+    if (
+      this.exports(receiptPrefix(key)).length >= MAX_EXPORTS_OF_KEY ||
+      this.#hsm.vault.count('export') >= MAX_EXPORTS
+    )
       throw new HsmError(
         'full',
         'a key can be wrapped at most 100 times, with a total of 10,000 per cluster',
       );
   }
 
-  /** Returns the export receipts of a key, in the order in which this HSM stored them. */
-  exports(handle: string): readonly Uint8Array[] {
-    return this.#ofHandle('export', handle).map(([, { receipt }]) => receipt);
+  /** Returns the export receipts with a `receiptPrefix`, in the order in which this HSM stored them. */
+  exports(prefix: string): readonly Uint8Array[] {
+    return this.#withPrefix('export', prefix).map(([, { receipt }]) => receipt);
   }
 
   /** Returns the export receipts of all keys, including deleted ones, sorted by id. */
@@ -116,34 +143,79 @@ export class Keys {
       .map(([id, { receipt }]) => ({ id, receipt }));
   }
 
-  /** Returns unwrapped keys in the order of their handles, after the given one. */
-  unwrapped(after: string) {
+  /** Returns stored keys for which `wasOutside` holds, in the order of their handles, after the given one. */
+  fromOutside(after: string) {
     return [...this.#hsm.vault.entries('key')]
-      .filter(([handle, { origin }]) => handle > after && keyOrigins[origin] === 'unwrapped')
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .slice(0, MAX_UNWRAPPED_AT_ONCE)
-      .map(([handle, { lineage, created }]) => ({ handle, lineage, created }));
+      .filter(([handle, key]) => handle > after && wasOutside(key))
+      .map(([handle, { lineage, created, origin }]) => ({ handle, lineage, created, origin }))
+      .sort(byHandle)
+      .slice(0, MAX_FROM_OUTSIDE_AT_ONCE);
   }
 
-  #ofHandle<K extends 'share' | 'export'>(
+  #all(): readonly HsmObject[] {
+    return [...this.allStored(), ...this.#hsm.parts.sessions.objects()];
+  }
+
+  #stored(handle: string, user: string): HsmObject {
+    const key = this.#hsm.vault.get('key', handle);
+    const object = key && this.#resolve(handle, key);
+    if (object === undefined || !this.#mayUse(object, user))
+      throw new HsmError('not-found', 'the user has no key with this handle');
+    if (object.extension?.managementQuorum || object.extension?.usageQuorum)
+      throw new HsmError('not-allowed', 'the key needs approvals, which this version cannot check');
+    return object;
+  }
+
+  #resolve(handle: string, key: Key): HsmObject {
+    const known = this.#resolved.get(key);
+    if (known !== undefined) return known;
+    const changed = Object.values(CKA).flatMap((type) => {
+      const found = this.#hsm.vault.get('attribute', `${handle}/${type}`);
+      return found === undefined ? [] : { type, value: found.value };
+    });
+    const object = objectOf(handle, key, fromTemplate(changed));
+    this.#resolved.set(key, object);
+    return object;
+  }
+
+  #withPrefix<K extends 'share' | 'export'>(
     kind: K,
-    handle: string,
+    prefix: string,
   ): readonly (readonly [string, ValueOf<K>])[] {
-    return [...this.#hsm.vault.entries(kind)].filter(([id]) => id.startsWith(`${handle}/`));
+    return [...this.#hsm.vault.entries(kind)].filter(([id]) => id.startsWith(prefix));
   }
 
-  /** "Public keys are visible to all" (CloudHSM user guide). */
-  #mayUse(handle: string, key: Key, user: string): boolean {
-    if (key.owner === user || key.material.type === 'public') return true;
-    return isShareable(key) && this.#hsm.vault.get('share', `${handle}/${user}`) !== undefined;
+  /** "Public keys are visible to all" (CloudHSM user guide). So are certificates, unless either has CKA_PRIVATE. */
+  #mayUse(key: HsmObject, user: string): boolean {
+    if (key.owner === user) return true;
+    if (
+      !hasSecret(key) &&
+      !isSet(key.attributes, 'PRIVATE') &&
+      numberOf(key.attributes, 'CLASS') !== CKO.DATA
+    )
+      return true;
+    return isShareable(key) && this.#hsm.vault.get('share', `${key.handle}/${user}`) !== undefined;
   }
 }
+
+const byHandle = (a: { handle: string }, b: { handle: string }): number => (a.handle < b.handle ? -1 : 1);
 
 /** Keys of key stores cannot be shared: a share would still be valid after the key store is disconnected. */
 export const isShareable = ({ usage }: Key): boolean => keyUsages[usage] !== 'kms';
 
-/** Returns the material of a key that the HSM holds itself. Throws `key-usage` for a key in a device. */
+/** Whether the object is in the vault, and not in a session. */
+export const isStored = ({ attributes }: HsmObject): boolean => isSet(attributes, 'TOKEN');
+
+/** Whether somebody may know a secret or private key although no receipt says so. */
+export const wasOutside = (key: Key): boolean => hasSecret(key) && keyOrigins[key.origin] !== 'generated';
+
+/** Returns the start of the ids of a key's receipts. A key and its copies share their receipts. */
+export const receiptPrefix = ({ handle, extension }: Pick<HsmObject, 'handle' | 'extension'>): string =>
+  `${extension?.original || handle}/`;
+
+/** Returns the material of a key that the HSM holds itself. Throws `key-usage` for any other object. */
 export function inSoftware({ material }: Key): KeyObject {
+  if (material.type === 'none') throw new HsmError('key-usage', 'the object is not a key');
   if (material.type === 'device')
     throw new HsmError('key-usage', 'the key is in a device, which only encrypts with it');
   return material;
@@ -152,25 +224,39 @@ export function inSoftware({ material }: Key): KeyObject {
 /** Returns a random key handle of 16 hexadecimal digits. */
 export const newHandle = (): string => randomBytes(HANDLE_SIZE).toString('hex');
 
-/** Builds the object to store for a new key, with a new lineage id and its check value. */
-export const keyOf = (owner: string, { usage, origin, ...rest }: NewKey): Key => ({
-  ...rest,
-  owner,
-  usage: keyUsages.indexOf(usage),
-  origin: keyOrigins.indexOf(origin),
-  neverExtractable: origin === 'generated' && !rest.extractable,
-  created: Date.now(),
-  lineage: randomBytes(LINEAGE_SIZE).toString('hex'),
-  checkValue: checkValue(rest.material),
-});
+/** Builds the record of a new key, with a new lineage id and its check value. */
+export function keyOf(owner: string, { usage, origin, ...rest }: NewKey): Key {
+  const { material, extension } = rest;
+  const keyType =
+    extension && material.type === 'secret'
+      ? numberOf(fromTemplate(extension.attributes), 'KEY_TYPE')
+      : CKK.AES;
+  return {
+    ...rest,
+    owner,
+    usage: keyUsages.indexOf(usage),
+    origin: keyOrigins.indexOf(origin),
+    neverExtractable: origin === 'generated' && !rest.extractable,
+    created: Date.now(),
+    lineage: randomBytes(LINEAGE_SIZE).toString('hex'),
+    checkValue: checkValue(material, keyType),
+  };
+}
 
-/** PKCS #11 v3.1, section 4.10.2 (CKA_CHECK_VALUE) for AES keys. */
-function checkValue(material: Material): Buffer {
-  if (material.type === 'device') return Buffer.alloc(0);
+/** PKCS #11 v3.1, section 4.10.2 (CKA_CHECK_VALUE) for secret keys. Both halves of a pair have the same value. */
+function checkValue(material: Material, keyType: number): Buffer {
+  if (material.type === 'device' || material.type === 'none') return Buffer.alloc(0);
   if (material.type !== 'secret') {
-    const der = material.export({ type: 'spki', format: 'der' });
-    return createHash('sha256').update(der).digest().subarray(0, 3);
+    const der = publicKeyOf(material).export({ type: 'spki', format: 'der' });
+    return createHash('sha256').update(der).digest().subarray(0, CHECK_VALUE_SIZE);
   }
-  const cipher = createCipheriv('aes-256-ecb', material, null);
-  return cipher.update(Buffer.alloc(16)).subarray(0, 3);
+  const size = material.symmetricKeySize ?? 0;
+  if (keyType === CKK.AES && isSecretSize(keyType, size))
+    return createCipheriv(`aes-${8 * size}-ecb`, material, null)
+      .update(Buffer.alloc(16))
+      .subarray(0, CHECK_VALUE_SIZE);
+  const raw = material.export();
+  const digest = createHash('sha1').update(raw).digest();
+  raw.fill(0);
+  return digest.subarray(0, CHECK_VALUE_SIZE);
 }

@@ -1,20 +1,25 @@
-import { createHash } from 'node:crypto';
+/** The handlers that list, share and delete keys, and the short forms for AES-256 keys, which key stores use. */
+import { createSecretKey } from 'node:crypto';
+import { recipientKey } from '../../core/public-key.ts';
+import { CKA } from '../../pkcs11/constants.ts';
+import type { Material } from '../files/objects.ts';
 import {
   AES_KEY_SIZE,
-  inSoftware,
   isShareable,
-  type Key,
+  isStored,
   keyOf,
   type NewKey,
   newHandle,
+  receiptPrefix,
 } from '../keys/keys.ts';
 import { newAesKey } from '../keys/message-cipher.ts';
-import { parseWrappingKey, unwrapMaterial, wrapMaterial, wrappingUsage } from '../keys/wrapping.ts';
-import type { Opcode } from '../protocol/audit.ts';
-import { identityFingerprint } from '../protocol/chain.ts';
+import { addObjects, addUnwrapped, newObject, statedKey, unwrap, wrap } from '../keys/transfers.ts';
+import { isSet, nested } from '../objects/attributes.ts';
+import { type HsmObject, objectOf } from '../objects/object.ts';
+import { changeable } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { keyOrigins, keyUsages, wrapMechanisms } from '../protocol/values.ts';
-import { membersDown } from '../unlocked-hsm.ts';
+import { wrapMechanismsByName } from '../protocol/mechanisms.ts';
+import { keyUsages, LABEL, wrapMechanisms } from '../protocol/values.ts';
 import type { Session } from '../users/sessions.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';
 
@@ -29,57 +34,42 @@ type Names =
   | 'wrapKey'
   | 'unwrapKey'
   | 'listExports';
+type Described = Omit<NewKey, 'material'>;
 
 const MAX_PAGE = 500;
 const secretUsages = keyUsages.filter((usage) => usage !== 'public');
+const mechanismAt = (index: number) => wrapMechanismsByName[valueAt(wrapMechanisms, index, 'mechanism')];
 
-/** Returns the handlers that create, find, share, wrap and delete keys. */
-export function keyOperations({ hsm, users, keys, device }: Hsm): Operations<Names> {
+export function keyOperations(parts: Hsm): Operations<Names> {
+  const { hsm, users, keys, device } = parts;
   const { vault, audit } = hsm;
 
-  /** Adds a key on all members, or on none. */
-  const add = async (made: NewKey, opcode: Opcode, { user }: Session, handle = newHandle()) => {
-    if (device.name !== undefined && made.material.type === 'secret')
-      throw new HsmError('refused', `this cluster keeps no key outside its device ${device.name}`);
-    keys.requireQuota(made.label);
-    hsm.requireAllMembers();
-    const key = keyOf(user, made);
-    const details = { usage: made.usage, extractable: made.extractable, lineage: key.lineage };
-    audit.write(opcode, { user, key: handle, details });
-    const missed = await hsm.commit(() => vault.put('key', handle, key));
-    if (missed.length > 0) {
-      audit.write('DELETE_KEY', { user, key: handle, details: { notAcknowledged: missed } });
-      await hsm.commit(() => vault.remove('key', handle));
-      throw membersDown(missed);
-    }
-    return { key: keys.info(handle, key) };
-  };
-  const generateInDevice = async (made: Omit<NewKey, 'material'>, session: Session) => {
+  const generateInDevice = async (made: Described, session: Session) => {
     if (made.extractable || made.usage === 'wrap')
       throw new HsmError('refused', 'a key in a device is never extractable, and does not wrap other keys');
-    keys.requireQuota(made.label);
+    requireLabel(made);
+    keys.requireQuota(1);
     hsm.requireAllMembers();
     const handle = newHandle();
     const material = await device.generate(handle);
     try {
-      // The user may have been deleted while the device worked.
-      users.get(session.user);
-      return await add({ ...made, material }, 'GENERATE_KEY', session, handle);
+      const object = objectOf(handle, keyOf(session.user, { ...made, material }));
+      await addObjects(parts, session, 'GENERATE_KEY', [object]);
+      return { key: keys.info(object) };
     } catch (error) {
       // If this fails too, the device keeps a key that has encrypted nothing.
       if (vault.get('key', handle) === undefined) await device.destroy(material).catch(() => undefined);
       throw error;
     }
   };
-  const stated = (handle: string, { lineage, origin, created }: Key) => ({
-    handle,
-    lineage,
-    origin: valueAt(keyOrigins, origin, 'origin'),
-    created,
-  });
+  const ownedAndStored = (handle: string, session: Session): HsmObject => {
+    const object = keys.owned(handle, session);
+    if (!isStored(object)) throw new HsmError('prohibited', 'a session object cannot be shared');
+    return object;
+  };
 
   return {
-    generateKey({ label, usage, extractable }, session) {
+    async generateKey({ label, usage, extractable }, session) {
       const made = {
         label,
         usage: valueAt(secretUsages, usage, 'usage'),
@@ -87,102 +77,121 @@ export function keyOperations({ hsm, users, keys, device }: Hsm): Operations<Nam
         extractable,
       } as const;
       if (device.name !== undefined) return generateInDevice(made, session);
-      return add({ ...made, material: newAesKey(AES_KEY_SIZE) }, 'GENERATE_KEY', session);
+      const object = plainKey(session, made, newAesKey(AES_KEY_SIZE));
+      await addObjects(parts, session, 'GENERATE_KEY', [object]);
+      return { key: keys.info(object) };
     },
 
-    findKeys({ label, after, limit }, { user }) {
-      const found = keys.find(user, label, after, Math.min(limit, MAX_PAGE));
-      return { keys: found.map(([handle, key]) => keys.info(handle, key)) };
+    findKeys({ label, after, limit }, session) {
+      const found = keys
+        .allVisible(session)
+        .filter(
+          (each) =>
+            each.handle > after && each.material.type !== 'none' && (label === '' || each.label === label),
+        );
+      return { keys: found.slice(0, Math.min(limit, MAX_PAGE)).map((each) => keys.info(each)) };
     },
 
-    describeKey: ({ handle }, { user }) => ({ key: keys.info(handle, keys.visible(handle, user)) }),
+    describeKey: ({ handle }, session) => ({ key: keys.info(keys.visible(handle, session)) }),
 
-    async deleteKey({ handle }, { user }) {
-      const key = keys.owned(handle, user);
+    async deleteKey({ handle }, session) {
+      const { user } = session;
+      const key = keys.owned(handle, session);
+      if (!isSet(key.attributes, 'DESTROYABLE'))
+        throw new HsmError('prohibited', 'the object is not destroyable');
+      if (session.objects.delete(handle)) return { receipt: new Uint8Array() };
       const entry = audit.write('DELETE_KEY', { user, key: handle, details: { lineage: key.lineage } });
       // The device goes first, so that no receipt is signed for a key that it still has.
       if (key.material.type === 'device') await device.destroy(key.material);
       const away = await hsm.commit(() => {
         for (const sharee of keys.sharees(handle)) vault.remove('share', `${handle}/${sharee}`);
         vault.remove('key', handle);
+        // These go last, so that an interruption does not leave a key without its restrictions.
+        for (const id of changeable.map((name) => `${handle}/${CKA[name]}`))
+          if (vault.get('attribute', id) !== undefined) vault.remove('attribute', id);
       });
       // If the disk is full, the record of the key on this HSM is not overwritten yet either.
       const missed = vault.unerased > 0 ? [hsm.parts.ids.hsmId, ...away] : away;
-      const facts = { ...stated(handle, key), user, audit: entry };
+      const copies = keys.withLineage(key.lineage);
+      const facts = { ...statedKey(key), user, audit: entry, ...(copies.length > 0 && { copies }) };
       const erased = hsm.reached(missed);
       return { receipt: hsm.receipt({ type: 'deletion', ...facts, erased, notReached: missed }) };
     },
 
-    async shareKey({ handle, user: sharee }, { user }) {
-      if (!isShareable(keys.owned(handle, user)))
+    async shareKey({ handle, user: sharee }, session) {
+      if (!isShareable(ownedAndStored(handle, session)))
         throw new HsmError('key-usage', 'a key for a key store cannot be shared');
       users.get(sharee);
-      audit.write('SHARE_KEY', { user, key: handle, details: { name: sharee } });
+      audit.write('SHARE_KEY', { user: session.user, key: handle, details: { name: sharee } });
       await hsm.commit(() => vault.put('share', `${handle}/${sharee}`, {}));
       return {};
     },
 
-    async unshareKey({ handle, user: sharee }, { user }) {
-      keys.owned(handle, user);
+    async unshareKey({ handle, user: sharee }, session) {
+      ownedAndStored(handle, session);
       if (!keys.sharees(handle).includes(sharee))
         throw new HsmError('not-found', `the key is not shared with ${sharee}`);
-      audit.write('UNSHARE_KEY', { user, key: handle, details: { name: sharee } });
+      audit.write('UNSHARE_KEY', { user: session.user, key: handle, details: { name: sharee } });
       await hsm.commit(() => vault.remove('share', `${handle}/${sharee}`));
       return {};
     },
 
-    importPublicKey({ label, publicKey }, session) {
-      const material = parseWrappingKey(publicKey);
-      const made = { label, usage: 'public', origin: 'imported', extractable: true, material } as const;
-      return add(made, 'IMPORT_PUBLIC_KEY', session);
+    async importPublicKey({ label, publicKey }, session) {
+      const material = recipientKey(publicKey);
+      if (material === undefined)
+        throw new HsmError(
+          'refused',
+          'a wrapping key must be an RSA public key of 2,048, 3,072 or 4,096 bits (SPKI, DER)',
+        );
+      const object = plainKey(
+        session,
+        { label, usage: 'public', origin: 'imported', extractable: true },
+        material,
+      );
+      await addObjects(parts, session, 'IMPORT_PUBLIC_KEY', [object]);
+      return { key: keys.info(object) };
     },
 
-    async wrapKey({ handle, wrappingHandle, mechanism }, { user }) {
-      const name = valueAt(wrapMechanisms, mechanism, 'mechanism');
-      const key = keys.owned(handle, user);
-      if (key.material.type === 'public') throw new HsmError('key-usage', 'a public key needs no wrapping');
-      if (!key.extractable) throw new HsmError('not-extractable', 'the key never leaves the HSMs');
-      keys.requireExportQuota(handle);
-      // Every member must store the receipt, because any one of them may outlive the others.
-      hsm.requireAllMembers();
-      const under = inSoftware(keys.forUse(wrappingHandle, user, wrappingUsage(name)));
-      const wrapped = wrapMaterial(name, under, inSoftware(key));
-      const hash = createHash('sha256').update(wrapped).digest('hex');
-      const wrappingKey =
-        under.type === 'public'
-          ? identityFingerprint(under.export({ type: 'spki', format: 'der' }))
-          : undefined;
-      const details = { mechanism: name, wrapped: hash, wrappingHandle };
-      const entry = audit.write('WRAP_KEY', { user, key: handle, details });
-      const receipt = hsm.receipt({
-        type: 'export',
-        ...stated(handle, key),
-        user,
-        audit: entry,
-        usage: valueAt(keyUsages, key.usage, 'usage'),
-        mechanism: name,
-        wrappingHandle,
-        ...(wrappingKey === undefined ? {} : { wrappingKey }),
-        wrapped: hash,
-      });
-      const missed = await hsm.commit(() => vault.put('export', `${handle}/${hash}`, { receipt }));
-      if (missed.length > 0) throw membersDown(missed);
-      return { wrapped, receipt };
+    wrapKey: ({ handle, wrappingHandle, mechanism }, session) =>
+      wrap(parts, session, handle, wrappingHandle, mechanismAt(mechanism)),
+
+    async unwrapKey({ wrapped, wrappingHandle, mechanism, label, usage, extractable }, session) {
+      const wrapping = keys.visible(wrappingHandle, session);
+      if (keys.wasEverTrusted(wrapping) || nested(wrapping.attributes, 'UNWRAP_TEMPLATE').size > 0)
+        throw new HsmError(
+          'key-usage',
+          'the wrapping key imposes attributes, which this message cannot carry',
+        );
+      const material = unwrap(wrapping, mechanismAt(mechanism), wrapped, (bytes) =>
+        bytes.length === AES_KEY_SIZE ? createSecretKey(bytes) : undefined,
+      );
+      const made = {
+        label,
+        usage: valueAt(secretUsages, usage, 'usage'),
+        origin: 'unwrapped',
+        extractable,
+      } as const;
+      const object = plainKey(session, made, material);
+      await addUnwrapped(parts, session, object);
+      return { key: keys.info(object) };
     },
 
-    unwrapKey({ wrapped, wrappingHandle, mechanism, label, usage, extractable }, session) {
-      const name = valueAt(wrapMechanisms, mechanism, 'mechanism');
-      const wrapping = keys.forUse(wrappingHandle, session.user, wrappingUsage(name));
-      const material = unwrapMaterial(name, inSoftware(wrapping), wrapped);
-      const chosen = valueAt(secretUsages, usage, 'usage');
-      return add({ label, usage: chosen, origin: 'unwrapped', extractable, material }, 'UNWRAP_KEY', session);
-    },
-
-    listExports({ handle }, { user }) {
+    listExports({ handle }, session) {
       // Receipts stay after the key is deleted. Its owner is unknown then, and they contain no secret, so any user
       // may read them.
-      if (vault.get('key', handle) !== undefined) keys.owned(handle, user);
-      return { receipts: keys.exports(handle) };
+      const exists = session.objects.has(handle) || vault.get('key', handle) !== undefined;
+      return { receipts: keys.exports(receiptPrefix(exists ? keys.owned(handle, session) : { handle })) };
     },
   };
+}
+
+/** Returns a stored key with the default attributes of its usage. */
+function plainKey({ user }: Session, made: Described, material: Material): HsmObject {
+  requireLabel(made);
+  return newObject(keyOf(user, { ...made, material }));
+}
+
+function requireLabel({ label }: Described): void {
+  if (!LABEL.test(label))
+    throw new HsmError('refused', 'a label must have 1 to 126 printable ASCII characters');
 }

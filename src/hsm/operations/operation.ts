@@ -40,7 +40,18 @@ export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   importPublicKey: 'IMPORT_PUBLIC_KEY',
   wrapKey: 'WRAP_KEY',
   unwrapKey: 'UNWRAP_KEY',
+  wrapObject: 'WRAP_KEY',
+  unwrapObject: 'UNWRAP_KEY',
+  trustKey: 'SET_ATTRIBUTES',
 };
+
+/** The messages that key stores send for each use of a key. */
+export const keyStoreMessages: readonly MessageName[] = [
+  'kmsEncrypt',
+  'kmsDecrypt',
+  'kmsGenerateDataKey',
+  'kmsReEncrypt',
+];
 
 /**
  * Removals are allowed on a full disk if their audit entry still fits. Everything else needs space for a whole

@@ -1,10 +1,14 @@
 /** Encryption and decryption, as called by custom key stores. Uses are counted instead of audited individually. */
 import { GCM_NONCE_SIZE } from '../../core/gcm.ts';
 import { andThen, type MaybePromise } from '../../core/maybe-promise.ts';
-import type { Material } from '../files/objects.ts';
+import { CKM } from '../../pkcs11/constants.ts';
+import { AES_KEY_SIZE, inSoftware } from '../keys/keys.ts';
 import { openData, openMessage, randomBytesOf, sealData, sealMessage } from '../keys/message-cipher.ts';
+import type { HsmObject } from '../objects/object.ts';
+import { requireFunction } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { MAX_AAD, MAX_PLAINTEXT, type ReplyOf } from '../protocol/messages.ts';
+import { MAX_AAD, MAX_CIPHERTEXT, MAX_PLAINTEXT, type ReplyOf } from '../protocol/messages.ts';
+import type { Session } from '../users/sessions.ts';
 import type { Hsm, Operations } from './operation.ts';
 
 type Names =
@@ -16,8 +20,6 @@ type Names =
   | 'kmsGenerateDataKey'
   | 'kmsReEncrypt';
 
-/** A ciphertext is a little longer than its plaintext. */
-const MAX_CIPHERTEXT = MAX_PLAINTEXT + 64;
 const MAX_RANDOM = 1024;
 /** SP 800-38D, section 8.3, allows 2^32 random IVs a key: 2^28 on each of the few members of a cluster. */
 const MAX_RANDOM_IVS = 2 ** 28;
@@ -30,19 +32,32 @@ const NOTHING = Buffer.alloc(0);
 export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
   const { uses } = hsm;
 
-  const seal = (key: Material, plaintext: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
-    key.type === 'device' ? device.encrypt(key, plaintext, aad) : sealMessage(key, plaintext, aad);
-  const open = (key: Material, sealed: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
-    key.type === 'device' ? device.decrypt(key, sealed, aad) : opened(openMessage(key, sealed, aad));
+  const seal = (key: HsmObject, plaintext: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
+    key.material.type === 'device'
+      ? device.encrypt(key.material, plaintext, aad)
+      : sealMessage(inSoftware(key), plaintext, aad);
+  const open = (key: HsmObject, sealed: Uint8Array, aad: Uint8Array): MaybePromise<Uint8Array> =>
+    key.material.type === 'device'
+      ? device.decrypt(key.material, sealed, aad)
+      : opened(openMessage(inSoftware(key), sealed, aad));
   const random = (length: number): MaybePromise<Uint8Array> => {
     if (length < 1 || length > MAX_RANDOM) throw new HsmError('refused', 'a length is 1 to 1,024 bytes');
     return device.name === undefined ? randomBytesOf(length) : device.random(length);
   };
   const kept = (data: Uint8Array): Uint8Array => (device.name === undefined ? data : Buffer.from(data));
+  const dataKey = (handle: string, session: Session, use: 'ENCRYPT' | 'DECRYPT') => {
+    const key = keys.forUse(handle, session, 'data');
+    requireFunction(key, use, CKM.AES_GCM);
+    if (key.material.type === 'device') return key.material;
+    const material = inSoftware(key);
+    if (material.symmetricKeySize !== AES_KEY_SIZE)
+      throw new HsmError('key-size', 'this needs an AES-256 key');
+    return material;
+  };
 
   return {
-    encrypt({ handle, plaintext, aad }, { user }) {
-      const { material } = keys.forUse(handle, user, 'data');
+    encrypt({ handle, plaintext, aad }, session) {
+      const material = dataKey(handle, session, 'ENCRYPT');
       requireSizes(plaintext, aad);
       if (uses.total(handle) >= MAX_RANDOM_IVS)
         throw new HsmError('key-usage', 'the key has reached its limit of uses: create another one');
@@ -55,8 +70,8 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
       }));
     },
 
-    decrypt({ handle, iv, sealed, aad }, { user }) {
-      const { material } = keys.forUse(handle, user, 'data');
+    decrypt({ handle, iv, sealed, aad }, session) {
+      const material = dataKey(handle, session, 'DECRYPT');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
       if (iv.length !== GCM_NONCE_SIZE) throw doesNotDecrypt();
       const result =
@@ -71,42 +86,42 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
 
     random: ({ length }) => andThen(random(length), (value) => ({ value })),
 
-    kmsEncrypt({ handle, plaintext, aad }, { user }) {
-      const { material } = keys.forUse(handle, user, 'kms');
+    kmsEncrypt({ handle, plaintext, aad }, session) {
+      const key = keys.forUse(handle, session, 'kms');
       requireSizes(plaintext, aad);
-      return andThen(seal(material, plaintext, aad), (sealed) => ({ sealed, uses: uses.count(handle) }));
+      return andThen(seal(key, plaintext, aad), (sealed) => ({ sealed, uses: uses.count(handle) }));
     },
 
-    kmsDecrypt({ handle, sealed, aad, check }, { user }) {
-      const { material } = keys.forUse(handle, user, 'kms');
+    kmsDecrypt({ handle, sealed, aad, check }, session) {
+      const key = keys.forUse(handle, session, 'kms');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
-      return andThen(open(material, sealed, aad), (plaintext) => {
+      return andThen(open(key, sealed, aad), (plaintext) => {
         if (!check) return { plaintext, uses: uses.count(handle) };
         plaintext.fill(0);
         return { plaintext: NOTHING, uses: 0 };
       });
     },
 
-    kmsGenerateDataKey({ handle, length, aad, withPlaintext }, { user }) {
-      const { material } = keys.forUse(handle, user, 'kms');
+    kmsGenerateDataKey({ handle, length, aad, withPlaintext }, session) {
+      const key = keys.forUse(handle, session, 'kms');
       requireSizes(NOTHING, aad);
       const context = kept(aad);
       return andThen(random(length), (plaintext) =>
-        andThen(seal(material, plaintext, context), (sealed) => {
+        andThen(seal(key, plaintext, context), (sealed) => {
           if (!withPlaintext) plaintext.fill(0);
           return { plaintext: withPlaintext ? plaintext : NOTHING, sealed, uses: uses.count(handle) };
         }),
       );
     },
 
-    kmsReEncrypt({ handle, sealed, aad, destinationHandle, destinationAad }, { user }) {
-      const source = keys.forUse(handle, user, 'kms');
-      const destination = keys.forUse(destinationHandle, user, 'kms');
+    kmsReEncrypt({ handle, sealed, aad, destinationHandle, destinationAad }, session) {
+      const source = keys.forUse(handle, session, 'kms');
+      const destination = keys.forUse(destinationHandle, session, 'kms');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
       requireSizes(NOTHING, destinationAad);
       const context = kept(destinationAad);
-      return andThen(open(source.material, sealed, aad), (plaintext) => {
-        const sealing = seal(destination.material, plaintext, context);
+      return andThen(open(source, sealed, aad), (plaintext) => {
+        const sealing = seal(destination, plaintext, context);
         plaintext.fill(0);
         return andThen(sealing, (resealed) => ({
           sealed: resealed,

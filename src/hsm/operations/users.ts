@@ -29,11 +29,6 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
     }),
   });
 
-  /** Throws `not-allowed` if the session ended while a password was being hashed. */
-  const requireOpen = (session: Session): void => {
-    if (!sessions.has(session)) throw new HsmError('not-allowed', 'the login has ended');
-  };
-
   /** Shares refer to users by name, so they would pass to the next user of that name. */
   const removeShares = (user: string): void => {
     for (const [id] of vault.entries('share')) if (id.endsWith(`/${user}`)) vault.remove('share', id);
@@ -45,7 +40,7 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
       const chosen = valueAt(userRoles, role, 'role');
       if (chosen === 'appliance') throw new HsmError('refused', 'appliance users are the HSMs themselves');
       const made = await newUser(chosen, password);
-      requireOpen(session);
+      sessions.requireOpen(session);
       if (vault.get('user', user) !== undefined) throw new HsmError('exists', `user ${user} already exists`);
       users.requireQuota();
       audit.write('CREATE_USER', { user: session.user, details: { name: user, role: chosen } });
@@ -87,7 +82,7 @@ export function userOperations({ hsm, users }: Hsm): Operations<Names> {
       if (user !== session.user && session.role !== 'admin')
         throw new HsmError('not-allowed', 'only an administrator may change the password of another user');
       const changed = await newUser(valueAt(userRoles, role, 'role'), password);
-      requireOpen(session);
+      sessions.requireOpen(session);
       if (users.get(user).version !== version)
         throw new HsmError('state', 'another client changed the user at the same time: try again');
       const entry = audit.write('CHANGE_PASSWORD', { user: session.user, details: { name: user } });

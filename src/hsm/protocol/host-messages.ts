@@ -13,8 +13,10 @@ export const bootstraps = ['first', 'join', 'restore'] as const;
 export type Bootstrap = (typeof bootstraps)[number];
 
 export const exportList = struct({ exports: list(struct({ id: text, receipt: bytes })) });
-/** `created`: milliseconds since 1970. */
-export const unwrappedList = struct({ keys: list(struct({ handle: text, lineage: text, created: u64 })) });
+/** `created`: milliseconds since 1970. `origin` indexes keyOrigins. */
+export const unwrappedList = struct({
+  keys: list(struct({ handle: text, lineage: text, created: u64, origin: u8 })),
+});
 
 /** Requests of the host. */
 export const toHsm = {
@@ -41,7 +43,7 @@ export const toHsm = {
   /**
    * Certificates are PEM, empty if there is none. `csr`: the cluster's, until it is initialized. `identity`: the
    * HSM's public key (SPKI, DER). `changes`: made by this HSM. `members`: the approved ones, including this HSM.
-   * `exports`: how often keys were wrapped out, plus the number of keys that were unwrapped into the cluster.
+   * `exports`: how often keys were wrapped out, plus the number of keys that `unwrapped` lists.
    */
   describe: define(
     2,
@@ -91,7 +93,7 @@ export const toHsm = {
    * contain no secret. An erased HSM returns them until its process ends.
    */
   exports: define(13, struct({ after: text }), exportList),
-  /** Keys that were unwrapped into the cluster: at most 500, in the order of handles, after the handle `after`. */
+  /** Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`. */
   unwrapped: define(14, struct({ after: text }), unwrappedList),
   /** Writes the counts of key uses and forgets every key. The process then ends. */
   stop: define(12, empty, empty),

@@ -1,6 +1,7 @@
 /** The mechanisms of HSMs (PKCS #11 v3.1, section 6), with their parameters and curves. */
 import { bytes, type FieldType, optional, struct, u32 } from '../../engine/protocol/codec.ts';
 import { CKG, CKK, CKM } from '../../pkcs11/constants.ts';
+import type { WrapMechanism } from './values.ts';
 
 /** `type` is a CKM number. The other members are those of its parameter, and all others MUST be absent. */
 export const mechanism = struct({
@@ -141,3 +142,13 @@ export const mechanisms: ReadonlyMap<number, MechanismRow> = new Map<number, Mec
     CKM.ECDSA_SHA512,
   ]),
 ]);
+
+const withSha256 = { hash: CKM.SHA256, mgf: CKG.MGF1_SHA256 } as const;
+
+/** The mechanisms that `wrapKey` and `unwrapKey` name by an index. */
+export const wrapMechanismsByName: Readonly<Record<WrapMechanism, Mechanism>> = {
+  RSAES_OAEP_SHA_256: { type: CKM.RSA_PKCS_OAEP, ...withSha256 },
+  RSA_AES_KEY_WRAP_SHA_256: { type: CKM.RSA_AES_KEY_WRAP, ...withSha256 },
+  AES_KW: { type: CKM.AES_KEY_WRAP },
+  AES_KWP: { type: CKM.AES_KEY_WRAP_KWP },
+};

@@ -154,7 +154,7 @@ export const messages = {
     struct({ keys: list(struct(keyInfo)) }),
   ),
   describeKey: define(32, 'crypto-user', 'active', struct(handle), struct({ key: struct(keyInfo) })),
-  /** The receipt names the members that have erased the key. */
+  /** The receipt names the members that have erased the key. It is empty for a session object. */
   deleteKey: define(33, 'crypto-user', 'active', struct(handle), struct({ receipt: bytes })),
   /** Another user may then use the key. Only its owner may delete, wrap or share it. */
   shareKey: define(34, 'crypto-user', 'active', struct({ ...handle, user: text }), empty),
@@ -175,7 +175,7 @@ export const messages = {
     struct({ ...handle, wrappingHandle: text, mechanism: u8 }),
     struct({ wrapped: bytes, receipt: bytes }),
   ),
-  /** `mechanism`: aes-kw or aes-kwp. */
+  /** Unwraps an AES-256 key. `mechanism` indexes wrapMechanisms. */
   unwrapKey: define(
     38,
     'crypto-user',
@@ -278,6 +278,8 @@ export const messages = {
   copyObject: define(76, 'crypto-user', 'active', struct({ ...handle, template }), struct(handle)),
   /** Sets CKA_TRUSTED of the only stored key that matches `template` and, unless it is empty, `handle`. */
   trustKey: define(77, 'admin', 'active', struct({ ...handle, template, trusted: flag }), struct(handle)),
+  /** For C_CloseSession: removes session objects, even if they are not destroyable. Other handles are ignored. */
+  dropObjects: define(78, 'crypto-user', 'active', struct({ handles: list(text) }), empty),
   /**
    * The checks of C_SignInit and its siblings. The HSM keeps no state, and repeats them in the operation. `function`:
    * CKA_SIGN, CKA_VERIFY, CKA_ENCRYPT or CKA_DECRYPT. `size`: bytes of a signature or RSA ciphertext; 0 for AES.
@@ -348,10 +350,15 @@ export type MessageName = keyof Messages;
 export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>;
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;
 
+/** Messages from this code on are for applications, and wait while key stores are busy. */
+export const FIRST_APPLICATION_CODE = messages.createObject.code;
+
 /** The maximum frame size before a login, in bytes. Every message that needs no login fits. */
 export const MAX_FRAME_BEFORE_LOGIN = 1024;
 /** Maximum plaintext of one call, so that its reply always fits into a frame. */
 export const MAX_PLAINTEXT = 512 * 1024;
+/** A ciphertext is a little longer than its plaintext. */
+export const MAX_CIPHERTEXT = MAX_PLAINTEXT + 64;
 export const MAX_AAD = 64 * 1024;
 /** RSA key pairs are generated one at a time, and one can take many seconds. */
 export const KEY_PAIR_DEADLINE_MS = 120_000;

@@ -6,7 +6,7 @@
 import { verify, type X509Certificate } from 'node:crypto';
 import { bytes, FrameError, Reader, struct, text, Writer } from '../../engine/protocol/codec.ts';
 import { certificateFingerprint, checkChain, parseCertificate, untrusted } from './chain.ts';
-import type { KeyOrigin, KeyUsage, WrapMechanism } from './values.ts';
+import type { KeyOrigin, KeyUsage } from './values.ts';
 
 export const RECEIPT_PREFIX = 'lockholm-hsm-receipt-v1\0';
 
@@ -29,13 +29,14 @@ interface OfKey {
   readonly created: number;
 }
 /**
- * A key was exported in wrapped form. Hashes are SHA-256, hexadecimal. For an AES wrapping key only its handle is
- * known.
+ * A key was exported. Hashes are SHA-256, hexadecimal. For an AES wrapping key only its handle is known. If the key was
+ * read in clear, `mechanism` is CLEAR, `wrappingHandle` is empty, and `wrapped` is the hash of the lineage.
  */
 export interface ExportStatement extends Stated, OfKey {
   readonly type: 'export';
   readonly usage: KeyUsage;
-  readonly mechanism: WrapMechanism;
+  /** AES_KW, AES_KWP, CLEAR, or a name like those of KMS, such as RSAES_OAEP_SHA_256. */
+  readonly mechanism: string;
   readonly wrappingHandle: string;
   /** SHA-256 of the public key (SPKI, DER); absent for an AES wrapping key. */
   readonly wrappingKey?: string;
@@ -44,6 +45,8 @@ export interface ExportStatement extends Stated, OfKey {
 /** The material was erased on the members `erased`. Members in `notReached` erase it when they are connected again. */
 export interface DeletionStatement extends Stated, OfKey {
   readonly type: 'deletion';
+  /** The handles of copies that this HSM still has. Absent if there are none. */
+  readonly copies?: readonly string[];
   readonly erased: readonly string[];
   readonly notReached: readonly string[];
 }

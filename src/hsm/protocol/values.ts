@@ -37,12 +37,18 @@ export type TamperAnswer = (typeof tamperAnswers)[number];
 export const userRoles = ['admin', 'crypto-user', 'appliance'] as const;
 export type UserRole = (typeof userRoles)[number];
 
-/** A key has one usage (SP 800-57 part 1, section 5.2). `wrap` (AES) and `public` (RSA) keys wrap other keys. */
+/** A key has one usage (SP 800-57 part 1, section 5.2). `data` covers everything except wrapping and key stores. `public` is for objects without a secret. */
 export const keyUsages = ['data', 'kms', 'wrap', 'public'] as const;
 export type KeyUsage = (typeof keyUsages)[number];
 
-/** `generated`: by an HSM of the cluster. `unwrapped`, `imported`: the key existed elsewhere before. */
-export const keyOrigins = ['generated', 'unwrapped', 'imported'] as const;
+/**
+ * With any origin but `generated`, somebody may know the key although no receipt says so.
+ * - `generated`: by an HSM of the cluster.
+ * - `unwrapped`, `imported`: it existed elsewhere before, and arrived wrapped or in clear.
+ * - `derived`: by ECDH, so the peer can compute it.
+ * - `readable`: generated as extractable and not sensitive, so its owner can read it.
+ */
+export const keyOrigins = ['generated', 'unwrapped', 'imported', 'derived', 'readable'] as const;
 export type KeyOrigin = (typeof keyOrigins)[number];
 
 /** The RSA mechanisms are those of KMS for imports. AES key wrap is RFC 3394, with padding RFC 5649. */
@@ -96,8 +102,13 @@ export const HANDLE = /^[0-9a-f]{16}$/;
 export const DEVICE_NAME = /^[a-z0-9][a-z0-9-]{0,31}$/;
 export const MAX_PIN = 256;
 export const MAX_USERS = 1024;
+/** The stored objects of a cluster, including certificates. */
 export const MAX_KEYS = 3300;
+export const MAX_OBJECTS_OF_SESSION = 1024;
+export const MAX_SESSION_OBJECTS = 8192;
+/** The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup. */
+export const MAX_OBJECT_SIZE = 12 * 1024;
+export const MAX_LABEL_SIZE = 1024;
 export const MAX_EXPORTS = 10_000;
 export const MAX_EXPORTS_OF_KEY = 100;
 export const MAX_SESSIONS = 900;
-export const RSA_BITS = [2048, 3072, 4096] as const;

@@ -1,11 +1,15 @@
 /** The users that are logged in on this HSM. A session belongs to one connection, and to one password of its user. */
-import type { UserRole } from '../protocol/values.ts';
+import type { HsmObject } from '../objects/object.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { MAX_OBJECTS_OF_SESSION, MAX_SESSION_OBJECTS, type UserRole } from '../protocol/values.ts';
 
 export interface Session {
   readonly user: string;
   readonly role: UserRole;
   /** The version of the password that the session logged in with. */
   version: string;
+  /** The session objects of PKCS #11, by handle. */
+  readonly objects: Map<string, HsmObject>;
   /** Ends the login of the connection. */
   end(): void;
 }
@@ -24,11 +28,25 @@ export class Sessions {
 
   remove(session: Session): void {
     this.#open.delete(session);
+    session.objects.clear();
   }
 
-  /** Whether the session is still valid. */
-  has(session: Session): boolean {
-    return this.#open.has(session);
+  /** Throws `not-allowed` if the session has ended, for example while its request waited. */
+  requireOpen(session: Session): void {
+    if (!this.#open.has(session)) throw new HsmError('not-allowed', 'the login has ended');
+  }
+
+  /** Returns the objects of all sessions. */
+  objects(): readonly HsmObject[] {
+    return [...this.#open].flatMap(({ objects }) => [...objects.values()]);
+  }
+
+  /** Throws `full` unless the session may have this many more objects. */
+  requireQuota(session: Session, more: number): void {
+    let total = more;
+    for (const { objects } of this.#open) total += objects.size;
+    if (session.objects.size + more > MAX_OBJECTS_OF_SESSION || total > MAX_SESSION_OBJECTS)
+      throw new HsmError('full', 'a login has at most 1,024 session objects, and an HSM 8,192');
   }
 
   count(user: string): number {

@@ -58,11 +58,11 @@ const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];
 /** Returns Node's flags that let an engine read only its own source and its cryptographic libraries. */
 export const engineFlags = (): readonly string[] => sandboxFlags(['core', 'engine'], ENGINE_PACKAGES);
 
-/** Returns Node's flags that let an HSM read only its own source and the ASN.1 libraries. */
+/** Returns Node's flags that let an HSM read only its own source and its libraries for curves and ASN.1. */
 export const hsmFlags = (): readonly string[] =>
   sandboxFlags(
-    ['core', 'engine', 'hsm'],
-    ['@peculiar/asn1-csr', '@peculiar/asn1-schema', '@peculiar/asn1-x509'],
+    ['core', 'pkcs11/constants.ts', 'engine', 'hsm'],
+    ['@noble/curves', '@peculiar/asn1-csr', '@peculiar/asn1-schema', '@peculiar/asn1-x509'],
   );
 
 /** The folders of the packages and of everything that they depend on. */

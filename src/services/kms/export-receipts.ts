@@ -12,6 +12,7 @@
  */
 
 import type { AccountId } from '../../core/ids.ts';
+import type { KeyOrigin } from '../../hsm/protocol/values.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
@@ -41,8 +42,8 @@ export const exportReceiptTable = defineTable<ExportReceipt>({
 
 /** An HSM key that also exists, or once existed, outside the HSMs. */
 export interface ExportedKey extends HsmExportRecord {
-  /** `generated` means inside the cluster's HSMs. With any other origin, the key existed elsewhere before. */
-  readonly origin: 'generated' | 'unwrapped' | 'imported';
+  /** `generated` means inside the cluster's HSMs. With any other origin, somebody may know the key. */
+  readonly origin: KeyOrigin;
 }
 const exportedKeyTable = lineageTable.as<ExportedKey>();
 
@@ -52,6 +53,8 @@ export interface Export extends ExportedKey {
   readonly wrappedHash: string;
   /** Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin. */
   readonly publicKeyHash?: string;
+  /** Set if its owner read it instead of wrapping it. */
+  readonly isInClear?: true;
 }
 const exportTable = lineageTable.as<Export>();
 
@@ -105,15 +108,11 @@ export async function findExport(rows: Rows, wrappedHash: string): Promise<Expor
 export const exportsOf = (rows: Rows, account: AccountId, lineage: string): Promise<readonly Export[]> =>
   Array.fromAsync(scanAll(rows, exportTable, exportsPrefix(account, lineage)), ({ value }) => value);
 
-/** Returns the change that records a key that was unwrapped into HSMs, or an empty one if it is already recorded. */
-export async function recordUnwrapped(
-  rows: Rows,
-  account: AccountId,
-  key: Omit<ExportedKey, 'origin'>,
-): Promise<RowsChange> {
+/** Returns the change that records a key of HSMs whose origin is not `generated`, unless it is recorded. */
+export async function recordUnwrapped(rows: Rows, account: AccountId, key: ExportedKey): Promise<RowsChange> {
   const id = `${account}/unwrapped/${key.lineage}`;
   if ((await rows.get(exportedKeyTable, id)) !== undefined) return {};
-  return exportedKeyTable.insert(id, { ...key, origin: 'unwrapped' });
+  return exportedKeyTable.insert(id, key);
 }
 
 /** Returns all records of keys that were exported from an account's HSMs or unwrapped into them. */

@@ -1,12 +1,12 @@
 /**
  * Records which keys were exported from the HSMs of a cluster, from the receipts that they signed, and which keys
- * were unwrapped into them. `exportsOf` (services/kms/export-receipts.ts) then finds every export of a key material.
+ * came from outside. `exportsOf` (services/kms/export-receipts.ts) then finds every export of a key material.
  */
 
 import { certificateFingerprint, parseCertificate } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { readReceipt } from '../../../hsm/protocol/receipts.ts';
-import type { HsmState } from '../../../hsm/protocol/values.ts';
+import { type HsmState, keyOrigins } from '../../../hsm/protocol/values.ts';
 import type { HostReply } from '../../../hsm-host/client.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { type Export, recordExport, recordUnwrapped } from '../../kms/index.ts';
@@ -60,8 +60,15 @@ async function recordUnwrappedKeys(hsmId: string, cluster: ClusterRecord, parts:
     const { keys }: HostReply<'unwrapped'> = await parts.host.call('unwrapped', { hsmId, after });
     const last = keys.at(-1);
     if (last === undefined) return;
-    const changes = keys.map(({ handle, lineage, created: time }) =>
-      recordUnwrapped(parts.rows, cluster.account, { clusterId: cluster.id, hsmId, handle, lineage, time }),
+    const changes = keys.map(({ handle, lineage, created: time, origin }) =>
+      recordUnwrapped(parts.rows, cluster.account, {
+        clusterId: cluster.id,
+        hsmId,
+        handle,
+        lineage,
+        time,
+        origin: keyOrigins[origin] ?? 'imported',
+      }),
     );
     const change = joinChanges(...(await Promise.all(changes)));
     if (change.put?.length) await parts.events.commit(change, eventOf(cluster, 'RecordUnwrapped', hsmId));
@@ -79,7 +86,17 @@ function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array)
     if (statement.type !== 'export') throw new HsmError('untrusted', 'the receipt is not an export receipt');
     const { clusterId, hsmId, lineage, time, wrapped, wrappingKey, handle, origin } = statement;
     const under = wrappingKey === undefined ? {} : { publicKeyHash: wrappingKey };
-    return { clusterId, hsmId, lineage, time, handle, origin, wrappedHash: wrapped, ...under };
+    return {
+      clusterId,
+      hsmId,
+      lineage,
+      time,
+      handle,
+      origin,
+      wrappedHash: wrapped,
+      ...under,
+      ...(statement.mechanism === 'CLEAR' && { isInClear: true }),
+    };
   };
 }
 

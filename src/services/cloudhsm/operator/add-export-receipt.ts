@@ -147,7 +147,7 @@ function certificatesOf({ id, initialization }: ClusterRecord) {
 function requireImportable({ origin, wrappingKey, mechanism }: ExportStatement): string {
   if (origin !== 'generated')
     throw invalid(
-      `The key was ${origin}: it was elsewhere before it was in the HSMs, so where it comes from is not known, ` +
+      `The key was ${origin}: it may have been outside the HSMs before, so who has it is not known, ` +
         'and an import of it counts as from outside without a receipt.',
     );
   if (wrappingKey === undefined)

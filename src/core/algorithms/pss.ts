@@ -1,30 +1,44 @@
 /**
- * EMSA-PSS encoding of a digest (RFC 8017, section 9.1). As in AWS KMS, MGF1 uses the same hash and the salt is as long
- * as the hash. Every modulus length is a multiple of 8 bits, so an encoded message is as long as the modulus and its
- * first bit is 0.
+ * EMSA-PSS encoding of a digest (RFC 8017, section 9.1). Every modulus length is a multiple of 8 bits, so an encoded
+ * message is as long as the modulus and its first bit is 0.
  */
 import { createHash, randomBytes } from 'node:crypto';
+
+/** Hashes are named as in node:crypto. Digest and salt MUST leave two bytes of the modulus free. */
+export interface PssParameters {
+  readonly hash: string;
+  readonly mgfHash: string;
+  readonly saltLength: number;
+}
 
 const ZEROS = Buffer.alloc(8);
 const TRAILER = 0xbc;
 
-/** Encodes a digest with a random salt. `modulusLength` is in bits. */
-export function encodePss(hash: string, digest: Uint8Array, modulusLength: number): Buffer {
-  const salt = randomBytes(digest.length);
+/** Encodes a digest with a random salt. `modulusSize` is in bytes. */
+export function encodePss(
+  { hash, mgfHash, saltLength }: PssParameters,
+  digest: Uint8Array,
+  modulusSize: number,
+): Buffer {
+  const salt = randomBytes(saltLength);
   const h = hashOfSalted(hash, digest, salt);
-  const size = modulusLength / 8 - h.length - 1;
+  const size = modulusSize - h.length - 1;
   const db = Buffer.concat([Buffer.alloc(size - salt.length - 1), Buffer.of(1), salt]);
-  return Buffer.concat([masked(db, hash, h), h, Buffer.of(TRAILER)]);
+  return Buffer.concat([masked(db, mgfHash, h), h, Buffer.of(TRAILER)]);
 }
 
 /** Returns whether `encoded`, which MUST be as long as the modulus, is a valid encoding of the digest. */
-export function verifyPss(hash: string, digest: Uint8Array, encoded: Buffer, modulusLength: number): boolean {
-  const size = modulusLength / 8 - digest.length - 1;
+export function verifyPss(
+  { hash, mgfHash, saltLength }: PssParameters,
+  digest: Uint8Array,
+  encoded: Buffer,
+): boolean {
+  const size = encoded.length - digest.length - 1;
   const h = encoded.subarray(size, -1);
   const maskedDb = encoded.subarray(0, size);
   if (encoded.at(-1) !== TRAILER || ((maskedDb[0] ?? 0x80) & 0x80) !== 0) return false;
-  const db = masked(maskedDb, hash, h);
-  const saltAt = size - digest.length;
+  const db = masked(maskedDb, mgfHash, h);
+  const saltAt = size - saltLength;
   const padded = db.subarray(0, saltAt - 1).every((byte) => byte === 0) && db[saltAt - 1] === 1;
   return padded && hashOfSalted(hash, digest, db.subarray(saltAt)).equals(h);
 }

@@ -1,0 +1,87 @@
+/**
+ * AES key wrap, RSAES-OAEP, and their combination CKM_RSA_AES_KEY_WRAP (PKCS #11 v3.1, section 6.1.20). Every failure to
+ * unwrap returns `undefined`, because distinct errors would give an attacker a padding oracle (Manger, CRYPTO 2001). The
+ * caller erases what is unwrapped.
+ */
+import {
+  constants,
+  createCipheriv,
+  createDecipheriv,
+  type KeyObject,
+  privateDecrypt,
+  publicEncrypt,
+  randomBytes,
+} from 'node:crypto';
+import { modulusSize } from './rsa-signatures.ts';
+
+/** MGF1 uses the same hash. */
+export interface OaepParameters {
+  readonly oaepHash: string;
+  readonly oaepLabel?: Uint8Array;
+}
+
+/** RFC 3394, section 2.2.3.1, and RFC 5649, sections 3 and 4.1. Node does not reject all input that is too short. */
+const modes = {
+  kw: { cipher: 'wrap', iv: Buffer.from('A6A6A6A6A6A6A6A6', 'hex'), minWrapped: 24 },
+  kwp: { cipher: 'wrap-pad', iv: Buffer.from('A65959A6', 'hex'), minWrapped: 16 },
+} as const;
+type Mode = keyof typeof modes;
+
+const TEMPORARY_KEY_SIZE = 32;
+const padding = constants.RSA_PKCS1_OAEP_PADDING;
+
+const cipherOf = (mode: Mode, key: KeyObject | Buffer): string =>
+  `id-aes${8 * (Buffer.isBuffer(key) ? key.length : (key.symmetricKeySize ?? 0))}-${modes[mode].cipher}`;
+
+/** With `kw`, the material MUST be a multiple of 8 bytes, and at least 16. */
+export function wrapAes(mode: Mode, key: KeyObject | Buffer, material: Uint8Array): Buffer {
+  const cipher = createCipheriv(cipherOf(mode, key), key, modes[mode].iv);
+  return Buffer.concat([cipher.update(material), cipher.final()]);
+}
+
+export function unwrapAes(mode: Mode, key: KeyObject | Buffer, wrapped: Uint8Array): Buffer | undefined {
+  if (wrapped.length < modes[mode].minWrapped) return undefined;
+  try {
+    const decipher = createDecipheriv(cipherOf(mode, key), key, modes[mode].iv);
+    const material = decipher.update(wrapped);
+    decipher.final();
+    return material;
+  } catch {
+    return undefined;
+  }
+}
+
+/** RFC 8017, section 7.1. Throws if the plaintext is too long for the key. */
+export const encryptOaep = (key: KeyObject, oaep: OaepParameters, plaintext: Uint8Array): Buffer =>
+  publicEncrypt({ key, padding, ...oaep }, plaintext);
+
+export function decryptOaep(
+  key: KeyObject,
+  oaep: OaepParameters,
+  ciphertext: Uint8Array,
+): Buffer | undefined {
+  if (ciphertext.length !== modulusSize(key)) return undefined;
+  try {
+    return privateDecrypt({ key, padding, ...oaep }, ciphertext);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Encrypts a new AES-256 key with RSAES-OAEP, and wraps the material under that key with padding. */
+export function wrapRsaAes(key: KeyObject, oaep: OaepParameters, material: Uint8Array): Buffer {
+  const aesKey = randomBytes(TEMPORARY_KEY_SIZE);
+  const wrapped = Buffer.concat([encryptOaep(key, oaep, aesKey), wrapAes('kwp', aesKey, material)]);
+  aesKey.fill(0);
+  return wrapped;
+}
+
+/** Like AWS, accepts only a temporary key of 256 bits. */
+export function unwrapRsaAes(key: KeyObject, oaep: OaepParameters, wrapped: Uint8Array): Buffer | undefined {
+  const size = modulusSize(key);
+  const aesKey = decryptOaep(key, oaep, wrapped.subarray(0, size));
+  const material =
+    aesKey?.length === TEMPORARY_KEY_SIZE ? unwrapAes('kwp', aesKey, wrapped.subarray(size)) : undefined;
+  aesKey?.fill(0);
+  return material;
+}

@@ -1,0 +1,194 @@
+/** Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a client. */
+import { createHash, type KeyObject } from 'node:crypto';
+import type { Key } from '../files/objects.ts';
+import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/attributes.ts';
+import { cipherFor } from '../objects/ciphers.ts';
+import { unsafeSecretValues } from '../objects/material.ts';
+import { type HsmObject, hasSecret, isReadable, objectOf } from '../objects/object.ts';
+import { isWeaker, permit } from '../objects/rules.ts';
+import { type Hsm, valueAt } from '../operations/operation.ts';
+import type { Opcode } from '../protocol/audit.ts';
+import { identityFingerprint } from '../protocol/chain.ts';
+import { HsmError } from '../protocol/errors.ts';
+import type { Mechanism } from '../protocol/mechanisms.ts';
+import type { ExportStatement } from '../protocol/receipts.ts';
+import { keyOrigins, keyUsages } from '../protocol/values.ts';
+import { membersDown } from '../unlocked-hsm.ts';
+import type { Session } from '../users/sessions.ts';
+import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
+
+type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
+
+const MAX_WRAPPED = 8192;
+const sha256 = (data: Uint8Array | string): string => createHash('sha256').update(data).digest('hex');
+
+/** Returns the object of a new record, under a new handle. */
+export const newObject = (key: Key): HsmObject => objectOf(newHandle(), key);
+
+/** Returns what receipts state about a key. */
+export const statedKey = ({ handle, lineage, origin, created }: HsmObject) => ({
+  handle,
+  lineage,
+  origin: valueAt(keyOrigins, origin, 'origin'),
+  created,
+});
+
+/** Adds objects to the session or, with CKA_TOKEN, to all members. Adds none if it rejects. */
+export async function addObjects(
+  { hsm, keys, device }: Hsm,
+  session: Session,
+  opcode: Opcode,
+  objects: readonly HsmObject[],
+): Promise<void> {
+  const { vault, audit } = hsm;
+  const { user } = session;
+  hsm.parts.sessions.requireOpen(session);
+  if (device.name !== undefined && objects.some((each) => hasSecret(each) && each.material.type !== 'device'))
+    throw new HsmError('refused', `this cluster keeps no key outside its device ${device.name}`);
+  const stored = objects.filter(isStored);
+  const temporary = objects.filter((each) => !isStored(each));
+  if (temporary.length > 0) hsm.parts.sessions.requireQuota(session, temporary.length);
+  if (stored.length > 0) {
+    // Nobody could ever free its place in the quota of the cluster.
+    if (
+      stored.some(({ attributes }) => !isSet(attributes, 'DESTROYABLE') && !isSet(attributes, 'MODIFIABLE'))
+    )
+      throw new HsmError('template-inconsistent', 'a stored object must be destroyable or modifiable');
+    keys.requireQuota(stored.length);
+    hsm.requireAllMembers();
+    vault.store.requireSpace();
+    for (const { handle, usage, extractable, lineage } of stored)
+      audit.write(opcode, {
+        user,
+        key: handle,
+        details: { usage: valueAt(keyUsages, usage, 'usage'), extractable, lineage },
+      });
+  }
+  for (const each of temporary) session.objects.set(each.handle, each);
+  if (stored.length === 0) return;
+  try {
+    const missed = await hsm.commit(() => {
+      for (const each of stored) vault.put('key', each.handle, each);
+    });
+    if (missed.length === 0) return;
+    for (const { handle } of stored)
+      audit.write('DELETE_KEY', { user, key: handle, details: { notAcknowledged: missed } });
+    await hsm.commit(() => {
+      for (const { handle } of stored) vault.remove('key', handle);
+    });
+    throw membersDown(missed);
+  } catch (error) {
+    for (const { handle } of temporary) session.objects.delete(handle);
+    throw error;
+  }
+}
+
+/** Wraps a key of the session's user. Resolves when all members have stored the receipt. */
+export async function wrap(
+  parts: Hsm,
+  session: Session,
+  handle: string,
+  wrappingHandle: string,
+  mechanism: Mechanism,
+) {
+  const object = parts.keys.owned(handle, session);
+  if (!hasSecret(object)) throw new HsmError('not-wrappable', 'only secret and private keys are wrapped');
+  if (!object.extractable) throw new HsmError('not-extractable', 'the key never leaves the HSMs');
+  const wrapping = parts.keys.visible(wrappingHandle, session);
+  const permitted = permit(wrapping, 'WRAP', mechanism);
+  if (isSet(object.attributes, 'WRAP_WITH_TRUSTED') && !isSet(wrapping.attributes, 'TRUSTED'))
+    throw new HsmError(
+      'not-wrappable',
+      'the key leaves only under a key that an administrator has marked as trusted',
+    );
+  if (!matches(object.attributes, toTemplate(nested(wrapping.attributes, 'WRAP_TEMPLATE'))))
+    throw new HsmError('not-wrappable', 'the key does not match CKA_WRAP_TEMPLATE of the wrapping key');
+  const cipher = cipherFor(permitted, mechanism, 'WRAP');
+  const key = inSoftware(object);
+  const material = key.type === 'secret' ? key.export() : key.export({ type: 'pkcs8', format: 'der' });
+  const wrapped = cipher.canEncrypt(material.length) ? cipher.encrypt(material) : undefined;
+  material.fill(0);
+  if (wrapped === undefined) throw new HsmError('key-size', 'this mechanism cannot wrap a key of this size');
+  const { key: under } = permitted;
+  const receipt = await recordExport(parts, session, 'WRAP_KEY', object, {
+    mechanism: cipher.name ?? '',
+    wrappingHandle,
+    ...(under.type === 'public' && {
+      wrappingKey: identityFingerprint(under.export({ type: 'spki', format: 'der' })),
+    }),
+    wrapped: sha256(wrapped),
+  });
+  return { wrapped, receipt };
+}
+
+/**
+ * Returns the secret values of a key, or undefined if the user may not read them. A session key needs no receipt if its
+ * client supplied it, or created it as readable: that is the same as asking for random bytes or a shared secret.
+ */
+export async function reveal(
+  parts: Hsm,
+  session: Session,
+  object: HsmObject,
+): Promise<Attributes | undefined> {
+  if (object.owner !== session.user || !isReadable(object.attributes)) return undefined;
+  const origin = keyOrigins[object.origin];
+  const isExempt =
+    !isStored(object) && (origin === 'imported' || origin === 'derived' || origin === 'readable');
+  if (!isExempt) {
+    parts.hsm.vault.store.requireSpace();
+    await recordExport(parts, session, 'READ_KEY', object, {
+      mechanism: 'CLEAR',
+      wrappingHandle: '',
+      wrapped: sha256(object.lineage),
+    });
+  }
+  return unsafeSecretValues(inSoftware(object));
+}
+
+async function recordExport(
+  { hsm, keys }: Hsm,
+  { user }: Session,
+  opcode: Opcode,
+  object: HsmObject,
+  how: HowExported,
+): Promise<Uint8Array> {
+  const id = receiptPrefix(object) + how.wrapped;
+  if (hsm.vault.get('export', id) === undefined) keys.requireExportQuota(object);
+  // Every member must store the receipt, because any one of them may outlive the others.
+  hsm.requireAllMembers();
+  const { wrappingKey: _, ...details } = how;
+  const audit = hsm.audit.write(opcode, { user, key: object.handle, details });
+  const usage = valueAt(keyUsages, object.usage, 'usage');
+  const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how });
+  // If the same bytes left before, the first receipt stays. It is stored again, since a member may have missed it.
+  const kept = hsm.vault.get('export', id) ?? { receipt };
+  const missed = await hsm.commit(() => hsm.vault.put('export', id, kept));
+  if (missed.length > 0) throw membersDown(missed);
+  return receipt;
+}
+
+/** Decrypts a wrapped key, and parses it with `parse`. Throws `wrapped-key` if either fails. */
+export function unwrap(
+  wrapping: HsmObject,
+  mechanism: Mechanism,
+  wrapped: Uint8Array,
+  parse: (bytes: Buffer) => KeyObject | undefined,
+): KeyObject {
+  const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
+  const bytes = wrapped.length <= MAX_WRAPPED ? cipher.decrypt(wrapped) : undefined;
+  const material = bytes && parse(bytes);
+  bytes?.fill(0);
+  if (material === undefined)
+    throw new HsmError('wrapped-key', 'the wrapped key does not unwrap to a key of this type');
+  return material;
+}
+
+/** Adds an unwrapped key, unless the HSM has the same material with another usage or with stricter attributes. */
+export function addUnwrapped(parts: Hsm, session: Session, object: HsmObject): Promise<void> {
+  if (parts.keys.withMaterial(inSoftware(object)).some((first) => isWeaker(object, first)))
+    throw new HsmError(
+      'template-inconsistent',
+      'the HSM has this key already, with another usage or stricter attributes',
+    );
+  return addObjects(parts, session, 'UNWRAP_KEY', [object]);
+}

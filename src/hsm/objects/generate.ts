@@ -1,0 +1,77 @@
+/** Generates the material that a template describes. */
+import { generateKeyPair, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { CKK } from '../../pkcs11/constants.ts';
+import { newAesKey } from '../keys/message-cipher.ts';
+import { HsmError } from '../protocol/errors.ts';
+import { keySizes } from '../protocol/mechanisms.ts';
+import { type Attributes, numberOf, required } from './attributes.ts';
+import { integerOf, isSecretSize, MAX_EXPONENT, parseCurve } from './material.ts';
+
+/** A shorter key could be found by trying all values, whatever its attributes say. */
+export const MIN_SECRET_SIZE = 16;
+/** FIPS 186-5, section 5.4. */
+const MIN_EXPONENT = 65_537n;
+const MODULUS_STEP = 256;
+const MAX_WAITING = 8;
+
+/** Throws `template-incomplete`, `key-size`. */
+export function generateSecret(keyType: number, given: Attributes): KeyObject {
+  const size = numberOf(given, 'VALUE_LEN');
+  if (size < MIN_SECRET_SIZE || !isSecretSize(keyType, size))
+    throw new HsmError('key-size', 'an AES key has 16, 24 or 32 bytes, and a generic secret 16 to 1,024');
+  return newAesKey(size);
+}
+
+/** Returns the private key. Throws `template-incomplete`, `curve`. */
+export function generateOnCurve(keyType: number, given: Attributes): KeyObject {
+  const namedCurve = parseCurve(keyType, required(given, 'EC_PARAMS'));
+  return (
+    namedCurve === 'ed25519' ? generateKeyPairSync('ed25519') : generateKeyPairSync('ec', { namedCurve })
+  ).privateKey;
+}
+
+/** Generates RSA keys on the thread pool, one at a time, so that logins and the main thread keep their share of the CPU. */
+export class RsaGenerator {
+  readonly #isKeyStoreBusy: () => boolean;
+  #last: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(isKeyStoreBusy: () => boolean) {
+    this.#isKeyStoreBusy = isKeyStoreBusy;
+  }
+
+  /** Resolves with the private key. `requireWanted` throws if the caller has left. Throws `key-size`, `attribute-value`, `busy`. */
+  generate(given: Attributes, requireWanted: () => void): Promise<KeyObject> {
+    const modulusLength = numberOf(given, 'MODULUS_BITS');
+    const exponent = given.has('PUBLIC_EXPONENT')
+      ? integerOf(required(given, 'PUBLIC_EXPONENT'))
+      : MIN_EXPONENT;
+    const [min, max] = keySizes[CKK.RSA];
+    if (modulusLength < min || modulusLength > max || modulusLength % MODULUS_STEP !== 0)
+      throw new HsmError('key-size', 'an RSA key has 2,048 to 4,096 bits, in steps of 256');
+    if (exponent < MIN_EXPONENT || exponent >= MAX_EXPONENT || exponent % 2n === 0n)
+      throw new HsmError(
+        'attribute-value',
+        'the public exponent must be odd, at least 65,537, and below 2^32',
+      );
+    if (this.#waiting >= MAX_WAITING) throw new HsmError('busy', 'too many RSA keys are being generated');
+    this.#waiting += 1;
+    let began = 0;
+    const key = this.#last
+      .then(async () => {
+        began = performance.now();
+        requireWanted();
+        return (await promisify(generateKeyPair)('rsa', { modulusLength, publicExponent: Number(exponent) }))
+          .privateKey;
+      })
+      .finally(() => {
+        this.#waiting -= 1;
+      });
+    // A small machine has no spare core, so the generator then works only half of the time.
+    const rest = () => this.#isKeyStoreBusy() && wait(performance.now() - began, undefined, { ref: false });
+    this.#last = key.then(rest, rest);
+    return key;
+  }
+}
