@@ -18,7 +18,13 @@ import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
 
 const root = cutFolder();
 after(() => rmSync(root, { recursive: true, force: true }));
-const ALICE: Session = { user: 'alice', role: 'crypto-user', version: '', objects: new Map(), end: () => undefined };
+const ALICE: Session = {
+  user: 'alice',
+  role: 'crypto-user',
+  version: '',
+  objects: new Map(),
+  end: () => undefined,
+};
 const secret = createSecretKey(randomBytes(32));
 const wraps = (key: Parameters<typeof wrapToHost>[1]) => [wrapToHost(secret, key)];
 

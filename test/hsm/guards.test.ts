@@ -5,17 +5,23 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { keyOf } from '../../src/hsm/keys/keys.ts';
 import { newAesKey } from '../../src/hsm/keys/message-cipher.ts';
-import { CKK } from '../../src/pkcs11/constants.ts';
 import { templateOf } from '../../src/hsm/protocol/attributes.ts';
 import { readAuditLine } from '../../src/hsm/protocol/audit.ts';
 import type { Mode } from '../../src/hsm/protocol/values.ts';
 import type { Session } from '../../src/hsm/users/sessions.ts';
+import { CKK } from '../../src/pkcs11/constants.ts';
 import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
 
 const root = cutFolder();
 after(() => rmSync(root, { recursive: true, force: true }));
 const folder = (): string => join(root, randomBytes(4).toString('hex'));
-const sessionOf = (user: string): Session => ({ user, role: 'crypto-user', version: '', objects: new Map(), end: () => undefined });
+const sessionOf = (user: string): Session => ({
+  user,
+  role: 'crypto-user',
+  version: '',
+  objects: new Map(),
+  end: () => undefined,
+});
 
 async function again(hsm: LocalHsm): Promise<LocalHsm> {
   hsm.machine.stop();
@@ -81,7 +87,13 @@ test('a key that needs approvals is refused, because this version cannot check t
   await hsm.activate();
   const { hsm: unlocked, keys } = hsm.machine.unlocked;
   const attributes = templateOf({ TOKEN: true, KEY_TYPE: CKK.AES });
-  const made = { label: 'k', usage: 'data', origin: 'generated', extractable: false, material: newAesKey(32) } as const;
+  const made = {
+    label: 'k',
+    usage: 'data',
+    origin: 'generated',
+    extractable: false,
+    material: newAesKey(32),
+  } as const;
   for (const usageQuorum of [0, 1]) {
     const extension = { attributes, original: '', managementQuorum: 1 - usageQuorum, usageQuorum };
     unlocked.vault.put('key', 'handle', keyOf('alice', { ...made, extension }));

@@ -13,7 +13,13 @@ import { cutFolder, LocalHsm, type LocalPlan } from '../support/hsm-interruption
 
 const root = cutFolder();
 after(() => rmSync(root, { recursive: true, force: true }));
-const ADMIN: Session = { user: 'admin', role: 'admin', version: '', objects: new Map(), end: () => undefined };
+const ADMIN: Session = {
+  user: 'admin',
+  role: 'admin',
+  version: '',
+  objects: new Map(),
+  end: () => undefined,
+};
 
 const folder = (): string => join(root, randomBytes(4).toString('hex'));
 

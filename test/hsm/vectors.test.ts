@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { decodeValue, encodeValue } from '../../src/hsm/files/objects.ts';
-import { objectOf } from '../../src/hsm/objects/object.ts';
 import { openMessage } from '../../src/hsm/keys/message-cipher.ts';
+import { objectOf } from '../../src/hsm/objects/object.ts';
 import { checkAudit } from '../../src/hsm/protocol/audit.ts';
 import { readReceipt } from '../../src/hsm/protocol/receipts.ts';
 import { formatCode, parseCode } from '../../src/hsm/unlock/code.ts';
@@ -80,7 +80,10 @@ test('records of keys keep their bytes and their attributes, defaults included',
   for (const { name, record, attributes } of records) {
     const key = decodeValue('key', Buffer.from(record, 'hex'));
     assert.equal(encodeValue('key', key).toString('hex'), record, name);
-    const resolved = [...objectOf('', key).attributes].map(([type, value]) => [type, Buffer.from(value).toString('hex')]);
+    const resolved = [...objectOf('', key).attributes].map(([type, value]) => [
+      type,
+      Buffer.from(value).toString('hex'),
+    ]);
     assert.deepEqual(Object.fromEntries(resolved), attributes, name);
   }
 });
