@@ -291,7 +291,7 @@ test('a key of a key store has no other mechanism, and cannot be given one', asy
   await refused(alice.unwrap(await alice.wrap(handle, wrapping), wrapping, GENERIC), 'template-inconsistent');
 });
 
-test('the host learns of every stored key that somebody may know without a receipt', async () => {
+test('the host is given every stored key that others may know without a receipt', async () => {
   const { privateHandle, publicHandle } = await alice.pair('prime256v1', { ...STORED, DERIVE: true }, STORED);
   const handles = [
     privateHandle,

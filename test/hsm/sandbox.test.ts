@@ -26,7 +26,10 @@ test('the flags allow only reading the source of an HSM and of its packages', ()
   assert.deepEqual(flags.slice(0, 2), ['--permission', '--no-experimental-sqlite']);
   const readable = flags.slice(2).map((flag) => flag.replace('--allow-fs-read=', ''));
   for (const path of readable) {
-    assert.match(path, /\/(?:src\/(?:core|engine|hsm)|package\.json|node_modules\/[@a-z0-9/-]+)$/);
+    assert.match(
+      path,
+      /\/(?:src\/(?:core|engine|hsm|pkcs11\/constants\.ts)|package\.json|node_modules\/[@a-z0-9/-]+)$/,
+    );
   }
   assert.equal(readable.filter((path) => path.includes('/src/')).length, 3);
 });

@@ -206,7 +206,7 @@ export const isShareable = ({ usage }: Key): boolean => keyUsages[usage] !== 'km
 /** Whether the object is in the vault, and not in a session. */
 export const isStored = ({ attributes }: HsmObject): boolean => isSet(attributes, 'TOKEN');
 
-/** Whether somebody may know a secret or private key although no receipt says so. */
+/** Whether others may know a secret or private key although no receipt says so. */
 export const wasOutside = (key: Key): boolean => hasSecret(key) && keyOrigins[key.origin] !== 'generated';
 
 /** Returns the start of the ids of a key's receipts. A key and its copies share their receipts. */

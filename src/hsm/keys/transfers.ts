@@ -49,7 +49,7 @@ export async function addObjects(
   const temporary = objects.filter((each) => !isStored(each));
   if (temporary.length > 0) hsm.parts.sessions.requireQuota(session, temporary.length);
   if (stored.length > 0) {
-    // Nobody could ever free its place in the quota of the cluster.
+    // Such an object would count against the quota of the cluster for ever.
     if (
       stored.some(({ attributes }) => !isSet(attributes, 'DESTROYABLE') && !isSet(attributes, 'MODIFIABLE'))
     )
@@ -153,16 +153,18 @@ async function recordExport(
   how: HowExported,
 ): Promise<Uint8Array> {
   const id = receiptPrefix(object) + how.wrapped;
-  if (hsm.vault.get('export', id) === undefined) keys.requireExportQuota(object);
+  // If the same bytes left before, the first receipt stays.
+  const isFirst = hsm.vault.get('export', id) === undefined;
+  if (isFirst || opcode === 'WRAP_KEY') keys.requireExportQuota(object);
   // Every member must store the receipt, because any one of them may outlive the others.
   hsm.requireAllMembers();
   const { wrappingKey: _, ...details } = how;
   const audit = hsm.audit.write(opcode, { user, key: object.handle, details });
   const usage = valueAt(keyUsages, object.usage, 'usage');
   const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how });
-  // If the same bytes left before, the first receipt stays. It is stored again, since a member may have missed it.
-  const kept = hsm.vault.get('export', id) ?? { receipt };
-  const missed = await hsm.commit(() => hsm.vault.put('export', id, kept));
+  const missed = await hsm.commit(() => {
+    if (isFirst) hsm.vault.put('export', id, { receipt });
+  });
   if (missed.length > 0) throw membersDown(missed);
   return receipt;
 }

@@ -42,7 +42,7 @@ export const keyUsages = ['data', 'kms', 'wrap', 'public'] as const;
 export type KeyUsage = (typeof keyUsages)[number];
 
 /**
- * With any origin but `generated`, somebody may know the key although no receipt says so.
+ * With any origin but `generated`, others may know the key although no receipt says so.
  * - `generated`: by an HSM of the cluster.
  * - `unwrapped`, `imported`: it existed elsewhere before, and arrived wrapped or in clear.
  * - `derived`: by ECDH, so the peer can compute it.

@@ -42,7 +42,7 @@ export const exportReceiptTable = defineTable<ExportReceipt>({
 
 /** An HSM key that also exists, or once existed, outside the HSMs. */
 export interface ExportedKey extends HsmExportRecord {
-  /** `generated` means inside the cluster's HSMs. With any other origin, somebody may know the key. */
+  /** `generated` means inside the cluster's HSMs. With any other origin, others may know the key. */
   readonly origin: KeyOrigin;
 }
 const exportedKeyTable = lineageTable.as<ExportedKey>();
