@@ -1,5 +1,5 @@
 /** What a template may create or change, and what a key may be used for (docs/decisions/hsm-objects.md). */
-import { type KeyObject } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
 import { CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';
 import { inSoftware, keyOf } from '../keys/keys.ts';
