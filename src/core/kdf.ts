@@ -21,6 +21,7 @@ export type KdfPurpose =
   | 'hsm-host-secret'
   | 'hsm-log'
   | 'hsm-message'
+  | 'hsm-peer'
   | 'hsm-superblock'
   | 'hsm-unlock'
   | 'hsm-unlock-code'

@@ -101,6 +101,7 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'hsm-host-secret': 'seal',
   'hsm-log': 'hsm-storage-key',
   'hsm-message': 'key-material',
+  'hsm-peer': noContent,
   'hsm-superblock': 'hsm-storage-key',
   'hsm-unlock': 'hsm-unlock-code',
   'hsm-unlock-code': 'hsm-unlock-code',

@@ -1,6 +1,6 @@
 /** The files of HSM backups. The HSM encrypted them (docs/formats/hsm-store.md, "Backup"). */
 import { createHash } from 'node:crypto';
-import { mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { HostLink } from '../hsm/client/host-link.ts';
@@ -66,6 +66,10 @@ export class BackupFiles {
     for (let offset = 0; offset < blob.length; offset += PART)
       await link.call('writeBackup', { part: blob.subarray(offset, offset + PART) });
     await link.call('restore', { clusterCertificate });
+  }
+
+  has(backupId: string): boolean {
+    return existsSync(this.#path(backupId));
   }
 
   async remove(backupId: string): Promise<void> {

@@ -1,10 +1,10 @@
-/** The server's connection with the host of the HSMs, and the status that the host last reported of each HSM. */
+/** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
 import type { Socket } from 'node:net';
 import type { FieldType } from '../engine/protocol/codec.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, routesOf } from '../hsm/protocol/link.ts';
-import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
-import { type HsmStatus, toFront, toHost } from './messages.ts';
+import type { Term } from '../platform/database/leader.ts';
+import { type HsmStatus, type PeerRoute, toFront, toHost } from './messages.ts';
 
 type ToHost = typeof toHost;
 export type HostMessageName = keyof ToHost;
@@ -13,50 +13,58 @@ export type HostReply<N extends HostMessageName> = FieldType<ToHost[N]['reply']>
 
 export interface HostClientOptions {
   /** Requests a connection with the host, which is then passed to `attach`, now or later. */
-  readonly requestPair: () => void;
+  readonly requestPair: (serverIdentity: string) => void;
   /** The name or address of the host's machine; undefined if it is the server's own machine. */
   readonly machine?: string;
+  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
+  readonly zones?: readonly string[] | undefined;
+  /** The only account that may use it. */
+  readonly account?: string | undefined;
+  /** See `RemoteHost.route`. */
+  readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
 }
 
 export interface HostEvents {
   /** The host is connected. It runs no HSM until it is asked to. */
   attached(): void;
+  lost(): void;
   status(status: HsmStatus): void;
 }
 
 /** A backup may be large, and the disk may be busy. */
 const DEADLINE_MS = 120_000;
+/** Another machine may lose power or hang without closing the connection, so it is pinged. */
+const PING_MS = 5_000;
+const PING_DEADLINE_MS = 15_000;
+const MACHINE_ID = /^[0-9a-z-]{1,64}$/;
 
-/** Calls the host and caches its status reports. It connects on the first call, and reconnects after a loss. */
+/** Calls the host and caches its status reports. Once opened, it connects on demand, and reconnects after a loss. */
 export class HostClient {
-  readonly #options: HostClientOptions;
-  readonly #statuses = new Map<string, HsmStatus>();
+  readonly options: HostClientOptions;
   /** Why the host is not connected, for the tenant; undefined if that is not known. */
   problem: string | undefined;
-  /** The id of the host's machine; undefined if it is the server's own, or not connected. */
-  #machineId: string | undefined;
-  /**
-   * The HSMs that this server runs. A host on another machine is not trusted, so its reports about other HSMs are
-   * ignored.
-   */
-  readonly #ours = new Set<string>();
   /** Whether the other machine was reached at an address of this machine. */
   isAtOwnAddress = false;
-  /** While this is set, no connection is requested. */
-  isHeld = false;
+  readonly #statuses = new Map<string, HsmStatus>();
+  /** A host on another machine is not trusted, so its reports about HSMs that were not placed there are ignored. */
+  readonly #followed = new Set<string>();
+  #machineId: string | undefined;
+  #identity: string | undefined;
   #events: HostEvents | undefined;
   #link: Link<ToHost> | undefined;
+  #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
   #isRequested = false;
   #closed = false;
 
   constructor(options: HostClientOptions) {
-    this.#options = options;
+    this.options = options;
   }
 
   get machine(): string | undefined {
-    return this.#options.machine;
+    return this.options.machine;
   }
 
+  /** The id of the host's machine; undefined if it is the server's own, or not connected. */
   get machineId(): string | undefined {
     return this.#machineId;
   }
@@ -64,6 +72,12 @@ export class HostClient {
   /** Sets the receiver of events. */
   subscribe(events: HostEvents): void {
     this.#events = events;
+  }
+
+  /** Allows connections. Another machine is connected at once, because creating an HSM requires its id. */
+  open(serverIdentity: string): void {
+    this.#identity = serverIdentity;
+    if (this.machine !== undefined) this.#requestPair();
   }
 
   /** Uses this connection. It replaces an older one. */
@@ -75,10 +89,8 @@ export class HostClient {
     this.#isRequested = false;
     this.problem = undefined;
     const replaced = this.#link;
-    this.#link = undefined;
+    this.#forgetLink();
     replaced?.close();
-    this.#statuses.clear();
-    this.#machineId = undefined;
     const routes = routesOf(toFront, {
       status: (status) => {
         this.#received({ ...status, identity: Buffer.from(status.identity) });
@@ -96,25 +108,52 @@ export class HostClient {
     else void this.#identify(link);
   }
 
-  async #identify(link: Link<ToHost>): Promise<void> {
-    try {
-      const { machine } = await link.call('identify', {});
-      if (this.#link !== link) return;
-      this.#machineId = machine;
-      this.#events?.attached();
-    } catch {
-      link.close();
-    }
-  }
-
   /** Rejects with HsmError: `unavailable` while the host is not connected. A connection is then requested. */
   async call<N extends HostMessageName>(name: N, request: HostRequest<N>): Promise<HostReply<N>> {
     if (this.#link === undefined) {
       this.#requestPair();
       throw new HsmError('unavailable', 'the host of the HSMs is being started');
     }
-    if (name === 'run') this.#ours.add((request as HostRequest<'run'>).hsmId);
     return (await this.#link.call(name, request)) as HostReply<N>;
+  }
+
+  /**
+   * Sends one of `leaderMessages`. The host obeys the latest claim, and the term is confirmed after the claim. So the
+   * claim of a later leader comes later, and the host then refuses this request, however long it was delayed.
+   */
+  async callAsLeader<N extends HostMessageName>(
+    term: Term,
+    name: N,
+    request: HostRequest<N>,
+  ): Promise<HostReply<N>> {
+    const claim = this.claim(term);
+    try {
+      await claim;
+      await term.confirm();
+      if (this.#claim?.made !== claim) throw new HsmError('unavailable', 'the claim on the host was lost');
+      return await this.call(name, request);
+    } catch (error) {
+      if (!(error instanceof HsmError && error.code === 'not-allowed')) throw error;
+      if (this.#claim?.made === claim) this.#claim = undefined;
+      throw new HsmError('unavailable', error.message);
+    }
+  }
+
+  /** Makes the host refuse the changes of all other nodes. It is sent once for each term and connection. */
+  claim(term: Term): Promise<unknown> {
+    if (this.#claim?.term === term) return this.#claim.made;
+    const made = this.call('claim', {});
+    this.#claim = { term, made };
+    made.catch(() => {
+      if (this.#claim?.made === made) this.#claim = undefined;
+    });
+    return made;
+  }
+
+  /** Accepts the host's reports about an HSM from now on, and requests one if there is none yet. */
+  follow(hsmId: string): void {
+    this.#followed.add(hsmId);
+    if (!this.#statuses.has(hsmId)) this.#link?.call('report', { hsmId }).catch(() => undefined);
   }
 
   /** The last status since the host was connected; undefined if there is none. */
@@ -122,34 +161,45 @@ export class HostClient {
     return this.#statuses.get(hsmId);
   }
 
-  /** Undefined while the state is not known. */
-  state(hsmId: string): HsmState | undefined {
-    const status = this.#statuses.get(hsmId);
-    return status?.running ? hsmStates[status.state] : undefined;
-  }
-
   close(): void {
     this.#closed = true;
     this.#link?.close();
   }
 
+  /** Learns the id of the machine, and then repeats the question as a ping until the link is closed. */
+  async #identify(link: Link<ToHost>): Promise<void> {
+    const reply = await link.call('identify', {}, PING_DEADLINE_MS).catch(() => undefined);
+    if (this.#link !== link) return;
+    if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
+    setTimeout(() => void this.#identify(link), PING_MS).unref();
+    if (this.#machineId !== undefined) return;
+    this.#machineId = reply.machine;
+    this.#events?.attached();
+  }
+
   #received(status: HsmStatus): void {
-    if (!this.#ours.has(status.hsmId)) return;
+    if (!this.#followed.has(status.hsmId)) return;
     this.#statuses.set(status.hsmId, status);
     this.#events?.status(status);
   }
 
   #lost(link: Link<ToHost>): void {
     if (this.#link !== link) return;
+    this.#forgetLink();
+    this.#requestPair();
+    if (!this.#closed) this.#events?.lost();
+  }
+
+  #forgetLink(): void {
     this.#link = undefined;
     this.#machineId = undefined;
+    this.#claim = undefined;
     this.#statuses.clear();
-    this.#requestPair();
   }
 
   #requestPair(): void {
-    if (this.#isRequested || this.#closed || this.isHeld) return;
+    if (this.#isRequested || this.#closed || this.#identity === undefined) return;
     this.#isRequested = true;
-    this.#options.requestPair();
+    this.options.requestPair(this.#identity);
   }
 }

@@ -78,6 +78,13 @@ export class HostProcess {
     } else if (this.#ready) void this.#pair();
   }
 
+  /** Resolves with a socket that leads to an HSM for its peer `from`, or with undefined if the host does not run. */
+  async connectPeer(hsmId: string, from: string): Promise<Socket | undefined> {
+    const pair = this.#ready ? await this.#makePair() : undefined;
+    if (pair !== undefined) this.#send({ type: 'peer', hsmId, from }, pair[0]);
+    return pair?.[1];
+  }
+
   /** Stops the HSMs, then the host; kills the host after `graceMs`. */
   async stop(graceMs = GRACE_MS): Promise<void> {
     this.#stopping = true;

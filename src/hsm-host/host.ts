@@ -4,14 +4,14 @@ import type { Socket } from 'node:net';
 import { TaskQueue } from '../core/task-queue.ts';
 import { errorOrigin, type Log } from '../engine/protocol/log.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
-import { Link, routesOf } from '../hsm/protocol/link.ts';
+import { Link, type Route, routesOf } from '../hsm/protocol/link.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { BackupFiles } from './backup-files.ts';
 import { BrokerProcess } from './broker/process.ts';
 import type { Device } from './devices.ts';
 import { eraseHsmFiles, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
-import { type RunRequest, toFront, toHost } from './messages.ts';
+import { leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
 import { PeerSockets } from './peer-sockets.ts';
 import { RollbackMarks } from './rollback-marks.ts';
 
@@ -32,6 +32,7 @@ export interface HostOptions {
 }
 
 const APPROVAL_POLL_MS = 1_000;
+const LEADER_CODES: ReadonlySet<number> = new Set(leaderMessages.map((name) => toHost[name].code));
 
 /** Runs the HSMs that the server requests, connects the members of each cluster, and reports their status. */
 export class Host {
@@ -46,7 +47,12 @@ export class Host {
   readonly #approvalPolls = new Map<string, NodeJS.Timeout>();
   /** Keyed by cluster. Its HSMs share a broker, so that a PIN is tried once for all of them. */
   readonly #brokers = new Map<string, BrokerProcess>();
-  #front: Link<typeof toFront> | undefined;
+  /** The ids of removed HSMs. A `run` that was sent before the server recorded the removal must not start one again. */
+  readonly #removed = new Set<string>();
+  /** The connections of the server's nodes. */
+  readonly #nodes = new Set<Link<typeof toFront>>();
+  /** The one that made the latest claim. */
+  #leader: Link<typeof toFront> | undefined;
 
   constructor(options: HostOptions) {
     this.#options = options;
@@ -58,7 +64,7 @@ export class Host {
     return this.#hsms.get(id);
   }
 
-  /** Serves the requests that come over the socket. It replaces an older one. */
+  /** Serves the requests of one node of the server. */
   attach(socket: Socket): void {
     const routes = routesOf(toHost, {
       run: (request) => this.#run(request),
@@ -91,24 +97,47 @@ export class Host {
       exports: ({ hsmId, after }) => this.#require(hsmId).link().call('exports', { after }),
       unwrapped: ({ hsmId, after }) => this.#require(hsmId).link().call('unwrapped', { after }),
       identify: () => ({ machine: this.#options.machine?.id ?? '' }),
+      claim: () => {
+        this.#leader = link;
+        return {};
+      },
+      report: ({ hsmId }) => {
+        const hsm = this.#hsms.get(hsmId);
+        if (hsm !== undefined) sendStatus(link, hsm);
+        return {};
+      },
+      hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),
     });
-    const replaced = this.#front;
     const link: Link<typeof toFront> = new Link(socket, toFront, {
-      routes,
+      routes: routes.map((route) =>
+        route && LEADER_CODES.has(route.code) ? this.#fenced(route, () => link) : route,
+      ),
       pauseWhenBlocked: true,
       failed: (error) => this.#options.log('host-request-failed', errorOrigin(error)),
-      closed: () => {
-        if (this.#front === link) this.#front = undefined;
-      },
+      closed: () => this.#nodes.delete(link),
     });
-    this.#front = link;
-    replaced?.close();
+    this.#nodes.add(link);
+  }
+
+  /** Passes the connection of the HSM `from` on another host to the HSM `hsmId`. */
+  acceptPeer(hsmId: string, from: string, socket: Socket): void {
+    const hsm = this.#hsms.get(hsmId);
+    if (hsm === undefined) socket.destroy();
+    else hsm.remotePeers.accept(from, socket);
   }
 
   async stop(): Promise<void> {
     for (const poll of this.#approvalPolls.values()) clearTimeout(poll);
     await Promise.all([...this.#hsms.values()].map((hsm) => hsm.stop()));
     for (const broker of this.#brokers.values()) broker.kill();
+  }
+
+  #fenced(route: Route, link: () => Link<typeof toFront>): Route {
+    const handle = (request: unknown): unknown => {
+      if (this.#leader !== link()) throw new HsmError('not-allowed', 'another node of the server leads');
+      return route.handle(request);
+    };
+    return { ...route, handle };
   }
 
   #connectBroker(request: RunRequest): Promise<Socket> {
@@ -135,6 +164,7 @@ export class Host {
   }
 
   #run(asked: RunRequest): Record<string, never> {
+    if (this.#removed.has(asked.hsmId)) return {};
     const request = { ...asked, address: this.#options.machine?.address ?? asked.address };
     const running = this.#hsms.get(request.hsmId);
     if (running !== undefined) {
@@ -163,6 +193,7 @@ export class Host {
   async #remove(hsmId: string): Promise<Record<string, never>> {
     const hsm = this.#hsms.get(hsmId);
     this.#hsms.delete(hsmId);
+    this.#removed.add(hsmId);
     if (hsm !== undefined) {
       this.#peers.remove(hsm);
       await hsm.stop();
@@ -176,7 +207,8 @@ export class Host {
   #changed(hsm: HostedHsm): void {
     // The HSM is still being constructed, or was removed.
     if (this.#hsms.get(hsm.id) !== hsm) return;
-    this.#front?.call('status', hsm.status()).catch(() => undefined);
+    for (const node of this.#nodes) sendStatus(node, hsm);
+    hsm.remotePeers.update();
     const members = this.#membersWith(hsm);
     this.#peers.update(members);
     this.#pollApproval(hsm, members);
@@ -201,6 +233,7 @@ export class Host {
   async #serve(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
     try {
       await this.#restoreIfRequested(hsm);
+      await hsm.stopWaitingForLostMembers();
       await this.#updateMembers(hsm, members);
       await hsm.setHasReplica(this.#hasReplica(hsm, members));
       hsm.clearProblem();
@@ -218,12 +251,16 @@ export class Host {
     await hsm.refresh();
   }
 
-  /** Removes deleted members from the cluster. In unattended mode also approves those that join. */
+  /**
+   * Removes deleted members from the cluster. In unattended mode it also approves those that join on this host. It
+   * never approves one on another host, because a hostile server could name an HSM of its own.
+   */
   async #updateMembers(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
     const known = hsm.described;
     if (hsm.state !== 'active' || known === undefined) return;
     for (const id of known.members)
-      if (!hsm.request.members.includes(id)) await hsm.link().call('removeMember', { hsmId: id });
+      if (id !== hsm.id && hsm.request.removed.includes(id))
+        await hsm.link().call('removeMember', { hsmId: id });
     if (modes[known.mode] !== 'unattended') return;
     for (const other of members) {
       if (other.state !== 'joining' || known.members.includes(other.id)) continue;
@@ -240,4 +277,9 @@ export class Host {
       members.some((other) => other !== hsm && other.state === 'active') || (saved > 0 && saved >= changes)
     );
   }
+}
+
+/** A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status. */
+function sendStatus(node: Link<typeof toFront>, hsm: HostedHsm): void {
+  node.call('status', hsm.status()).catch(() => node.close());
 }

@@ -11,6 +11,7 @@ import { HostLink, type HostReply, type Mark } from '../hsm/client/host-link.ts'
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
 import type { FromHsm, ToHsm } from '../hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
+import { addressMatcher } from '../platform/api/http/trusted-proxies.ts';
 import { DiskSpaceMonitor } from '../platform/database/disk-space.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
 import { Child } from '../platform/processes/child.ts';
@@ -19,6 +20,7 @@ import { makePair } from '../platform/processes/socket-pair.ts';
 import { ClientPort } from './client-port.ts';
 import { closeAll, type HsmFiles, hasHsmStore, openHsmFiles } from './files.ts';
 import type { HsmStatus, RunRequest } from './messages.ts';
+import { RemotePeers } from './remote-peers.ts';
 import type { RollbackMarks } from './rollback-marks.ts';
 
 export interface HostedHsmParts {
@@ -45,6 +47,7 @@ type Description = HostReply<'describe'>;
 /** Supervises one HSM. The constructor opens its port and requests the secret, whose arrival starts the process. */
 export class HostedHsm {
   request: RunRequest;
+  readonly remotePeers = new RemotePeers(this, () => this.#parts.changed(this));
   readonly #parts: HostedHsmParts;
   readonly #port: ClientPort;
   readonly #disk: DiskSpaceMonitor;
@@ -66,7 +69,7 @@ export class HostedHsm {
     this.#port = new ClientPort({
       address: request.address,
       port: request.port,
-      connected: (socket) => this.sendSocket({ type: 'client' }, socket),
+      connected: (socket) => this.#admitClient(socket),
       problem: (text) => {
         this.#portProblem = text;
         parts.changed(this);
@@ -119,6 +122,7 @@ export class HostedHsm {
       exports: known?.exports ?? 0,
       activated: known?.activated ?? false,
       deviceProblem: known?.deviceProblem ?? '',
+      unreached: [...this.remotePeers.unreached],
     };
   }
 
@@ -222,14 +226,29 @@ export class HostedHsm {
     await this.#link.call('setHasReplica', { hasReplica });
   }
 
+  /** Without this, an HSM would stay `behind` for ever if a member was deleted or its host lost after the start. */
+  async stopWaitingForLostMembers(): Promise<void> {
+    if (this.state === 'behind') await this.link().call('recheckOthers', { others: this.#others() });
+  }
+
   /** Stops the HSM for good. */
   async stop(): Promise<void> {
     this.#stopped = true;
     clearTimeout(this.#restart);
     this.#port.close();
+    this.remotePeers.close();
     this.#disk.stop();
     await this.#link?.call('stop', {}).catch(() => undefined);
     await this.#child?.stop(GRACE_MS);
+  }
+
+  /** Like a security group, this decides when a connection is made. The HSM never sees a refused one. */
+  #admitClient(socket: Socket): void {
+    const { clientNetworks } = this.request;
+    const isAllowed =
+      clientNetworks.length === 0 || addressMatcher(clientNetworks)(socket.remoteAddress ?? '');
+    if (isAllowed) this.sendSocket({ type: 'client' }, socket);
+    else socket.destroy();
   }
 
   #setProblem(problem: string): void {
@@ -285,19 +304,26 @@ export class HostedHsm {
     this.#setProblem('');
   }
 
+  /** The number of changes that each other member is known to have made. */
+  #others() {
+    const { members, peers } = this.request;
+    const here = members.filter((id) => id !== this.id);
+    return [
+      ...here.map((hsmId) => ({ hsmId, changes: this.#parts.marks.get(hsmId).changes })),
+      ...peers.map(({ hsmId, changes }) => ({ hsmId, changes })),
+    ];
+  }
+
   #startRequest() {
-    const { clusterId, bootstrap, mode, members, device } = this.request;
+    const { clusterId, bootstrap, mode, device } = this.request;
     const { records, tag } = this.#parts.marks.get(this.id);
-    const others = members
-      .filter((id) => id !== this.id)
-      .map((hsmId) => ({ hsmId, changes: this.#parts.marks.get(hsmId).changes }));
     return {
       clusterId,
       hsmId: this.id,
       bootstrap,
       mode,
       mark: { records, tag },
-      others,
+      others: this.#others(),
       device: device?.name,
     };
   }

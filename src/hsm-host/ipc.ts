@@ -2,7 +2,8 @@
 
 /**
  * Messages to the host.
- * - `front`: carries the host's end of a new connection to the server, which replaces any older one.
+ * - `front`: carries the host's end of a new connection to a node of the server.
+ * - `peer`: carries a connection to the HSM `hsmId` from the HSM `from` on another host.
  * - `secret`: carries a socket that contains the host secret. Only the HSM may read from it.
  * - `no-secret`: the seal cannot be read.
  * - `ping`: answer with `pong`.
@@ -10,6 +11,7 @@
  */
 export type ToHsmHost =
   | { readonly type: 'front' }
+  | { readonly type: 'peer'; readonly hsmId: string; readonly from: string }
   | { readonly type: 'secret'; readonly hsmId: string }
   | { readonly type: 'no-secret'; readonly hsmId: string; readonly message: string }
   | { readonly type: 'ping' }

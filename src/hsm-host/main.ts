@@ -23,6 +23,9 @@ process.on('message', (message: ToHsmHost, handle: unknown) => {
     case 'front':
       if (socket !== undefined) host.attach(socket);
       return;
+    case 'peer':
+      if (socket !== undefined) host.acceptPeer(message.hsmId, message.from, socket);
+      return;
     case 'secret':
       // Start the HSM at once: this process must not read from the socket.
       if (socket !== undefined) host.hsm(message.hsmId)?.start(socket);

@@ -1,7 +1,7 @@
 /**
  * Every message between a server and its HSM host, defined once for both (hsm/protocol/link.ts). The host manages files
  * and processes, but the list of HSMs is in the server's database, so the server repeats its `run` requests on each new
- * connection. No message contains a key in the clear.
+ * connection. No message contains key material in the clear.
  */
 import {
   bytes,
@@ -19,6 +19,7 @@ import {
 } from '../engine/protocol/codec.ts';
 import { exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
 import { define, empty } from '../hsm/protocol/link.ts';
+import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 
 /**
  * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine, and
@@ -44,6 +45,14 @@ const port: Field<number> = {
     return value;
   },
 };
+const network: Field<string> = {
+  write: text.write,
+  read(reader) {
+    const value = text.read(reader);
+    if (!isNetwork(value)) throw new FrameError('no network');
+    return value;
+  },
+};
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
 
@@ -53,6 +62,7 @@ const backup = { backupId: id('backup') } as const;
  *   fields come from its last report.
  * - `problem`: a failure on the host's side, as a message for the tenant; empty if there is none.
  * - `saved`: the value of `changes` at its last backup.
+ * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
  */
 const status = {
   ...hsm,
@@ -75,9 +85,14 @@ const status = {
   exports: u32,
   activated: flag,
   deviceProblem: text,
+  unreached: list(text),
 } as const;
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;
+
+/** The listener of another host, and the pre-shared key for one pair of HSMs (preshared-key.ts, `peerKey`). */
+const route = struct({ host: text, port, key: bytes });
+export type PeerRoute = FieldType<typeof route>;
 
 /** Requests of the server. */
 export const toHost = {
@@ -85,7 +100,11 @@ export const toHost = {
    * Starts the HSM, or updates the parameters of a running one.
    * - `bootstrap` and `mode` index bootstraps and modes. They apply only if the store is empty.
    * - `family` selects the host secret.
-   * - `members`: all HSMs of the cluster, including this one.
+   * - `members`: the HSMs of the cluster on this host, including this one.
+   * - `peers`: those on other hosts, with the number of changes that each has made, or 0 if that is unknown. Of two
+   *   HSMs, the one with a `route` connects.
+   * - `removed`: members that were deleted. They are named, because an outdated request lacks new members.
+   * - `clientNetworks`: the networks from which clients may connect. Empty means all.
    * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
    * - `device`: the device that holds the cluster's keys, and the cluster's account. `settings` is the JSON of its
@@ -103,6 +122,9 @@ export const toHost = {
       made: flag,
       mode: u8,
       members: list(id('hsm')),
+      peers: list(struct({ ...hsm, changes: u64, route: optional(route) })),
+      removed: list(text),
+      clientNetworks: list(network),
       backupId: id('backup', true),
       clusterCertificate: text,
       device: optional(struct({ name: text, account: text, settings: optional(text) })),
@@ -130,7 +152,21 @@ export const toHost = {
   unwrapped: define(8, struct({ ...hsm, after: text }), unwrappedList),
   /** Returns the machine id from the host's data folder; empty if the host runs on the server's machine. */
   identify: define(9, empty, struct({ machine: text })),
+  /** Makes this connection the only one on which `leaderMessages` are accepted. See `HostClient.callAsLeader`. */
+  claim: define(10, empty, empty),
+  /** Requests a `status` message now, if the host runs the HSM. */
+  report: define(11, struct(hsm), empty),
+  hasBackup: define(12, struct(backup), struct({ exists: flag })),
 } as const;
+
+/** The requests that change something. They fail with `not-allowed` unless the connection made the latest `claim`. */
+export const leaderMessages: readonly (keyof typeof toHost)[] = [
+  'run',
+  'initialize',
+  'remove',
+  'backup',
+  'removeBackup',
+];
 
 /** Requests of the host. */
 export const toFront = {

@@ -6,31 +6,84 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { hostname } from 'node:os';
-import type { TLSSocket, TlsOptions } from 'node:tls';
+import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } from 'node:tls';
+import { deriveBlocks } from '../core/kdf.ts';
+import type { HsmAddress } from '../hsm/client/connection.ts';
 import { replaceFileDurably } from '../platform/database/durable-file.ts';
 
-/** Derives a server's PSK identity from its host name and data folder. An HSM host accepts only one identity. */
-export const serverIdentity = (data: string): string =>
-  `lockholm-server/${createHash('sha256').update(`${hostname()}\0${data}`).digest('hex').slice(0, 16)}`;
+/** Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one identity. */
+export const serverIdentity = (name: string): string =>
+  `lockholm-server/${createHash('sha256').update(name).digest('hex').slice(0, 16)}`;
 /** Whether the text has the format that `serverIdentity` returns. */
 export const isServerIdentity = (identity: string): boolean =>
   /^lockholm-server\/[0-9a-f]{16}$/.test(identity);
+
+/** Returns the PSK identity with which another host connects the HSM `from` to the HSM `hsmId` of this one. */
+export const peerIdentity = (hsmId: string, from: string): string => `lockholm-peer/${hsmId}/${from}`;
+
+/** Reverses `peerIdentity`. Returns undefined for any other text. */
+export function parsePeerIdentity(identity: string): { hsmId: string; from: string } | undefined {
+  const [, hsmId, from] = /^lockholm-peer\/(hsm-\w{11,16})\/(hsm-\w{11,16})$/.exec(identity) ?? [];
+  return hsmId === undefined || from === undefined ? undefined : { hsmId, from };
+}
+
+/** Derives the key of a peer identity from a host's key. The server gives it to the other host, which gains nothing else. */
+export const peerKey = (hostKey: Buffer, identity: string): Buffer =>
+  deriveBlocks(hostKey, 'lockholm/hsm-peer/1', createHash('sha256').update(identity).digest(), 1);
 
 /** The key's hash is SHA-256, so the suite's must be too. The ALPN name carries the version of messages.ts. */
 export const tlsOptions = {
   minVersion: 'TLSv1.3',
   ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-  ALPNProtocols: ['lockholm-hsm-host/1'],
+  ALPNProtocols: ['lockholm-hsm-host/2'],
 } as const satisfies TlsOptions;
 
-/** HSMs report their status every ten seconds. */
-const IDLE_MS = 60_000;
+const HANDSHAKE_MS = 10_000;
 
-/** Closes the socket after a minute without traffic, because a peer that loses power never closes it. */
-export const closeWhenIdle = (socket: TLSSocket): void => {
-  socket.setTimeout(IDLE_MS, () => socket.destroy());
+/** Resolves with a paused socket once the host has authenticated with the pre-shared key. */
+export function connectToHost(
+  { host, port }: HsmAddress,
+  credentials: PSKCallbackNegotation,
+): Promise<TLSSocket> {
+  const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>();
+  const socket = connect({
+    host,
+    port,
+    ...tlsOptions,
+    pskCallback: () => credentials,
+    // The host has no certificate: the pre-shared key authenticates it.
+    checkServerIdentity: () => undefined,
+  });
+  const timeout = setTimeout(() => socket.destroy(new Error('no answer')), HANDSHAKE_MS);
+  socket.on('error', (error) => reject(explained(error)));
+  socket.once('close', () => {
+    clearTimeout(timeout);
+    reject(new Error('it closed the connection'));
+  });
+  socket.once('secureConnect', () => {
+    clearTimeout(timeout);
+    // A peer may ignore the key and send any trusted certificate (RFC 8446, section 4.2.11). OpenSSL reports a
+    // handshake that used the key as a resumed session.
+    if (socket.isSessionReused()) resolve(keepAlive(socket));
+    else socket.destroy(new Error('it sent a certificate instead of using the key'));
+  });
+  return promise;
+}
+
+const reasons: Readonly<Record<string, string>> = {
+  ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR: 'it has another key',
+  'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE': 'another server uses its HSMs',
+  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
+    'it runs a version of Lockholm that is not compatible with this one',
 };
+const explained = (error: NodeJS.ErrnoException): Error =>
+  new Error(reasons[error.code ?? ''] ?? error.code ?? error.message, { cause: error });
+
+const KEEP_ALIVE_MS = 5_000;
+
+/** Probes an idle connection, because a machine that loses power never closes it. */
+export const keepAlive = (socket: TLSSocket): TLSSocket =>
+  socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
 
 const KEY_BYTES = 32;
 const LINE = /^lockholm-hsm-host-key-v1 ([0-9a-f]{64})\n$/;

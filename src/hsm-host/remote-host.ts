@@ -1,20 +1,16 @@
 /** Connects to a host of HSMs on another machine, and retries until it answers. */
-import { connect, type PSKCallbackNegotation, type TLSSocket } from 'node:tls';
 import { addressText } from '../hsm/client/address.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
 import type { HostClient } from './client.ts';
-import { closeWhenIdle, readPresharedKey, tlsOptions } from './preshared-key.ts';
-
-const HANDSHAKE_MS = 10_000;
-/** Without an HSM there is no other traffic, and both ends close an idle connection (preshared-key.ts). */
-const KEEP_ALIVE_MS = 20_000;
+import type { PeerRoute } from './messages.ts';
+import { connectToHost, peerIdentity, peerKey, readPresharedKey } from './preshared-key.ts';
 
 export interface RemoteHostOptions {
   readonly address: HsmAddress;
+  /** The address at which other hosts reach it. Default: `address`. */
+  readonly peerAddress?: HsmAddress | undefined;
   readonly keyFile: string;
-  /** The identity of this server: `serverIdentity`. */
-  readonly identity: string;
   warn(event: string, facts: Readonly<Record<string, unknown>>): void;
 }
 
@@ -22,6 +18,7 @@ export interface RemoteHostOptions {
 export class RemoteHost {
   readonly #options: RemoteHostOptions;
   readonly #backoff = new Backoff(defaultBackoff);
+  #key: Buffer | undefined;
   /** When the last attempt ended. */
   #triedAt = 0;
 
@@ -29,67 +26,32 @@ export class RemoteHost {
     this.#options = options;
   }
 
-  /** Connects `host` now or after a pause. Never throws. */
-  dial(host: HostClient): void {
+  /** Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. Never throws. */
+  dial(host: HostClient, identity: string): void {
     const wait = this.#backoff.next(performance.now() - this.#triedAt);
-    setTimeout(() => void this.#try(host), wait).unref();
+    setTimeout(() => void this.#try(host, identity), wait).unref();
   }
 
-  async #try(host: HostClient): Promise<void> {
-    const { address, keyFile, identity, warn } = this.#options;
+  /** Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key file was read. */
+  route(hsmId: string, from: string): PeerRoute | undefined {
+    const { address, peerAddress = address } = this.#options;
+    return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };
+  }
+
+  async #try(host: HostClient, identity: string): Promise<void> {
+    const { address, keyFile, warn } = this.#options;
     try {
-      const socket = await handshake(address, { psk: await readPresharedKey(keyFile), identity });
+      this.#key = await readPresharedKey(keyFile);
+      const socket = await connectToHost(address, { psk: this.#key, identity });
       this.#triedAt = performance.now();
       host.isAtOwnAddress = socket.remoteAddress === socket.localAddress;
       host.attach(socket);
-      const keepAlive = () => host.call('identify', {}).catch(() => undefined);
-      const timer = setInterval(keepAlive, KEEP_ALIVE_MS).unref();
-      socket.once('close', () => clearInterval(timer));
     } catch (error) {
       this.#triedAt = performance.now();
       const problem = `The HSM machine ${addressText(address)} cannot be reached: ${(error as Error).message}`;
       if (host.problem !== problem) warn('hsm-machine-not-reached', { reason: problem });
       host.problem = problem;
-      this.dial(host);
+      this.dial(host, identity);
     }
   }
 }
-
-/** Resolves with a paused socket once the host has authenticated with the pre-shared key. */
-function handshake(address: HsmAddress, credentials: PSKCallbackNegotation): Promise<TLSSocket> {
-  const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>();
-  const socket = connect({
-    ...address,
-    ...tlsOptions,
-    pskCallback: () => credentials,
-    // The host has no certificate: the pre-shared key authenticates it.
-    checkServerIdentity: () => undefined,
-  });
-  const timeout = setTimeout(() => socket.destroy(new Error('no answer')), HANDSHAKE_MS);
-  socket.once('error', (error) => reject(explained(error)));
-  socket.once('close', () => {
-    clearTimeout(timeout);
-    reject(new Error('it closed the connection'));
-  });
-  socket.once('secureConnect', () => {
-    clearTimeout(timeout);
-    // A peer may ignore the key and send any trusted certificate (RFC 8446, section 4.2.11). OpenSSL reports a
-    // handshake that used the key as a resumed session.
-    if (!socket.isSessionReused()) {
-      socket.destroy(new Error('it sent a certificate instead of using the key'));
-      return;
-    }
-    closeWhenIdle(socket);
-    resolve(socket);
-  });
-  return promise;
-}
-
-const reasons: Readonly<Record<string, string>> = {
-  ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR: 'it has another key',
-  'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE': 'another server uses its HSMs',
-  ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
-    'it runs a version of Lockholm that is not compatible with this one',
-};
-const explained = (error: NodeJS.ErrnoException): Error =>
-  new Error(reasons[error.code ?? ''] ?? error.code ?? error.message, { cause: error });

@@ -1,9 +1,11 @@
 /** The TLS listener of an HSM host that runs on its own machine. */
+import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Log } from '../engine/protocol/log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { closeWhenIdle, isServerIdentity, tlsOptions } from './preshared-key.ts';
+import { isServerIdentity, keepAlive, parsePeerIdentity, peerKey, tlsOptions } from './preshared-key.ts';
+import { splice } from './splice.ts';
 
 const HANDSHAKE_MS = 5_000;
 /** Connections that have not authenticated yet. When there are more, the oldest is closed. */
@@ -13,33 +15,43 @@ const REPORT_MS = 60_000;
 export interface ServerListenerOptions {
   readonly key: Buffer;
   readonly log: Log;
-  /** Called for each new server; the host's socket for it is then given to `join`. */
+  /** Called for each new node; the host's socket for it is then given to `join`. */
   readonly requestPair: () => void;
+  /** Resolves with a socket that leads to the HSM, or with undefined if there is none. */
+  readonly connectPeer: (hsmId: string, from: string) => Promise<Socket | undefined>;
 }
 
-/** Accepts the first server that authenticates with the pre-shared key. After that only this server may connect. */
+/** Accepts every node of the first server that has the pre-shared key, and other hosts that have a key derived from it. */
 export class ServerListener {
   readonly #options: ServerListenerOptions;
   readonly #listener: Server;
   readonly #open = new Set<Socket>();
   readonly #unauthenticated = new Set<Socket>();
   #refused = 0;
-  /** The server that waits for the host's socket. */
-  #waiting: TLSSocket | undefined;
+  /** The nodes that wait for a socket of the host. */
+  readonly #waiting = new Set<TLSSocket>();
   /** The identity of the first server. Others are refused, because two servers must not run the same HSMs. */
   #owner: string | undefined;
-  #connected: TLSSocket | undefined;
+  /** Connections of other hosts, keyed by identity. A new one replaces the last, so that one key costs one socket. */
+  readonly #peers = new Map<string, TLSSocket>();
 
   constructor(options: ServerListenerOptions) {
     this.#options = options;
     const identities = new WeakMap<TLSSocket, string>();
-    const pskCallback = (server: TLSSocket, identity: string): Buffer | null => {
-      identities.set(server, identity);
-      return isServerIdentity(identity) && this.#isOwner(identity) ? options.key : null;
+    const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
+      const key = this.#keyOf(identity);
+      if (key !== null) identities.set(client, identity);
+      return key;
     };
     this.#listener = createServer(
-      { ...tlsOptions, handshakeTimeout: HANDSHAKE_MS, pskCallback },
-      (server: TLSSocket) => this.#accept(server, identities.get(server) ?? ''),
+      // A resumed session has no identity, so none is resumed.
+      {
+        ...tlsOptions,
+        secureOptions: constants.SSL_OP_NO_TICKET,
+        handshakeTimeout: HANDSHAKE_MS,
+        pskCallback,
+      },
+      (client: TLSSocket) => this.#accept(client, identities.get(client) ?? ''),
     );
     this.#listener.on('connection', (socket: Socket) => this.#limit(socket));
     this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
@@ -61,20 +73,26 @@ export class ServerListener {
     for (const socket of this.#open) socket.destroy();
   }
 
-  /** Pipes the waiting server's connection to and from the host's socket. */
+  /** Pipes the connection of a waiting node to and from the host's socket. */
   join(pair: Socket): void {
-    const server = this.#waiting;
-    this.#waiting = undefined;
-    if (server === undefined || server.destroyed) {
+    const [node] = this.#waiting;
+    if (node === undefined) {
       pair.destroy();
       return;
     }
-    server.pipe(pair).on('close', () => server.destroy());
-    pair.pipe(server).on('close', () => pair.destroy());
+    this.#waiting.delete(node);
+    splice(node, pair);
+    // A host that has just started supplies one socket, however many were requested.
+    if (this.#waiting.size > 0) this.#options.requestPair();
+  }
+
+  #keyOf(identity: string): Buffer | null {
+    if (parsePeerIdentity(identity) !== undefined) return peerKey(this.#options.key, identity);
+    return this.#isOwner(identity) ? this.#options.key : null;
   }
 
   #isOwner(identity: string): boolean {
-    return (this.#owner ?? identity) === identity;
+    return isServerIdentity(identity) && (this.#owner ?? identity) === identity;
   }
 
   #limit(socket: Socket): void {
@@ -88,24 +106,40 @@ export class ServerListener {
     if (this.#unauthenticated.size > MAX_UNAUTHENTICATED) oldest?.destroy();
   }
 
-  #accept(server: TLSSocket, identity: string): void {
+  #accept(client: TLSSocket, identity: string): void {
     for (const socket of this.#unauthenticated)
-      if (socket.remotePort === server.remotePort && socket.remoteAddress === server.remoteAddress)
+      if (socket.remotePort === client.remotePort && socket.remoteAddress === client.remoteAddress)
         this.#unauthenticated.delete(socket);
+    keepAlive(client);
+    const peer = parsePeerIdentity(identity);
+    if (peer !== undefined) void this.#acceptPeer(client, identity, peer);
     // Two servers may begin their handshakes before the first one owns the host.
-    if (!this.#isOwner(identity)) {
-      server.destroy();
-      return;
-    }
+    else if (this.#isOwner(identity)) this.#acceptNode(client, identity);
+    else client.destroy();
+  }
+
+  #acceptNode(node: TLSSocket, identity: string): void {
     this.#owner = identity;
-    const from = server.remoteAddress ?? '';
-    server.on('error', (error) => this.#options.log('server-lost', { from, reason: error.message }));
-    closeWhenIdle(server);
+    const from = node.remoteAddress ?? '';
+    node.on('error', (error) => this.#options.log('server-lost', { from, reason: error.message }));
+    node.once('close', () => this.#waiting.delete(node));
     this.#options.log('server-connected', { from, server: identity });
-    this.#connected?.destroy();
-    this.#connected = server;
-    this.#waiting = server;
+    this.#waiting.add(node);
     this.#options.requestPair();
+  }
+
+  async #acceptPeer(
+    peer: TLSSocket,
+    identity: string,
+    { hsmId, from }: { hsmId: string; from: string },
+  ): Promise<void> {
+    this.#peers.get(identity)?.destroy();
+    this.#peers.set(identity, peer);
+    peer.on('error', () => peer.destroy());
+    peer.once('close', () => this.#peers.get(identity) === peer && this.#peers.delete(identity));
+    const pair = await this.#options.connectPeer(hsmId, from);
+    if (pair === undefined) peer.destroy();
+    else splice(peer, pair);
   }
 
   /** Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the disk. */

@@ -88,6 +88,7 @@ function hostLink(socket: Socket, machine: HsmStateMachine): Link<typeof toHost>
       machine.hasReplica = hasReplica;
       return {};
     },
+    recheckOthers: ({ others }) => done(() => machine.activateIfCaughtUp(others)),
     backup: () => machine.backup(),
     readBackup: (request) => machine.backups.read(request),
     writeBackup: ({ part }) => done(() => machine.writeBackup(part)),

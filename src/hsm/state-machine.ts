@@ -202,6 +202,10 @@ export class HsmStateMachine {
     else socket.destroy();
   }
 
+  activateIfCaughtUp(others: StartRequest['others']): void {
+    if (this.state === 'behind' && !this.unlocked.hsm.isBehind(others)) this.#lifecycle.enter('active');
+  }
+
   describe(): HostReply<'describe'> {
     return describe(this, {
       hsm: this.#lifecycle.open?.hsm,
@@ -347,7 +351,7 @@ export class HsmStateMachine {
       caughtUp: () => {
         // The disk may have been full when the change came.
         this.clusterChanged();
-        if (this.state === 'behind' && !this.unlocked.hsm.isBehind(others)) this.#lifecycle.enter('active');
+        this.activateIfCaughtUp(others);
       },
       rolledBack: () => void this.#rolledBack(),
       lost: (id) => this.#options.peerLost(id),

@@ -3,9 +3,6 @@
 import { ServiceError } from '../core/errors.ts';
 import { JsonLog } from '../core/log.ts';
 import { EngineError } from '../engine/protocol/messages.ts';
-import { HostClient } from '../hsm-host/client.ts';
-import { serverIdentity } from '../hsm-host/preshared-key.ts';
-import { RemoteHost } from '../hsm-host/remote-host.ts';
 import { BackupError } from '../operator/backup/errors.ts';
 import { DomainError } from '../operator/domain-keys/errors.ts';
 import { InitError } from '../operator/init/error.ts';
@@ -19,6 +16,7 @@ import { VolumeClient } from '../volume-host/client.ts';
 import { ListenError } from './endpoint.ts';
 import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
+import { createHsmHosts } from './front/hsm-hosts.ts';
 import { LiveSettings } from './front/live-settings.ts';
 import { SealClient } from './front/seal.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
@@ -49,7 +47,7 @@ let front: Front | undefined;
 const supervisor = listenToSupervisor({
   engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
   silent: (lane, silent) => pairs.watch.silent(lane, silent),
-  hsmHost: (socket) => hsmHost.attach(socket),
+  hsmHost: (socket) => hsmHost.local?.attach(socket),
   volumeHost: (socket) => volumeHost.connect(socket),
   reloaded: async (reloaded) => {
     // This message may arrive together with the initial settings, before `live` exists.
@@ -63,28 +61,12 @@ const supervisor = listenToSupervisor({
 const settings = freezeSettings((await supervisor.settings) as unknown as Settings);
 const live = new LiveSettings(settings, () => supervisor.reload());
 const log = new JsonLog(settings.logLevel, (line) => process.stderr.write(line));
-const hsmHost = hsmHostOf(settings);
+const hsmHost = createHsmHosts(settings, () => supervisor.hsmHostWanted(), log);
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
-/** A node of several keeps nothing on its disk, so it must not start a host, even if the rows name HSMs or volumes. */
+/** A node of several keeps nothing on its disk, so it must not start a host, even if the rows name volumes. */
 function hasLocalHosts(): boolean {
   return settings.store === null;
-}
-
-function hsmHostOf({ data, hsmHost: address, hsmHostKey: keyFile }: Settings): HostClient {
-  if (address === null)
-    return new HostClient({ requestPair: () => hasLocalHosts() && supervisor.hsmHostWanted() });
-  const remote = new RemoteHost({
-    address,
-    keyFile,
-    identity: serverIdentity(data),
-    warn: (event, facts) => log.warn(event, facts),
-  });
-  const client: HostClient = new HostClient({
-    requestPair: () => remote.dial(client),
-    machine: address.host,
-  });
-  return client;
 }
 
 async function halt({ message }: Error): Promise<void> {

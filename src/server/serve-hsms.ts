@@ -53,7 +53,12 @@ export async function serveHsms(
     backoff: defaultBackoff,
   });
   const key = await readPresharedKey(keyFile);
-  const listener = new ServerListener({ key, log, requestPair: () => host.requestPair() });
+  const listener = new ServerListener({
+    key,
+    log,
+    requestPair: () => host.requestPair(),
+    connectPeer: (hsmId, from) => host.connectPeer(hsmId, from),
+  });
   let stopping = false;
   const stop = async (how: Stopped): Promise<void> => {
     if (stopping) return host.stopNow();

@@ -19,6 +19,7 @@ import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight
 import { createSeal } from './seal/create.ts';
 import { ServerSeal } from './seal/server-seal.ts';
 import { backupBucket } from './settings/backup.ts';
+import { remoteHsmHosts } from './settings/hsm-hosts.ts';
 import { reloadSettings } from './settings/reload.ts';
 import type { Settings } from './settings/settings.ts';
 import { startSupervisor } from './supervisor.ts';
@@ -54,7 +55,7 @@ export async function serve(
   if (settings.init !== null) await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
   await checkFirstStart(settings);
-  if (settings.hsmHost !== null) (await readPresharedKey(settings.hsmHostKey)).fill(0);
+  for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
   const { data, unlock } = await withDiskSpace(
     settings.data,
     () => claimDataFolder(settings),

@@ -116,7 +116,7 @@ const cluster: HsmCluster = {
   mode: 'attended',
   members: [member],
   backups: [{ id: 'backup-1', host: HOST, until: undefined, onDataDisk: true, sealOpens: false }],
-  open: { hosts: [HOST], from: 0, to: undefined },
+  open: { machines: [[HOST]], from: 0, to: undefined },
   extractable: false,
   store,
 };
@@ -194,7 +194,7 @@ for (const [name, given, backed, ...expected] of [
 
 test("a former root on the tenant's HSM machine could have taken a copy", async () => {
   const members = [{ ...member, host: 'tenants' }];
-  const open = { hosts: ['tenants', 'renamed'], from: 0, to: undefined };
+  const open = { machines: [['tenants', 'renamed']], from: 0, to: undefined };
   const arn = await hsmKey(kms);
   const now = kms.clock.time;
   const rootIs = (party: string) => [...commandOnly, declare('root', { party, host: 'tenants' })];

@@ -107,7 +107,7 @@ export const inClusters = (...clusters: readonly HsmCluster[]): HsmFacts => ({
   names: async () => ({
     hosts: clusters.flatMap(({ members, open }) => [
       ...members.flatMap(({ host }) => host ?? []),
-      ...(open?.hosts ?? []),
+      ...(open?.machines.flat() ?? []),
     ]),
     users: [],
     processes: [],

@@ -17,16 +17,18 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import { hostSecretOf } from '../../src/engine/seal/host-secret.ts';
 import { closeAll, eraseHsmFiles, openHsmFiles } from '../../src/hsm-host/files.ts';
+import { peerKey } from '../../src/hsm-host/preshared-key.ts';
 import { RollbackMarks } from '../../src/hsm-host/rollback-marks.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
 interface Vectors {
   readonly secrets: { seal: string; family: string; secret: string }[];
   readonly marks: { text: string; records: number; tag: string; changes: number; saved: number }[];
+  readonly peerKeys: { hostKey: string; identity: string; key: string }[];
   readonly notMarks: string[];
 }
 const HSM = 'hsm-abcdefghijk';
-const { secrets, marks, notMarks } = readVectors<Vectors>('hsm-host');
+const { secrets, marks, notMarks, peerKeys } = readVectors<Vectors>('hsm-host');
 let folder = '';
 
 beforeEach(() => {
@@ -51,6 +53,12 @@ test('the secret of a family is derived from the seal', () => {
     assert.equal(hostSecretOf(keys, family).toString('hex'), secret);
     assert.notEqual(hostSecretOf(keys, `${family}x`).toString('hex'), secret);
   }
+});
+
+test('the key between two hosts is derived from the key of the accepting one', () => {
+  assert.equal(peerKeys.length, 1);
+  for (const { hostKey, identity, key } of peerKeys)
+    assert.equal(peerKey(hex(hostKey), identity).toString('hex'), key);
 });
 
 test('rollback marks have exactly the documented format', async () => {

@@ -25,6 +25,7 @@ test('the status of unknown HSMs is ignored', async () => {
     exports: 0,
     activated: false,
     deviceProblem: '',
+    unreached: [],
   };
   for (const hsmId of ['hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb']) {
     await host.call('status', { ...said, ...also, ...more, hsmId });

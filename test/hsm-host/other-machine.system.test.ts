@@ -163,7 +163,7 @@ test('the key gives access only to HSM files and backups, and a wrong key gives 
     const warn = () => undefined;
     const address = { host, port: Number(port) };
     const client = new HostClient({ requestPair: () => undefined, machine: host });
-    new RemoteHost({ address, keyFile: withKey, identity: serverIdentity('a'), warn }).dial(client);
+    new RemoteHost({ address, keyFile: withKey, warn }).dial(client, serverIdentity('a'));
     return client;
   };
   const precious = join(folder.path, 'precious');
@@ -209,9 +209,8 @@ test('a peer with a trusted certificate instead of the key is not accepted as th
     new RemoteHost({
       address,
       keyFile: machine.keyFile,
-      identity: serverIdentity('a'),
       warn: (_event, { reason }) => resolve(String(reason)),
-    }).dial(client);
+    }).dial(client, serverIdentity('a'));
   });
   assert.match(outcome, /it sent a certificate instead of using the key/);
 });

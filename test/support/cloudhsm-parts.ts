@@ -14,6 +14,7 @@ import { JsonLog } from '../../src/core/log.ts';
 import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { HostClient } from '../../src/hsm-host/client.ts';
 import { Host } from '../../src/hsm-host/host.ts';
+import { HsmHosts } from '../../src/hsm-host/hosts.ts';
 import { Pipeline } from '../../src/platform/api/pipeline.ts';
 import { bindOperations } from '../../src/platform/api/services.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
@@ -22,6 +23,7 @@ import { ownerAuthorizer } from '../../src/platform/auth/authorizer.ts';
 import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { JobRunner } from '../../src/platform/database/job-runner.ts';
+import { Leadership } from '../../src/platform/database/leader.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
@@ -81,15 +83,18 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
       client.attach(far);
     },
   });
+  const hosts = new HsmHosts([client]);
+  hosts.open('test');
   const settings = { hsmNetwork: '127.97', hsmPort: 2223 };
   const warn = (event: string, facts?: object) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`);
   const { cloudHsm, reconciler } = bindCloudHsm({
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', common),
-    host: client,
+    host: hosts,
     settings,
     log: { warn, error: warn },
   });
+  Leadership.sole().whileLeading((term) => reconciler.lead(term));
   const log = new JsonLog('error', (line) => process.stderr.write(line));
   const pipeline = new Pipeline({
     ...common,

@@ -71,6 +71,7 @@ export class UntrustedPeer {
 
   meet(version = PEER_VERSION): Promise<unknown> {
     const { clusterId, hsmId } = this;
-    return this.link.call('meet', { version, clusterId, hsmId, joining: false, held: [] });
+    // Its certificate is self-signed, which members accept only from an HSM that is joining.
+    return this.link.call('meet', { version, clusterId, hsmId, joining: true, held: [] });
   }
 }

@@ -50,16 +50,24 @@ export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): stri
  */
 export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
   const reported = parseAddress(EniIp);
-  if (host !== undefined) return { ...reported, host };
+  if (host !== undefined) return onNamedHost(reported, host);
   const isLoopback = isIPv4(reported.host)
     ? reported.host.startsWith('127.')
     : ['localhost', '::1'].includes(reported.host);
   if (isLoopback) return reported;
   throw new Failure(
     `The server reports an HSM on ${reported.host}. The machine of the HSMs gets all keys, so name the one that you ` +
-      'expect: run the command again with --hsms-on HOST.',
+      'expect: run the command again with --hsms-on HOST, or HOST,HOST for two.',
     EXIT_USAGE,
   );
+}
+
+/** `named` is one machine, which replaces the reported one, or a list with commas, which must contain it. */
+function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
+  const hosts = named.split(',');
+  if (hosts.length === 1) return { ...reported, host: named };
+  if (hosts.includes(reported.host)) return reported;
+  throw new Failure(`The server reports an HSM on ${reported.host}, which is not one of ${named}.`);
 }
 
 /** The trust anchor that the server shows is never used, because the administrator's password would go to its HSMs. */
@@ -81,7 +89,10 @@ export async function selectHsms(
   const { Hsms = [] } = await describeCluster(api, clusterId);
   if (Hsms.length === 0)
     throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/use/hsm.md.`);
-  const hsm = Hsms.map(({ EniIp = '' }) => ({ ...parseAddress(EniIp), ...(host !== undefined && { host }) }));
+  const hsm = Hsms.map(({ EniIp = '' }) => ({
+    ...parseAddress(EniIp),
+    ...(host?.includes(',') === false && { host }),
+  }));
   return { hsm, clusterId, data, trustAnchor: anchorPath(clusterId) };
 }
 

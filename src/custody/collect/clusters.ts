@@ -11,7 +11,12 @@ import {
   type BackupRecord,
   type ClusterRecord,
   clusterTable,
+  type HsmRecord,
+  hasHadHsms,
   hsmBackupTable,
+  locationOf,
+  machinesOf,
+  remoteCopiesOf,
 } from '../../services/cloudhsm/index.ts';
 import {
   holdsCredential,
@@ -58,13 +63,18 @@ export interface ClusterParts {
   /** Returns the ids of HSM backups that a server backup contains, even if the originals were deleted. */
   readonly copied: () => Promise<ReadonlySet<string>>;
   readonly serverBackups: () => Promise<readonly KnownBackup[]>;
-  /** The name of the remote HSM host in the settings, or undefined if they give none. */
+  /** The name in the setting `hsm-host`, if it is set. It stands for a machine whose name no row has. */
   readonly otherMachine: string | undefined;
-  /** Whether the remote HSM host was reached at a local address. */
-  readonly isOtherHere: () => boolean;
+  /** The names in the setting `hsm-hosts`. */
+  readonly moreMachines?: readonly string[];
+  /** Whether the HSM host with this machine id was reached at a local address. */
+  readonly isOtherHere: (machine: string) => boolean;
   /** services/cloudhsm/cluster/exports.ts, `recordExports`. */
   readonly recordExports: (cluster: ClusterRecord) => Promise<boolean>;
 }
+
+/** Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is unknown. */
+type HostOf = (machine: string | undefined) => string | undefined;
 
 /** States in which an HSM's process has no key of the cluster in its memory. */
 const CLOSED: readonly (HsmState | undefined)[] = [
@@ -101,37 +111,44 @@ export class Clusters implements HsmFacts {
     const machine = await this.#parts.machine();
     const copied = await this.#parts.copied();
     const serverBackups = (await this.#parts.serverBackups()).filter(backupExists);
+    const hostOf = this.#hostNames(all, machine);
+    // The material's past counts even if the cluster of that time has neither HSMs nor backups any more.
+    const held = family.filter((each) => each.id === own.id || hasHadHsms(each));
+    const pastMachines = held.flatMap((each) =>
+      each.elsewhere === undefined ? [[machine.host]] : machinesOf(each).map(({ names }) => names),
+    );
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
         const isErased = isGone || (cluster.id === own.id && material.erased !== undefined);
-        const members = isErased ? [] : this.#members(cluster, machine);
+        const holders = [...cluster.hsms, ...(cluster.lost ?? [])].filter(
+          (hsm) => !isErased || (!isGone && missedErasure(hsm, material)),
+        );
+        const members = this.#members(cluster, holders, machine, hostOf);
         const kept = backups.filter((backup) => backup.clusterId === cluster.id);
         return {
           id: cluster.id,
           mode: cluster.start,
           ...(cluster.device !== undefined && {
-            device: { name: cluster.device, host: this.#hostOf(cluster, machine), isErased },
+            device: { name: cluster.device, host: hostOf(cluster.elsewhere), isErased },
           }),
           members,
-          savedSecrets: this.#savedSecrets(cluster, all, machine),
+          savedSecrets: this.#savedSecrets(cluster, all, hostOf),
           backups: kept
-            .filter((backup) => hasCopy(backup, copied) && mayHold(backup, material))
-            .map((backup) => ({
-              ...backupOf(backup, cluster, this.#hostOf(cluster, machine)),
-              ...(copied.has(backup.id) ? { until: undefined } : {}),
-            }))
+            .filter((backup) => mayHold(backup, material))
+            .flatMap((backup) => filesOf(backup, cluster, copied.has(backup.id), hostOf))
             .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
             .filter(() => !isGone),
-          isRemoteAtLocalAddress: cluster.elsewhere !== undefined && this.#parts.isOtherHere(),
+          isRemoteAtLocalAddress: machinesOf(cluster).some(({ id }) => this.#parts.isOtherHere(id)),
           open: {
-            hosts: cluster.elsewhere === undefined ? [machine.host] : (cluster.machineNames ?? []),
-            from: Math.max(cluster.created, material.made ?? 0),
-            to: isErased ? material.erased : this.#closedSince(cluster, members, kept),
+            machines: pastMachines,
+            from: Math.max(Math.min(...held.map(({ created }) => created)), material.made ?? 0),
+            to:
+              isErased && members.length === 0 ? material.erased : this.#closedSince(cluster, members, kept),
           },
           extractable: material.storeId === undefined,
           mayHaveUnknownExports: all.some(({ family: name, unheard }) => name === own.family && unheard),
-          store: store?.clusterId === cluster.id ? storeFacts(store) : undefined,
+          store: store?.clusterId === cluster.id ? storeFacts(store, cluster) : undefined,
         };
       })
       .filter(
@@ -173,13 +190,17 @@ export class Clusters implements HsmFacts {
   }
 
   async names(): Promise<Names> {
-    const { rows, otherMachine } = this.#parts;
+    const { rows, otherMachine, moreMachines = [] } = this.#parts;
     const clusters = await valuesOf(rows, clusterTable);
     const backups = await valuesOf(rows, hsmBackupTable);
     const stores = await valuesOf(rows, keyStoreTable);
-    const former = clusters.flatMap(({ machineNames = [] }) => machineNames);
-    const hosts = [...new Set([...(otherMachine === undefined ? [] : [otherMachine]), ...former])];
-    const hsms = clusters.flatMap((cluster) => cluster.hsms.map(({ id }) => hsmName(id)));
+    const former = clusters.flatMap(machinesOf).flatMap(({ names }) => names);
+    const hosts = [
+      ...new Set([...(otherMachine === undefined ? [] : [otherMachine]), ...moreMachines, ...former]),
+    ];
+    const hsms = clusters.flatMap((cluster) =>
+      [...cluster.hsms, ...(cluster.lost ?? [])].map(({ id }) => hsmName(id)),
+    );
     const devices = [...new Set(clusters.flatMap(({ device }) => device ?? []))];
     return {
       hosts,
@@ -187,7 +208,10 @@ export class Clusters implements HsmFacts {
       processes: hsms,
       places: [
         ...hsms.map(hsmStoreName),
-        ...backups.map(({ id }) => hsmBackupName(id)),
+        ...backups
+          .flatMap((backup) => [backup.id, ...remoteCopiesOf(backup).map((id) => fileName(backup, id))])
+          .filter((name, index, all) => all.indexOf(name) === index)
+          .map(hsmBackupName),
         ...hosts.map(sealPlaceAt),
         ...devices.map(deviceName),
       ],
@@ -206,24 +230,32 @@ export class Clusters implements HsmFacts {
     return isUnattended ? { ...cluster, start: 'unattended' } : cluster;
   }
 
-  #hostOf({ elsewhere }: ClusterRecord, { host }: Machine): string | undefined {
-    return elsewhere ? this.#parts.otherMachine : host;
+  #hostNames(all: readonly ClusterRecord[], { host }: Machine): HostOf {
+    const named = all.flatMap(machinesOf).filter(({ names }) => names.length > 0);
+    const latest = new Map(named.map(({ id, names }) => [id, names.at(-1)]));
+    return (id) => (id === undefined ? host : (latest.get(id) ?? this.#parts.otherMachine));
   }
 
   /** A restored cluster has the secrets of its source, so the statements of the whole family count. */
   #savedSecrets(
     cluster: ClusterRecord,
     all: readonly ClusterRecord[],
-    machine: Machine,
+    hostOf: HostOf,
   ): readonly SavedSecrets[] {
     const family = all.filter((each) => each.family === cluster.family);
     const stated = (on: SecretsLocation) =>
       Math.max(...family.flatMap(({ secretsOn }) => secretsOn?.[on] ?? []));
     const live = family.find(({ state }) => !state.startsWith('DELETE'));
+    // The statement does not say on which machine of the HSMs they are, so all count.
+    const ofHsms = family
+      .filter((each) => each.id === cluster.id || hasHadHsms(each))
+      .flatMap((each) => (each.elsewhere === undefined ? [undefined] : machinesOf(each).map(({ id }) => id)));
+    const hosts = { server: [hostOf(undefined)], hsms: [...new Set(ofHsms.map(hostOf))] };
     return (['server', 'hsms'] as const)
       .filter((on) => Number.isFinite(stated(on)))
-      .map((on) => ({
-        host: on === 'server' ? machine.host : this.#hostOf(cluster, machine),
+      .flatMap((on) => hosts[on].map((host) => ({ on, host })))
+      .map(({ on, host }) => ({
+        host,
         from: Math.min(...family.map(({ created }) => created)),
         to: stated('elsewhere') > stated(on) ? stated('elsewhere') : undefined,
         removal: live && secretsTagCommand(live.id, 'elsewhere', live.region),
@@ -231,19 +263,28 @@ export class Clusters implements HsmFacts {
   }
 
   /** Returns the HSMs that are not zeroized. Local HSMs run as the server's user and keep files in its data folder. */
-  #members(cluster: ClusterRecord, machine: Machine): readonly HsmMember[] {
-    const host = this.#hostOf(cluster, machine);
-    const user = cluster.elsewhere ? hsmHostUser(host ?? '') : machine.user;
-    return cluster.hsms
-      .map(({ id }) => ({ id, state: this.#parts.stateOf(id) }))
-      .filter(({ state }) => state !== 'zeroized')
-      .map(({ id, state }) => ({
-        id,
-        host,
-        user,
-        isUnlocked: !CLOSED.includes(state),
-        onDataDisk: true,
-      }));
+  #members(
+    cluster: ClusterRecord,
+    hsms: readonly HsmRecord[],
+    machine: Machine,
+    hostOf: HostOf,
+  ): readonly HsmMember[] {
+    return hsms.flatMap((hsm) => {
+      const state = this.#parts.stateOf(hsm.id);
+      if (state === 'zeroized') return [];
+      const host = hostOf(locationOf(cluster, hsm).machine);
+      const user = cluster.elsewhere ? hsmHostUser(host ?? '') : machine.user;
+      return [
+        {
+          id: hsm.id,
+          host,
+          user,
+          isUnlocked: !CLOSED.includes(state),
+          onDataDisk: true,
+          ...(hsm.deletedIn === 'unattended' && { sealOpens: true }),
+        },
+      ];
+    });
   }
 
   /**
@@ -271,8 +312,9 @@ const clusterSecrets = [storageKeyName, unlockName, administratorName, cryptoUse
 const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly T[]> =>
   Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
 
-const hasCopy = ({ id, state }: BackupRecord, copied: ReadonlySet<string>): boolean =>
-  state !== 'DELETED' || copied.has(id);
+/** An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover it. */
+const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
+  deleted !== undefined && deleted <= erased;
 
 const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
   content?.keys !== 0 && created >= made && (erased === undefined || created <= erased);
@@ -291,27 +333,34 @@ function imagesIn(
   ];
 }
 
-const backupOf = (
-  { id, state, deletion, content }: BackupRecord,
-  { start }: ClusterRecord,
-  host: string | undefined,
-) => ({
-  id,
-  until: state === 'PENDING_DELETION' ? deletion : undefined,
-  host,
-  onDataDisk: true,
-  // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
-  sealOpens: content === undefined ? start === 'unattended' : (content.hostOpens ?? true),
-});
+/** Each file is a place of its own. The one on the cluster's first machine has the plain id. */
+const fileName = ({ id, elsewhere }: BackupRecord, machine: string | undefined): string =>
+  machine === elsewhere ? id : `${id} on ${machine}`;
+
+/** Returns the files of a backup. `isCopied`: a backup of the server has it too, and keeps it. */
+function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied: boolean, hostOf: HostOf) {
+  const { state, deletion, content, elsewhere } = backup;
+  const isHere = elsewhere === undefined && (state !== 'DELETED' || isCopied);
+  return [...(isHere ? [undefined] : []), ...remoteCopiesOf(backup)].map((machine) => ({
+    id: fileName(backup, machine),
+    until: state === 'PENDING_DELETION' && !isCopied ? deletion : undefined,
+    host: hostOf(machine),
+    onDataDisk: true,
+    // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the worst.
+    sealOpens: content === undefined ? start === 'unattended' : (content.hostOpens ?? true),
+  }));
+}
 
 /** Whether every member has discarded the password. A member that was not reached still accepts it. */
 const isDiscarded = ({ credential }: KeyStoreRecord): boolean =>
   credential.state === 'discarded' && credential.notReached.length === 0;
 
-const storeFacts = (store: KeyStoreRecord): HsmCluster['store'] => ({
+const storeFacts = (store: KeyStoreRecord, { hsms, lost = [] }: ClusterRecord): HsmCluster['store'] => ({
   id: store.id,
   isConnected: isConnected(store),
   canConnect: holdsCredential(store),
-  passwordDiscarded: isDiscarded(store),
+  // An HSM that was deleted but not erased is no longer a member, and still accepts the password.
+  passwordDiscarded:
+    isDiscarded(store) && lost.length === 0 && hsms.every(({ deleted }) => deleted === undefined),
   passwordSince: store.credential.since,
 });

@@ -12,6 +12,8 @@ export interface HsmMember {
   readonly isUnlocked: boolean;
   /** Whether its files are on the disk of a data folder, either the server's or the HSM host's. */
   readonly onDataDisk: boolean;
+  /** Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now. */
+  readonly sealOpens?: boolean;
 }
 
 export interface HsmBackup {
@@ -53,11 +55,15 @@ export interface HsmCluster {
   readonly backups: readonly HsmBackup[];
   /**
    * The period in which the material was in an HSM's memory or accessible with the seal, in milliseconds since the
-   * epoch. It is an upper bound, because not every lock is recorded. `to` is undefined while the period lasts. `hosts`
-   * lists every name that the machine has had.
+   * epoch. It is an upper bound, because not every lock is recorded. `to` is undefined while the period lasts.
+   * `machines` has every machine that it was ever on, each with all names that it has had.
    */
   readonly open:
-    | { readonly hosts: readonly string[]; readonly from: number; readonly to: number | undefined }
+    | {
+        readonly machines: readonly (readonly string[])[];
+        readonly from: number;
+        readonly to: number | undefined;
+      }
     | undefined;
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;

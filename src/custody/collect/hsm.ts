@@ -119,11 +119,9 @@ function openedFacts(
   if (open === undefined) return [];
   const entry = material.lineage[0]?.eventId ?? id;
   const end = open.to === undefined ? {} : { end: { time: open.to, entry } };
-  return exposures(
-    material.id,
-    [{ begin: { time: open.from, entry }, ...end }],
-    accessPeriodsAt(open.hosts, context),
-  );
+  const period = { begin: { time: open.from, entry }, ...end };
+  // Each machine is judged alone, so that one with a declared root user cannot hide one without.
+  return open.machines.flatMap((names) => exposures(material.id, [period], accessPeriodsAt(names, context)));
 }
 
 /** Removing the files stops only a later thief of the disk. Those who run the machine may have copied them. */
@@ -219,7 +217,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
   const place = hsmStoreName(process);
   const isHere = host === context.machine.host;
   const { seal, facts: sealFacts } = sealOf(context, host);
-  const isUnattended = cluster.mode === 'unattended';
+  const isUnattended = cluster.mode === 'unattended' || member.sealOpens === true;
   const users = usersOf(context, holding);
   const by = enforced('the HSM', host);
   // If the server reaches the HSMs on another machine, others can reach them too.

@@ -36,8 +36,10 @@ export async function tenantSources(
 ): Promise<ReporterParts> {
   const rows = rowsOfAccount(all.rows, account, pace);
   const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
-  const otherMachine = own.some(({ elsewhere }) => elsewhere) ? clusters.otherMachine : undefined;
-  const hsm = new Clusters({ ...clusters, rows, otherMachine });
+  const otherMachine = own.some(({ elsewhere, machines }) => elsewhere && !machines)
+    ? clusters.otherMachine
+    : undefined;
+  const hsm = new Clusters({ ...clusters, rows, otherMachine, moreMachines: [] });
   const entries = await all.declarationsEntries();
   const history = await all.declarations();
   const declared = [all.declared, ...history.map(({ facts }) => facts)].flat();

@@ -1,7 +1,7 @@
 /**
  * Connections with the other members (docs/formats/hsm-protocol.md, "Members"), over sockets that the host provides.
  */
-import type { KeyObject } from 'node:crypto';
+import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
@@ -36,6 +36,8 @@ export interface PeerLinkHandlers {
   identity(): { readonly key: KeyObject; readonly certificate: string };
   /** The public key (SPKI) that was approved for a member. */
   approved(hsmId: string): Uint8Array | undefined;
+  /** Whether this cluster's key has signed the certificate. */
+  isCertified(certificate: X509Certificate): boolean;
   readonly joining: () => boolean;
   held(): ReplicationPositions;
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
@@ -158,9 +160,16 @@ export class PeerLinks {
       this.#handlers.lost(hsmId);
       return;
     }
+    const isCertified =
+      this.#handlers.joining() || (shown !== undefined && this.#handlers.isCertified(shown));
     const replaced = this.#peers.get(hsmId);
     const routes = routesOf(peerMessages, {
       meet: (request) => {
+        // An approved HSM may have been made to join another cluster first, to which it would pass all keys.
+        if (!isCertified && !request.joining) {
+          peer.link.close();
+          throw new HsmError('refused', 'the peer has joined another cluster');
+        }
         this.#check(request, hsmId);
         setImmediate(() => this.#follow(peer, new Map(request.held.map((h) => [h.origin, h.sequence]))));
         return {};

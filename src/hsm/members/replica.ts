@@ -1,5 +1,5 @@
 /** Replication with the other members: what this HSM sends of its state, and how it applies what they send. */
-import type { KeyObject } from 'node:crypto';
+import { createPublicKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from '../certificates.ts';
 import { decodeValue, kinds } from '../files/objects.ts';
 import type { Change } from '../files/vault.ts';
@@ -41,11 +41,16 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       return { key, certificate: hooks.hsm()?.identity.certificate || selfSigned(key, hooks.ids) };
     },
     approved: (hsmId) => hooks.hsm()?.vault.get('member', hsmId)?.identity,
+    isCertified(certificate) {
+      const key = hooks.hsm()?.cluster.key;
+      return key !== undefined && certificate.verify(createPublicKey(key));
+    },
     joining: () => hooks.isJoining(),
     held: () => hooks.hsm()?.vault.sequences ?? [],
     changesMissingFrom: (held) => unlocked().vault.changesMissingFrom(held),
     madeSince: (sequence) => unlocked().vault.madeSince(sequence),
     receive(changes, from) {
+      requireActivated(changes);
       if (hooks.isJoining()) {
         inbox.add(from, changes);
         return Promise.resolve();
@@ -77,6 +82,16 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
     rolledBack: () => hooks.rolledBack(),
     lost: (hsmId) => hooks.lost(hsmId),
   };
+}
+
+/**
+ * Throws `refused` if a change makes the cluster one that is not activated. Otherwise a hostile server could plant a
+ * cluster of its own in a joining HSM, and the tenant would activate it as a new one.
+ */
+function requireActivated(changes: readonly Change[]): void {
+  for (const { kind, removed, content } of changes)
+    if (kind === kinds.cluster.number && (removed || decodeValue('cluster', content).unlockKey.length === 0))
+      throw new HsmError('refused', 'only an activated cluster has members');
 }
 
 /** Throws `refused` unless the sender's authenticated identity is a member of the cluster that it sent. */

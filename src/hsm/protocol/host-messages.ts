@@ -8,6 +8,8 @@ import { define, empty } from './link.ts';
 /** A position in the log: the number of records, and the tag of the last one. */
 const position = { records: u64, tag: bytes } as const;
 
+const others = list(struct({ hsmId: text, changes: u64 }));
+
 /** How an HSM creates its store. Ignored if it already has one. */
 export const bootstraps = ['first', 'join', 'restore'] as const;
 export type Bootstrap = (typeof bootstraps)[number];
@@ -35,7 +37,7 @@ export const toHsm = {
       bootstrap: u8,
       mode: u8,
       mark: struct(position),
-      others: list(struct({ hsmId: text, changes: u64 })),
+      others,
       device: optional(text),
     }),
     empty,
@@ -95,6 +97,8 @@ export const toHsm = {
   exports: define(13, struct({ after: text }), exportList),
   /** Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`. */
   unwrapped: define(14, struct({ after: text }), unwrappedList),
+  /** Makes an HSM that is `behind` active if it has these changes, which are as in `start`. */
+  recheckOthers: define(20, struct({ others }), empty),
   /** Writes the counts of key uses and forgets every key. The process then ends. */
   stop: define(12, empty, empty),
 } as const;

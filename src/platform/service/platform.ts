@@ -5,8 +5,8 @@ import type { Clock } from '../../core/clock.ts';
 import type { Region } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { Engine } from '../../engine/protocol/messages.ts';
-import type { HostClient } from '../../hsm-host/client.ts';
 import type { Device } from '../../hsm-host/devices.ts';
+import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { AccountLog, Journal } from '../audit/contract.ts';
 import type { Audit } from '../audit/open-audit.ts';
@@ -31,7 +31,7 @@ export interface SharedPlatform {
   readonly guard: ClockGuard;
   readonly log: Log;
   readonly engine: Engine;
-  readonly hsmHost: HostClient;
+  readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
   readonly authorizer: Authorizer;
   readonly backup: BackupView;

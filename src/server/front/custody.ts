@@ -63,8 +63,10 @@ function sourcesOf(
     machine,
     copied: () => copiedHsmBackups(rows),
     serverBackups: () => knownBackups(rows, data),
-    otherMachine: cloudHsm.host.machine,
-    isOtherHere: () => cloudHsm.host.isAtOwnAddress,
+    otherMachine: settings.hsmHost?.host,
+    moreMachines: settings.hsmHosts.map(({ address }) => address.host),
+    isOtherHere: (id) =>
+      cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
     stateOf: (id) => cloudHsm.host.state(id),
     isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
     refreshStatus: (hsmId) => refreshHsmStatus(hsmId, cloudHsm),

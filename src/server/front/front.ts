@@ -2,7 +2,7 @@
 
 import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
-import type { HostClient } from '../../hsm-host/client.ts';
+import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
@@ -20,7 +20,7 @@ import { unseal } from './unseal.ts';
 /** The processes that the supervisor connects with the front. */
 export interface Siblings {
   readonly pairs: EnginePairs;
-  readonly hsmHost: HostClient;
+  readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
   readonly seal: CallSeal;
   /** Ends the server, with advice for the operator. */

@@ -23,11 +23,17 @@ export async function connectToPostgres(url: string, passwordFile: string | null
 }
 
 /** Returns, by name, the services that would keep data on a node's disk, with the condition under which they are refused. */
-export function refusedServices({ store, objects, hsmHost }: Settings): ReadonlyMap<string, string> {
+export function refusedServices({
+  store,
+  objects,
+  hsmHost,
+  hsmHosts,
+}: Settings): ReadonlyMap<string, string> {
   const refused = new Map<string, string>();
   if (store === null) return refused;
   if (objects === null) refused.set('s3', 'On nodes without the setting --objects');
-  if (hsmHost === null) refused.set('cloudhsm', 'On nodes without the setting --hsm-host');
+  if (hsmHost === null && hsmHosts.length === 0)
+    refused.set('cloudhsm', 'On nodes without the setting --hsm-host');
   for (const name of ['ec2', 'ebs']) refused.set(name, 'On several nodes, which have no host for volumes');
   return refused;
 }

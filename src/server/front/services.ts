@@ -2,7 +2,7 @@
 
 import { hostname } from 'node:os';
 import type { Call } from '../../core/call.ts';
-import type { HostClient } from '../../hsm-host/client.ts';
+import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { finishRestore } from '../../operator/backup/restore/finish.ts';
 import { restoreTable, Suspension } from '../../operator/backup/restore/suspension.ts';
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
@@ -33,6 +33,7 @@ import { s3Service } from '../../services/s3/index.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import { restoreAuthority } from '../tls/stored-authority.ts';
 import { bindBackup } from './backup.ts';
+import { identityForHosts } from './hsm-hosts.ts';
 import type { JoinedNode } from './node.ts';
 import { refusedServices } from './postgres.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
@@ -45,7 +46,7 @@ export async function startServices(
   opening: StartContext,
   storage: StoreAndJournal,
   unsealed: Unsealed,
-  hsmHost: HostClient,
+  hsmHost: HsmHosts,
   volumeHost: VolumeClient,
   joined: JoinedNode | undefined,
 ) {
@@ -62,7 +63,6 @@ export async function startServices(
 
   let runner: JobRunner | undefined;
   let wake: (() => void) | undefined;
-  hsmHost.isHeld = true;
   const suspension = new Suspension(rows);
   const { isSuspended, isDrill } = suspension;
   // The journal was opened with the given retention, before the approved or shared one was known.
@@ -215,14 +215,13 @@ export async function startServices(
     },
   };
   shared.whileLeading(() => startRotationSchedule(rotation));
+  const hostsIdentity = await identityForHosts(settings, rows);
   let isLive = false;
   const goLive = async (): Promise<void> => {
     await backup.start();
     if (isLive) return;
     isLive = true;
-    hsmHost.isHeld = false;
-    // Connect to another machine now, because creating an HSM requires its id.
-    if (hsmHost.machine !== undefined) hsmHost.call('identify', {}).catch(() => undefined);
+    hsmHost.open(hostsIdentity);
     for (const work of deferred) work();
   };
   // Only a restore suspends accounts. Another node may then promote the server, or resume an account.

@@ -1,10 +1,11 @@
 /** Parsers of settings, from the value of a flag, a variable or YAML. Each throws NotAllowed. */
-import { isIP, isIPv6 } from 'node:net';
+import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { messageOf } from '../../core/errors.ts';
 import { parseRegion, type Region } from '../../core/ids.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { type Device, readDevices } from '../../hsm-host/devices.ts';
+import { isNetwork } from '../../platform/api/http/trusted-proxies.ts';
 import { NotAllowed } from './problems.ts';
 
 /** `folder` is the base of a relative path. */
@@ -123,12 +124,7 @@ export const networks: Parser<readonly string[]> = (raw) => {
   const allowed =
     'addresses and networks such as 10.0.0.7 or 10.0.0.0/8, as a YAML list or separated by commas';
   const found = list(raw, allowed);
-  for (const network of found) {
-    const [address = '', bits, ...more] = network.split('/');
-    const max = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;
-    const isNetwork = bits === undefined || (/^[0-9]{1,3}$/.test(bits) && Number(bits) <= max);
-    if (max === -1 || !isNetwork || more.length > 0) throw new NotAllowed(allowed);
-  }
+  if (!found.every(isNetwork)) throw new NotAllowed(allowed);
   return found;
 };
 

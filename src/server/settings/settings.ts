@@ -5,12 +5,12 @@
  * JSON.
  */
 
-import { join } from 'node:path';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { backupProblems, backupRows } from './backup.ts';
 import { consoleProblems, consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
+import { hsmHostProblems, hsmHostRows } from './hsm-hosts.ts';
 import { objectProblems, objectRows } from './objects.ts';
 import {
   devices,
@@ -294,20 +294,7 @@ export const settingRows: readonly SettingRow[] = [
     default: '2223',
     parse: integer(1, 65_535),
   }),
-  row('hsmHost', {
-    takes: '<host:port>',
-    description: 'the address of `lockholm hsm-host`, if the HSMs are on another machine',
-    default: '',
-    defaultText: 'this machine',
-    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-  }),
-  row('hsmHostKey', {
-    takes: '<file>',
-    description: 'a copy of the key file that `lockholm hsm-host` created there',
-    default: (data) => join(data, 'hsm-host-key'),
-    defaultText: '<data>/hsm-host-key',
-    parse: path,
-  }),
+  ...hsmHostRows,
   row('devices', {
     takes: '<file>',
     description: 'the PKCS#11 devices that HSM clusters may keep their keys in: docs/operate/devices.md',
@@ -363,7 +350,7 @@ export function loadSettings(sources: SettingSources): Settings {
   const s3Domain = values.s3Domain ?? (dev ? 'localhost' : null);
   const settings = { ...values, dev, s3Domain } as unknown as Settings;
   refuseOpenDev(settings);
-  problems.push(...consoleProblems(settings), ...xksProblems(settings));
+  problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
   if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }

@@ -3,6 +3,7 @@
 import type { Level } from '../../core/log.ts';
 import type { ServiceSettings } from '../../platform/service/platform.ts';
 import type { DeclaredFact } from './facts.ts';
+import type { HsmHostSetting } from './hsm-hosts.ts';
 import type { ListenAddress } from './parsers.ts';
 
 export interface Settings extends ServiceSettings {
@@ -73,5 +74,6 @@ export interface Settings extends ServiceSettings {
   readonly hsmHost: ListenAddress | null;
   /** Absolute path of a copy of the host's pre-shared key. */
   readonly hsmHostKey: string;
+  readonly hsmHosts: readonly HsmHostSetting[];
   readonly facts: readonly DeclaredFact[];
 }

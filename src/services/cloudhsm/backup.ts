@@ -1,6 +1,6 @@
 /**
  * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an encrypted
- * file of the host (docs/formats/hsm-store.md, "Backup").
+ * file on each host of the cluster (docs/formats/hsm-store.md, "Backup").
  */
 
 import type { AccountRegion } from '../../core/ids.ts';
@@ -37,8 +37,13 @@ export interface BackupRecord extends AccountRegion {
   readonly start: Mode;
   readonly family: string;
   readonly initialization: Initialization;
-  /** The machine that it is on: see ClusterRecord. */
+  /** As in its cluster. If absent, the server's own machine has the file. */
   readonly elsewhere?: string;
+  /**
+   * The other machines that may have a file of it; `elsewhere` if absent. A machine is listed before it writes the
+   * file, and until it has erased it, which can be after the backup is DELETED.
+   */
+  readonly machines?: readonly string[];
   /** The device that holds the cluster's keys. The backup has only their labels, and the PIN. */
   readonly device?: string;
   readonly tags: readonly Tag[];
@@ -74,6 +79,10 @@ export const replaceBackup = (stored: StoredBackup, value: BackupRecord): RowsCh
 export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): RowsChange =>
   replaceBackup(stored, { ...stored.value, ...change });
 
+/** Returns the ids of the machines other than the server's that may have a file of the backup. */
+export const remoteCopiesOf = ({ machines, elsewhere, state }: BackupRecord): readonly string[] =>
+  machines ?? (elsewhere === undefined || state === 'DELETED' ? [] : [elsewhere]);
+
 /** Returns the record of a backup in state CREATE_IN_PROGRESS. Throws if the cluster is not initialized. */
 export function newBackup(cluster: ClusterRecord, id: string, created: number): BackupRecord {
   const { account, region, hsmType, mode, start, family, initialization, elsewhere, device } = cluster;
@@ -91,7 +100,7 @@ export function newBackup(cluster: ClusterRecord, id: string, created: number): 
     start,
     family,
     initialization,
-    ...(elsewhere !== undefined && { elsewhere }),
+    ...(elsewhere !== undefined && { elsewhere, machines: [] }),
     ...(device !== undefined && { device }),
     tags: [],
   };

@@ -23,6 +23,11 @@ export class Backups {
     return Array.fromAsync(scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion)));
   }
 
+  /** The backups of every account and Region. */
+  everywhere(): AsyncIterable<StoredBackup> {
+    return scanAll(this.#rows, hsmBackupTable, '');
+  }
+
   /** Newest first. */
   async ofCluster(accountRegion: AccountRegion, clusterId: string): Promise<readonly StoredBackup[]> {
     const all = await this.all(accountRegion);

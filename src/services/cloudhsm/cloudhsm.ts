@@ -3,8 +3,8 @@
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type * as model from '../../core/shapes/cloudhsmv2.ts';
-import type { HostClient } from '../../hsm-host/client.ts';
 import type { Device } from '../../hsm-host/devices.ts';
+import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import type { Backups } from './backups.ts';
@@ -24,7 +24,7 @@ export interface CloudHsm {
   readonly rows: Rows;
   readonly clusters: Clusters;
   readonly backups: Backups;
-  readonly host: HostClient;
+  readonly host: HsmHosts;
   readonly events: ClusterEvents;
   readonly timers: ClusterTimers;
   readonly clock: Clock;

@@ -1,6 +1,6 @@
 /**
  * A cluster: one row of table `hsm-cluster`, `<account>/<region>/<cluster id>`, with its HSMs. The row has the
- * desired state; the reported state of each HSM is in hsm-host/client.ts.
+ * desired state; the reported state of each HSM is in hsm-host/hosts.ts.
  */
 
 import type { AccountRegion } from '../../core/ids.ts';
@@ -9,6 +9,7 @@ import type { ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Bootstrap } from '../../hsm/protocol/host-messages.ts';
 import type { Tampering } from '../../hsm/protocol/tampering.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
+import type { Location } from '../../hsm-host/hosts.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { defineIndex, defineTable } from '../../platform/database/table.ts';
 import type { SecretsHistory } from './saved-secrets.ts';
@@ -29,6 +30,8 @@ export interface HsmRecord {
   readonly eniId: string;
   /** An address of 127.0.0.0/8, or the port on another machine (rules/addresses.ts). */
   readonly address: string;
+  /** The id of its machine. If absent, it is the cluster's `elsewhere`. */
+  readonly machine?: string;
   readonly state: 'CREATE_IN_PROGRESS' | 'ACTIVE' | 'DELETE_IN_PROGRESS';
   readonly beginning: Bootstrap;
   /** The backup that it is restored from. */
@@ -46,6 +49,17 @@ export interface HsmRecord {
   readonly heard?: boolean;
   /** Milliseconds since the epoch. */
   readonly created: number;
+  /** When DeleteHsm was called. Later changes of the cluster no longer reach it. */
+  readonly deleted?: number;
+  /** The cluster's mode at that time. */
+  readonly deletedIn?: Mode;
+}
+
+/** A machine other than the server's. */
+export interface MachineRecord {
+  readonly id: string;
+  /** Every name that the settings have had for it, the latest last. Declared facts refer to it by these names. */
+  readonly names: readonly string[];
 }
 
 export interface Initialization {
@@ -72,9 +86,11 @@ export interface ClusterRecord extends AccountRegion {
   readonly sourceBackupId?: string;
   /** The first cluster of the family: clusters restored from backups have the same cluster key. */
   readonly family: string;
-  /** The id of the machine that holds its HSMs and backups, set with the first HSM. Absent for the server's own. */
+  /** The id of the machine of its first HSM. Absent for the server's own, which then has all of its HSMs. */
   readonly elsewhere?: string;
-  /** Every value that the setting `hsm-host` has had for that machine. Declared facts refer to it by these names. */
+  /** Every other machine that has had one of its HSMs. Read it with `machinesOf`. */
+  readonly machines?: readonly MachineRecord[];
+  /** In rows without `machines`: the names of the machine `elsewhere`. */
   readonly machineNames?: readonly string[];
   /** PEM; set from the first HSM until the cluster is initialized. */
   readonly csr?: string;
@@ -83,6 +99,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
   readonly hsms: readonly HsmRecord[];
+  /** HSMs that were deleted while their machine could not be reached. They are erased if it comes back. */
+  readonly lost?: readonly HsmRecord[];
   /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
   readonly meteredHours?: number;
   /** The last HSM was removed before all exports were recorded, so some may never be known. */
@@ -139,6 +157,29 @@ export const changeHsm = (
 /** The HSMs that are not being deleted. */
 export const membersOf = ({ hsms }: ClusterRecord): readonly HsmRecord[] =>
   hsms.filter(({ state }) => state !== 'DELETE_IN_PROGRESS');
+
+export const locationOf = ({ account, elsewhere }: ClusterRecord, hsm: HsmRecord): Location => ({
+  account,
+  machine: hsm.machine ?? elsewhere,
+});
+
+/** Returns every machine other than the server's that has had one of the cluster's HSMs. */
+export const machinesOf = ({
+  machines,
+  elsewhere,
+  machineNames = [],
+}: ClusterRecord): readonly MachineRecord[] =>
+  machines ?? (elsewhere === undefined ? [] : [{ id: elsewhere, names: machineNames }]);
+
+/** Returns the cluster's machines, with `name` as the latest name of the machine `id`. */
+export function withMachine(cluster: ClusterRecord, id: string, name: string): readonly MachineRecord[] {
+  const all = machinesOf(cluster);
+  const former = all.find((machine) => machine.id === id)?.names.filter((each) => each !== name) ?? [];
+  return [...all.filter((machine) => machine.id !== id), { id, names: [...former, name] }];
+}
+
+export const hasHadHsms = ({ hsms, meteredHours }: ClusterRecord): boolean =>
+  hsms.length > 0 || meteredHours !== undefined;
 
 const HOUR_MS = 3_600_000;
 

@@ -76,17 +76,17 @@ export class ClusterDirectory {
       clusterCertificate: certificate,
       clusterCertificateFingerprint: certificate && certificateFingerprint(parseCertificate(certificate)),
       family,
-      hsms: hsms.map((hsm) => this.#hsm(hsm)),
+      hsms: hsms.map((hsm) => this.#hsm(cluster, hsm)),
     };
   }
 
-  #hsm(hsm: HsmRecord): HsmEntry {
+  #hsm(cluster: ClusterRecord, hsm: HsmRecord): HsmEntry {
     const { host } = this.#parts;
     const identity = host.status(hsm.id)?.identity ?? Buffer.alloc(0);
     return {
       id: hsm.id,
       zone: hsm.zone,
-      address: addressOf(hsm, this.#parts),
+      address: addressOf(cluster, hsm, this.#parts),
       state: host.state(hsm.id),
       serves: isUsable(hsm, host),
       identity: identity.length === 0 ? '' : identityFingerprint(identity),

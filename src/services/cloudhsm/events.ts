@@ -15,6 +15,7 @@ export type ClusterEventName =
   | 'DeleteCluster'
   | 'CreateHsm'
   | 'DeleteHsm'
+  | 'EraseLostHsm'
   | 'HsmTampered'
   | 'CreateBackup'
   | 'DeleteBackup'

@@ -46,10 +46,18 @@ export const cloudHsmService = defineService({
 
 // What other folders may use.
 
-export { type BackupRecord, hsmBackupTable } from './backup.ts';
+export { type BackupRecord, hsmBackupTable, remoteCopiesOf } from './backup.ts';
 export type { CloudHsm } from './cloudhsm.ts';
 export { recordExports } from './cluster/exports.ts';
-export { ageInHours, type ClusterRecord, clusterTable } from './cluster.ts';
+export {
+  ageInHours,
+  type ClusterRecord,
+  clusterTable,
+  type HsmRecord,
+  hasHadHsms,
+  locationOf,
+  machinesOf,
+} from './cluster.ts';
 export { Clusters } from './clusters.ts';
 export { clusterIdIn } from './ids.ts';
 export type { SavedCluster } from './operator/cluster-backups.ts';

@@ -1,7 +1,7 @@
 /** Connects CloudHSM with database, journal, jobs and the host of the HSMs. */
 
 import type { Clock } from '../../core/clock.ts';
-import type { HostClient } from '../../hsm-host/client.ts';
+import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventsOf } from '../../platform/service/events.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
@@ -12,6 +12,7 @@ import type { CloudHsm } from './cloudhsm.ts';
 import { backUpDaily, destroyBackup, expireBackups, makeBackup } from './cluster/backup-jobs.ts';
 import { finishCreation, finishDeletion, finishInitialization, removeHsm } from './cluster/jobs.ts';
 import { type ClusterLog, Reconciler } from './cluster/reconciler.ts';
+import { clusterTable } from './cluster.ts';
 import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
@@ -23,7 +24,7 @@ export interface CloudHsmParts {
   readonly clock: Clock;
   readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
-  readonly host: HostClient;
+  readonly host: HsmHosts;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort'>;
   readonly devices?: CloudHsm['devices'];
   readonly log: ClusterLog;
@@ -80,7 +81,14 @@ export async function startCloudHsm(platform: Platform) {
   } = bindCloudHsm({ ...platform, host, settings: live.current, devices: () => live.current.devices });
   useClusters(directory);
   platform.closing.defer(() => reconciler.stop());
-  platform.onReady(() => void reconciler.reconcileAll());
+  platform.onReady(() => {
+    platform.feed.watch(clusterTable, (changes) => {
+      if (changes === 'unknown') reconciler.reconcileAll();
+      else for (const { id } of changes) reconciler.reconcile(id);
+    });
+    reconciler.reconcileAll();
+  });
+  platform.whileLeading((term) => reconciler.lead(term));
   const clusterBackups = new ClusterBackups({
     cloudHsm,
     keyStores,

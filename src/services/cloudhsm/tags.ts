@@ -4,6 +4,7 @@ import { SECRETS_TAG } from '../../core/secrets-tag.ts';
 import type { Tag } from '../../core/shapes/cloudhsmv2.ts';
 import { MAX_TAGS, tagMerger, tagValidator } from '../../core/tags.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
+import { isNetwork } from '../../platform/api/http/trusted-proxies.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { putBackup } from './backup.ts';
 import { putCluster } from './cluster.ts';
@@ -12,6 +13,8 @@ import type { Tagged } from './resources.ts';
 
 /** `attended` or `unattended`, given to CreateCluster: docs/use/hsm.md. */
 export const MODE_TAG = 'lockholm:mode';
+/** The networks from which clients may connect to a cluster's HSMs, separated by spaces. It replaces a security group. */
+export const CLIENT_NETWORKS_TAG = 'lockholm:client-networks';
 const OWN = 'lockholm:';
 
 /** Throws CloudHsmTagException if a key is repeated or begins with `aws:`. */
@@ -31,6 +34,24 @@ export function chosenMode(tags: readonly Tag[]): Mode | undefined {
   if (mode === undefined) throw tagError(`The value of ${MODE_TAG} must be ${modes.join(' or ')}.`);
   return mode;
 }
+
+const statedNetworks = (tags: readonly Tag[]): readonly string[] =>
+  tags
+    .find(({ Key }) => Key === CLIENT_NETWORKS_TAG)
+    ?.Value.trim()
+    .split(/ +/) ?? [];
+
+/** Throws CloudHsmTagException if the tags have malformed client networks. */
+export function requireValidNetworks(tags: readonly Tag[]): void {
+  if (statedNetworks(tags).every(isNetwork)) return;
+  throw tagError(
+    `The value of ${CLIENT_NETWORKS_TAG} must be addresses or networks, separated by spaces: 10.0.0.0/8 192.0.2.7.`,
+  );
+}
+
+/** Returns the client networks; empty if all are allowed. A malformed one, stored by an earlier version, admits no client. */
+export const clientNetworksOf = (tags: readonly Tag[]): readonly string[] =>
+  statedNetworks(tags).map((network) => (isNetwork(network) ? network : '0.0.0.0'));
 
 /** Throws CloudHsmTagException for keys that begin with `lockholm:`, which only CreateCluster may set. */
 export function requireNoReservedTags(keys: readonly string[]): void {

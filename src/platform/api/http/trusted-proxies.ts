@@ -2,6 +2,14 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import type { HttpHead } from '../../../core/http-head.ts';
 
+/** Whether the text is an IP address, or a network such as 10.0.0.0/8. */
+export function isNetwork(text: string): boolean {
+  const [address = '', bits, ...more] = text.split('/');
+  const max = { 0: -1, 4: 32, 6: 128 }[isIP(address)] ?? -1;
+  const hasValidBits = bits === undefined || (/^[0-9]{1,3}$/.test(bits) && Number(bits) <= max);
+  return max !== -1 && hasValidBits && more.length === 0;
+}
+
 /** Returns a function that tests an address against a list of addresses and networks, such as 10.0.0.0/8. */
 export function addressMatcher(networks: readonly string[]): (address: string) => boolean {
   const listed = new BlockList();

@@ -3,42 +3,74 @@
 import { DAY_MS } from '../../../core/clock.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { type BackupRecord, putBackup, type StoredBackup } from '../backup.ts';
+import { type BackupRecord, putBackup, remoteCopiesOf, type StoredBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { type HsmRecord, putCluster } from '../cluster.ts';
+import { type ClusterRecord, type HsmRecord, locationOf, putCluster } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { backupArn, clusterArn } from '../ids.ts';
-import { requireReachable } from '../rules/machine.ts';
 import type { BackupTimer, ClusterTimer } from '../timers.ts';
 import { createBackupWithJob } from './new-backup.ts';
 import { eventOf } from './progress.ts';
 
 /**
- * Creates a backup from an active HSM of the cluster. It prefers `leaving`, the HSM about to be erased, which may have
- * changes that the others lack after a network partition. Rejects if no HSM is active, so that the job is retried.
+ * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent between
+ * machines. `leaving` is the HSM about to be erased, which may have changes that the others lack after a network
+ * partition. Rejects if no file was written, or none from an active `leaving`, so that the job is retried.
  */
 export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: string): Promise<void> {
   const stored = await parts.backups.get(timer, timer.backupId);
   if (stored?.value.state !== 'CREATE_IN_PROGRESS') return;
-  const cluster = await parts.clusters.get(timer, stored.value.clusterId);
-  const hsms = cluster?.value.hsms ?? [];
-  if (hsms.length === 0) return giveUp(stored, parts);
-  const serving = hsms.filter(({ id }) => parts.host.state(id) === 'active');
-  const source = serving.find(({ id }) => id === leaving) ?? serving[0];
-  if (source === undefined)
-    throw new HsmError(
-      'state',
-      `no HSM of cluster ${stored.value.clusterId} is active, so none can be backed up`,
-    );
+  const cluster = (await parts.clusters.get(timer, stored.value.clusterId))?.value;
+  if (cluster === undefined || cluster.hsms.length === 0) return giveUp(stored, parts);
+  const sources = sourcesOf(cluster, leaving, parts);
+  const listed = remoteCopiesOf(stored.value);
+  const unlisted = [...sources.keys()]
+    .flatMap((machine) => machine ?? [])
+    .filter((id) => !listed.includes(id));
+  if (unlisted.length > 0) {
+    await parts.rows.commit(putBackup(stored, { machines: [...listed, ...unlisted] }));
+    return makeBackup(timer, parts, leaving);
+  }
   const { backupId } = timer;
   // Count the changes first, so that the backup includes them.
-  const changes = await changesOf(hsms, parts);
-  const { sha256, ...made } = await parts.host.call('backup', { hsmId: source.id, backupId });
-  const content = { ...made, sha256: Buffer.from(sha256).toString('hex') };
+  const changes = await changesOf(cluster.hsms, parts);
+  const hsmIds = [...sources.values()];
+  const results = await Promise.allSettled(
+    hsmIds.map((hsmId) => parts.host.call('backup', { hsmId, backupId })),
+  );
+  const files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  const index = hsmIds.includes(leaving ?? '')
+    ? hsmIds.indexOf(leaving ?? '')
+    : results.findIndex(({ status }) => status === 'fulfilled');
+  const result = results.at(index);
+  if (result === undefined)
+    throw new HsmError('state', `no HSM of cluster ${cluster.id} is active, so none can be backed up`);
+  if (result.status === 'rejected') throw result.reason;
+  const content = {
+    size: result.value.size,
+    sha256: Buffer.from(result.value.sha256).toString('hex'),
+    keys: Math.max(...files.map(({ keys }) => keys)),
+    hostOpens: files.some(({ hostOpens }) => hostOpens),
+  };
   await parts.events.commit(putBackup(stored, { state: 'READY', content: { ...content, changes } }), {
     ...backupEvent(stored.value, 'CreateBackup'),
-    additionalEventData: { backupId, hsmId: source.id, ...content },
+    additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
   });
+}
+
+/** Returns the id of one active HSM for each machine that has any. */
+function sourcesOf(
+  cluster: ClusterRecord,
+  preferred: string | undefined,
+  { host }: CloudHsm,
+): ReadonlyMap<string | undefined, string> {
+  const sources = new Map<string | undefined, string>();
+  for (const hsm of cluster.hsms) {
+    const { machine } = locationOf(cluster, hsm);
+    if (host.state(hsm.id) === 'active' && (hsm.id === preferred || !sources.has(machine)))
+      sources.set(machine, hsm.id);
+  }
+  return sources;
 }
 
 /**
@@ -76,13 +108,40 @@ export async function destroyBackup(timer: BackupTimer, now: number, parts: Clou
   await erase(stored, now, parts);
 }
 
-async function erase(stored: StoredBackup, now: number, { host, events }: CloudHsm): Promise<void> {
-  requireReachable(stored.value, host);
-  await host.call('removeBackup', { backupId: stored.value.id });
-  await events.commit(
-    putBackup(stored, { state: 'DELETED', deletion: now }),
+/** A machine that cannot be reached keeps its file, and stays in the row until `eraseLeftBackups` has erased that. */
+async function erase(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+  const { account, id: backupId, elsewhere } = stored.value;
+  if (elsewhere === undefined)
+    await parts.host.callAt({ account, machine: undefined }, 'removeBackup', { backupId });
+  const machines = await eraseRemoteCopies(stored.value, parts);
+  await parts.events.commit(
+    putBackup(stored, { state: 'DELETED', deletion: now, machines }),
     backupEvent(stored.value, 'DeleteBackup'),
   );
+}
+
+/** Erases the files of deleted backups on the machines that are connected again. */
+export async function eraseLeftBackups(parts: CloudHsm): Promise<void> {
+  for await (const stored of parts.backups.everywhere()) {
+    if (stored.value.state !== 'DELETED') continue;
+    const machines = await eraseRemoteCopies(stored.value, parts);
+    if (machines.length < remoteCopiesOf(stored.value).length)
+      await parts.rows.commit(putBackup(stored, { machines }));
+  }
+}
+
+/** Returns the machines that did not erase their files. */
+async function eraseRemoteCopies(backup: BackupRecord, { host }: CloudHsm): Promise<readonly string[]> {
+  const left: string[] = [];
+  for (const machine of remoteCopiesOf(backup)) {
+    try {
+      await host.callAt({ account: backup.account, machine }, 'removeBackup', { backupId: backup.id });
+    } catch (error) {
+      if (!(error instanceof HsmError)) throw error;
+      left.push(machine);
+    }
+  }
+  return left;
 }
 
 /** Schedules today's backup, the expiry of old ones, and tomorrow's run. Skips the backup if no HSM is active. */

@@ -1,7 +1,7 @@
 /** Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report. */
 import { DEVICE_TAG } from '../../../core/device-tag.ts';
 import type { Backup, Certificates, Cluster, Hsm, HsmState } from '../../../core/shapes/cloudhsmv2.ts';
-import type { HostClient } from '../../../hsm-host/client.ts';
+import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { BackupRecord } from '../backup.ts';
 import { type ClusterRecord, type HsmRecord, membersOf } from '../cluster.ts';
 import { backupArn, networkId } from '../ids.ts';
@@ -10,7 +10,7 @@ import { MODE_TAG } from '../tags.ts';
 import { hsmProblem } from './hsm-problem.ts';
 
 /** Returns the API's `Cluster`. Its VPC and security group ids are synthetic. */
-export function describeCluster(cluster: ClusterRecord, host: HostClient): Cluster {
+export function describeCluster(cluster: ClusterRecord, host: HsmHosts): Cluster {
   const { account, region, id } = cluster;
   const initialized = cluster.initialization !== undefined && cluster.state !== 'INITIALIZE_IN_PROGRESS';
   return {
@@ -33,14 +33,14 @@ export function describeCluster(cluster: ClusterRecord, host: HostClient): Clust
 }
 
 /** Returns the API's `Hsm`. An ACTIVE one that has a problem is shown as DEGRADED, with advice in StateMessage. */
-export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HostClient): Hsm {
+export function describeHsm(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): Hsm {
   return {
     HsmId: hsm.id,
     ClusterId: cluster.id,
     AvailabilityZone: hsm.zone,
     SubnetId: cluster.subnets[hsm.zone],
     EniId: hsm.eniId,
-    EniIp: formatAddress(hsm, host),
+    EniIp: formatAddress(cluster, hsm, host),
     HsmType: cluster.hsmType,
     ...hsmState(cluster, hsm, host),
   };
@@ -58,7 +58,7 @@ export const tagsOf = ({ tags, start, device }: ClusterRecord) => [
 function hsmState(
   cluster: ClusterRecord,
   hsm: HsmRecord,
-  host: HostClient,
+  host: HsmHosts,
 ): { State: HsmState; StateMessage?: string } {
   if (hsm.state === 'DELETE_IN_PROGRESS') return { State: hsm.state };
   const problem = hsmProblem(cluster, hsm, host);
@@ -67,13 +67,16 @@ function hsmState(
 }
 
 /** Whether the HSM can be used now. */
-export const isUsable = (hsm: HsmRecord, host: HostClient): boolean =>
+export const isUsable = (hsm: HsmRecord, host: HsmHosts): boolean =>
   hsm.state === 'ACTIVE' && host.state(hsm.id) === 'active';
+
+export const hasUsableHsm = ({ hsms }: ClusterRecord, host: HsmHosts): boolean =>
+  hsms.some((hsm) => isUsable(hsm, host));
 
 /** Returns the stored state, or DEGRADED if an active cluster has HSMs but none is usable. */
 export function clusterState(
   cluster: ClusterRecord,
-  host: HostClient,
+  host: HsmHosts,
 ): { readonly State: NonNullable<Cluster['State']>; readonly StateMessage?: string } {
   const members = membersOf(cluster);
   if (cluster.state !== 'ACTIVE' || members.length === 0 || members.some((hsm) => isUsable(hsm, host)))
@@ -85,7 +88,7 @@ export function clusterState(
 }
 
 /** The two hardware certificates of AWS are left out, because there is no hardware to certify. */
-function certificatesOf(cluster: ClusterRecord, initialized: boolean, host: HostClient): Certificates {
+function certificatesOf(cluster: ClusterRecord, initialized: boolean, host: HsmHosts): Certificates {
   const issued = cluster.hsms.map(({ id }) => host.status(id)?.certificate ?? '').find((pem) => pem !== '');
   return {
     ...(!initialized && cluster.csr !== undefined && { ClusterCsr: cluster.csr }),

@@ -7,7 +7,7 @@ import { addressOf } from '../rules/addresses.ts';
 import { isUsable } from './describe.ts';
 
 export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudHsm): string | undefined {
-  const address = addressOf(hsm, parts);
+  const address = addressOf(cluster, hsm, parts);
   const status = parts.host.status(hsm.id);
   switch (parts.host.state(hsm.id)) {
     case 'locked': {
@@ -19,7 +19,7 @@ export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudH
     case 'joining': {
       const member = cluster.hsms.find((each) => isUsable(each, parts.host));
       if (member === undefined) return undefined;
-      const at = addressText(addressOf(member, parts));
+      const at = addressText(addressOf(cluster, member, parts));
       return `lockholm hsm member approve ${hsm.id} --joining ${addressText(address)} --hsm ${at}`;
     }
     case 'zeroized':

@@ -1,6 +1,6 @@
 /** Why an HSM cannot be used, and what to do: the StateMessage of the API, at most 300 characters. */
 import type { HsmState } from '../../../hsm/protocol/values.ts';
-import type { HostClient } from '../../../hsm-host/client.ts';
+import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { formatAddress } from '../rules/addresses.ts';
 import { machineProblem } from '../rules/machine.ts';
@@ -26,15 +26,21 @@ const advice: Readonly<Record<HsmState, Advice>> = {
 };
 
 /** Returns what is wrong with the HSM and how to fix it, or undefined if nothing is. */
-export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HostClient): string | undefined {
-  const misplaced = machineProblem(cluster, host);
+export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): string | undefined {
+  const misplaced = machineProblem(cluster, hsm, host);
   if (misplaced !== undefined) return shortened(misplaced);
   const status = host.status(hsm.id);
   if (status !== undefined && status.problem !== '') return shortened(status.problem);
   if (status?.deviceProblem) return shortened(status.deviceProblem);
   const state = host.state(hsm.id);
   if (status === undefined || state === undefined) return 'The HSM is being started.';
-  const address = formatAddress(hsm, host);
+  // A peer that is down has a problem of its own.
+  const cutOff = status.unreached.find(
+    (id) => cluster.hsms.some((each) => each.id === id) && host.state(id) === 'active',
+  );
+  if (cutOff !== undefined)
+    return `Its machine cannot connect to the machine of ${cutOff}, so no keys are replicated or created. Allow connections between them to the port of lockholm hsm-host.`;
+  const address = formatAddress(cluster, hsm, host);
   // An HSM that is restored from a backup has no certificate until it is unlocked.
   const proof = state === 'locked' && status.certificate === '' ? `${address} --identity` : address;
   const problem = advice[state](hsm, status.reason, proof);

@@ -8,13 +8,15 @@ import {
   type ClusterRecord,
   type HsmRecord,
   hsmsByAddress,
+  locationOf,
   putCluster,
   replaceCluster,
   type StoredCluster,
 } from '../cluster.ts';
-import { requireReachable } from '../rules/machine.ts';
+import { machineProblem, requireReachable } from '../rules/machine.ts';
 import type { ClusterTimer, HsmTimer } from '../timers.ts';
 import { makeBackup } from './backup-jobs.ts';
+import { hasUsableHsm } from './describe.ts';
 import { recordLastExports } from './exports.ts';
 import { eventOf } from './progress.ts';
 
@@ -41,12 +43,9 @@ export async function finishInitialization(timer: ClusterTimer, parts: CloudHsm)
 }
 
 /** Returns false if the HSM refuses certificates that the server accepted. The cluster then stays uninitialized. */
-async function initialize(
-  cluster: ClusterRecord,
-  { id: hsmId }: HsmRecord,
-  { host }: CloudHsm,
-): Promise<boolean> {
-  requireReachable(cluster, host);
+async function initialize(cluster: ClusterRecord, hsm: HsmRecord, { host }: CloudHsm): Promise<boolean> {
+  requireReachable(cluster, hsm, host);
+  const hsmId = hsm.id;
   const { clusterCertificate: certificate = '', trustAnchor = '' } = cluster.initialization ?? {};
   if ((await host.call('describe', { hsmId })).clusterCertificate !== '') return true;
   try {
@@ -70,24 +69,41 @@ export async function finishDeletion(timer: ClusterTimer, now: number, parts: Cl
   await parts.events.commit(change, eventOf(stored.value, 'DeleteCluster'));
 }
 
-/** Takes a final backup if one was requested, records exports, then erases the HSM and frees its address. */
+/**
+ * Takes a final backup if one was requested, records exports, then erases the HSM and frees its address. If its machine
+ * cannot be reached and another HSM serves, it is recorded as lost instead of erased.
+ */
 export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void> {
   const found = await findDeleted(timer, parts);
   if (found === undefined) return;
-  requireReachable(found.stored.value, parts.host);
+  const cluster = found.stored.value;
+  const isLost =
+    machineProblem(cluster, found.hsm, parts.host) !== undefined && hasUsableHsm(cluster, parts.host);
+  if (!isLost) requireReachable(cluster, found.hsm, parts.host);
   const { account, region } = timer;
   const backupId = found.hsm.lastBackup;
   if (backupId !== undefined) await makeBackup({ account, region, backupId }, parts, timer.hsmId);
   await recordLastExports(found.stored, timer.hsmId, parts);
-  await parts.host.call('remove', { hsmId: timer.hsmId });
+  if (!isLost) await parts.host.call('remove', { hsmId: timer.hsmId });
   const left = await findDeleted(timer, parts);
   if (left === undefined) return;
   await parts.events.commit(
-    withoutHsm(left, parts.clock.now()),
+    withoutHsm(left, parts.clock.now(), isLost),
     eventOf(left.stored.value, 'DeleteHsm', timer.hsmId),
   );
   // The other HSMs must remove it from their members.
   parts.reconcile(left.stored.id);
+}
+
+/** Erases one lost HSM whose machine is back, if there is any. Returns whether it did. */
+export async function eraseLostHsm(stored: StoredCluster, { host, events }: CloudHsm): Promise<boolean> {
+  const { value: cluster } = stored;
+  const hsm = cluster.lost?.find((each) => machineProblem(cluster, each, host) === undefined);
+  if (hsm === undefined) return false;
+  await host.callAt(locationOf(cluster, hsm), 'remove', { hsmId: hsm.id });
+  const lost = cluster.lost?.filter((each) => each !== hsm) ?? [];
+  await events.commit(putCluster(stored, { lost }), eventOf(cluster, 'EraseLostHsm', hsm.id));
+  return true;
 }
 
 interface FoundHsm {
@@ -102,11 +118,12 @@ async function findDeleted(timer: HsmTimer, parts: CloudHsm): Promise<FoundHsm |
 }
 
 /** A cluster that is not active yet has its key in this HSM only, so without the HSM it is uninitialized again. */
-function withoutHsm({ stored, hsm }: FoundHsm, now: number): RowsChange {
+function withoutHsm({ stored, hsm }: FoundHsm, now: number, isLost: boolean): RowsChange {
   const hsms = stored.value.hsms.filter(({ id }) => id !== hsm.id);
   const isInactive = stored.value.state !== 'ACTIVE';
   const { csr: _csr, ...kept } = stored.value;
-  const value = { ...kept, meteredHours: (kept.meteredHours ?? 0) + ageInHours(hsm, now) };
+  const lost = isLost && { lost: [...(kept.lost ?? []), hsm] };
+  const value = { ...kept, ...lost, meteredHours: (kept.meteredHours ?? 0) + ageInHours(hsm, now) };
   const change = replaceCluster(stored, { ...(isInactive ? uninitialized(value) : value), hsms });
   return hsmsByAddress.deleteWith(change, hsm.address);
 }

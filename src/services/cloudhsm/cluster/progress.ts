@@ -9,10 +9,12 @@ import {
   type ClusterRecord,
   changeHsm,
   type HsmRecord,
+  machinesOf,
   membersOf,
   putCluster,
   putHsm,
   type StoredCluster,
+  withMachine,
 } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { clusterArn } from '../ids.ts';
@@ -26,14 +28,13 @@ export interface Progress {
 
 /** Returns the next update with its journal event, or undefined if the row is up to date. */
 export function progressOf(stored: StoredCluster, parts: CloudHsm): Progress | undefined {
-  const { elsewhere, machineNames = [] } = stored.value;
-  const { machine, machineId } = parts.host;
-  const isThere = elsewhere !== undefined && elsewhere === machineId;
-  if (isThere && machine !== undefined && !machineNames.includes(machine))
-    return {
-      change: putCluster(stored, { machineNames: [...machineNames, machine] }),
-      event: eventOf(stored.value, 'UpdateCluster'),
-    };
+  const { value: cluster } = stored;
+  for (const { id, names } of machinesOf(cluster)) {
+    const name = parts.host.find({ account: cluster.account, machine: id })?.machine;
+    if (name === undefined || name === names.at(-1)) continue;
+    const change = putCluster(stored, { machines: withMachine(cluster, id, name) });
+    return { change, event: eventOf(cluster, 'UpdateCluster') };
+  }
   for (const hsm of membersOf(stored.value)) {
     const status = parts.host.status(hsm.id);
     if (status === undefined || !status.running) continue;

@@ -1,42 +1,49 @@
 /**
- * Keeps HSMs and database in sync: asks the host to run the HSMs listed in the rows, and updates the rows from the
- * status that the HSMs report.
+ * Keeps HSMs and database in sync. Every node follows the status of the HSMs in the rows. The leader also asks the hosts
+ * to run them, and updates the rows from their status.
  */
 
 import type { Log } from '../../../core/log.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
-import { bootstraps } from '../../../hsm/protocol/host-messages.ts';
-import { modes } from '../../../hsm/protocol/values.ts';
-import type { RunRequest } from '../../../hsm-host/messages.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
+import type { Term } from '../../../platform/database/leader.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import {
   type ClusterRecord,
   clusterTable,
   type HsmRecord,
-  membersOf,
+  locationOf,
   type StoredCluster,
 } from '../cluster.ts';
-import { addressOf } from '../rules/addresses.ts';
-import { deviceRequest } from '../rules/device.ts';
 import { machineProblem } from '../rules/machine.ts';
-import { isUsable } from './describe.ts';
+import { eraseLeftBackups } from './backup-jobs.ts';
+import { hasUsableHsm } from './describe.ts';
 import { recordExports } from './exports.ts';
+import { eraseLostHsm } from './jobs.ts';
 import { progressOf } from './progress.ts';
+import { removedMembers, runRequest } from './run-request.ts';
 import { tamperingOf } from './tampering.ts';
 
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
+/** The names of the tasks that are not about one cluster. The others are named by the id of their cluster's row. */
+const ALL_CLUSTERS = 'all clusters';
+const LEFT_BACKUPS = 'left backups';
 
-/** Runs idempotent passes over clusters, one at a time. A failed pass is retried after a second. */
+/**
+ * Runs idempotent passes over clusters: one at a time for each cluster, so that a slow host delays only its own. A failed
+ * pass is retried after a second.
+ */
 export class Reconciler {
   readonly #parts: CloudHsm;
   readonly #log: ClusterLog;
-  /** Row ids of clusters that need a pass. */
+  /** The tasks that must run, or run again. */
   readonly #wanted = new Set<string>();
-  /** The last `run` request to the host for each HSM, since the host was connected. */
-  readonly #requested = new Map<string, string>();
+  readonly #running = new Map<string, Promise<void>>();
+  readonly #retries = new Map<string, NodeJS.Timeout>();
+  /** The last `run` request for each HSM, since the term began or a host was connected. */
+  #requested = new Map<string, string>();
   /** Row id of the cluster by HSM. */
   readonly #clusterOf = new Map<string, string>();
   /** The number of recorded exports and unwrapped keys, keyed by cluster. */
@@ -45,18 +52,15 @@ export class Reconciler {
   readonly #degraded = new Set<string>();
   /** The ids of HSMs that reported tampering, by the row id of their cluster. */
   readonly #tampered = new Map<string, readonly string[]>();
-  #running: Promise<void> | undefined;
-  #retry: NodeJS.Timeout | undefined;
+  #term: Term | undefined;
   #stopped = false;
 
   constructor(parts: CloudHsm, log: ClusterLog) {
     this.#parts = parts;
     this.#log = log;
     parts.host.subscribe({
-      attached: () => {
-        this.#requested.clear();
-        void this.reconcileAll();
-      },
+      attached: () => this.#beginAgain(),
+      lost: () => this.reconcileAll(),
       status: ({ hsmId }) => {
         const cluster = this.#clusterOf.get(hsmId);
         if (cluster !== undefined) this.reconcile(cluster);
@@ -72,66 +76,100 @@ export class Reconciler {
     return [...this.#tampered.values()].flat();
   }
 
-  /** Reconciles every cluster, for example after a start. Never rejects. */
-  async reconcileAll(): Promise<void> {
-    try {
-      for await (const { id, value } of this.#parts.clusters.everywhere())
-        if (value.hsms.length > 0) this.reconcile(id);
-    } catch (error) {
-      this.#log.warn('clusters-not-read', { error });
-      this.#later(() => void this.reconcileAll());
-    }
+  /** Changes hosts and rows during a term. Returns the function that ends that. */
+  lead(term: Term): () => void {
+    this.#term = term;
+    this.#parts.host.lead(term);
+    this.#beginAgain();
+    // Passes that are under way are not awaited: a host may be slow, and their commits and requests are fenced.
+    return () => {
+      this.#term = undefined;
+      this.#parts.host.lead(undefined);
+    };
+  }
+
+  /** Reconciles every cluster in the background, for example after a start. */
+  reconcileAll(): void {
+    this.#schedule(ALL_CLUSTERS);
   }
 
   /** Reconciles one cluster in the background. `cluster` is the row's id. Never throws. */
   reconcile(cluster: string): void {
-    if (this.#stopped) return;
-    this.#wanted.add(cluster);
-    this.#running ??= this.#run().finally(() => {
-      this.#running = undefined;
-      if (this.#wanted.size > 0) this.#later(() => this.#wanted.forEach((id) => void this.reconcile(id)));
-    });
+    this.#schedule(cluster);
   }
 
   async stop(): Promise<void> {
     this.#stopped = true;
-    clearTimeout(this.#retry);
-    await this.#running;
+    for (const retry of this.#retries.values()) clearTimeout(retry);
+    await Promise.all(this.#running.values());
   }
 
-  async #run(): Promise<void> {
-    // Clusters that failed in this run wait for the retry.
-    const failed = new Set<string>();
-    for (;;) {
-      const next = [...this.#wanted].find((id) => !failed.has(id));
-      if (next === undefined || this.#stopped) return;
-      this.#wanted.delete(next);
-      try {
-        await this.#pass(next);
-      } catch (error) {
-        failed.add(next);
-        this.#wanted.add(next);
-        if (!isTemporary(error)) this.#log.warn('cluster-not-followed', { cluster: next, error });
-      }
+  #beginAgain(): void {
+    this.#requested = new Map();
+    this.reconcileAll();
+    if (this.#parts.host.remote.length > 0) this.#schedule(LEFT_BACKUPS);
+  }
+
+  #schedule(task: string): void {
+    if (this.#stopped) return;
+    this.#wanted.add(task);
+    if (!this.#running.has(task)) this.#running.set(task, this.#run(task));
+  }
+
+  async #run(task: string): Promise<void> {
+    clearTimeout(this.#retries.get(task));
+    this.#retries.delete(task);
+    // The caller must store this promise before a pass can schedule the task again.
+    await undefined;
+    try {
+      while (!this.#stopped && this.#wanted.delete(task)) await this.#perform(task);
+    } catch (error) {
+      if (!isTemporary(error)) this.#log.warn('cluster-not-followed', { cluster: task, error });
+      this.#retries.set(task, setTimeout(() => this.#schedule(task), RETRY_MS).unref());
     }
+    this.#running.delete(task);
+  }
+
+  async #perform(task: string): Promise<void> {
+    if (task === LEFT_BACKUPS) return this.#term?.run(() => eraseLeftBackups(this.#parts));
+    if (task !== ALL_CLUSTERS) return this.#pass(task);
+    for await (const { id, value } of this.#parts.clusters.everywhere())
+      if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
   }
 
   async #pass(id: string): Promise<void> {
     const stored = await this.#parts.rows.get(clusterTable, id);
     if (stored === undefined) return;
-    const { state, hsms } = stored.value;
-    const isServed = hsms.some((hsm) => isUsable(hsm, this.#parts.host));
-    if (state === 'ACTIVE' && hsms.length > 0 && !isServed) this.#degraded.add(id);
+    this.#observe(stored);
+    await this.#term?.run(() => this.#act(stored));
+  }
+
+  #observe(stored: StoredCluster): void {
+    const { id, value: cluster } = stored;
+    const { host } = this.#parts;
+    for (const hsm of cluster.hsms) {
+      this.#clusterOf.set(hsm.id, id);
+      host.follow(hsm.id, locationOf(cluster, hsm));
+    }
+    if (cluster.state === 'ACTIVE' && cluster.hsms.length > 0 && !hasUsableHsm(cluster, host))
+      this.#degraded.add(id);
     else this.#degraded.delete(id);
     this.#noteTampering(stored);
+  }
+
+  async #act(stored: StoredCluster): Promise<void> {
+    const { value: cluster } = stored;
+    const removed = await removedMembers(stored, this.#parts);
     // Include HSMs that are being deleted, because their last backup may still be made.
-    for (const hsm of stored.value.hsms) {
-      this.#clusterOf.set(hsm.id, id);
-      if (machineProblem(stored.value, this.#parts.host) === undefined)
-        await this.#requestRun(stored.value, hsm);
-    }
-    await this.#commitProgress(stored);
-    await this.#recordNewExports(stored.value);
+    const reachable = cluster.hsms.filter(
+      (hsm) => machineProblem(cluster, hsm, this.#parts.host) === undefined,
+    );
+    await Promise.all(reachable.map((hsm) => this.#requestRun(cluster, hsm, removed)));
+    const progress = progressOf(stored, this.#parts);
+    if (progress !== undefined) await this.#parts.events.commit(progress.change, progress.event);
+    // The new row may require another step.
+    if (progress !== undefined || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
+    await this.#recordNewExports(cluster);
   }
 
   /** This does not depend on a commit, so that a full disk cannot hide tampering. */
@@ -149,38 +187,14 @@ export class Reconciler {
       );
   }
 
-  async #requestRun(cluster: ClusterRecord, hsm: HsmRecord): Promise<void> {
-    const request = this.#runRequest(cluster, hsm);
+  async #requestRun(cluster: ClusterRecord, hsm: HsmRecord, removed: readonly string[]): Promise<void> {
+    const requested = this.#requested;
+    const request = runRequest(cluster, hsm, removed, this.#parts);
     const requestText = JSON.stringify(request);
-    if (this.#requested.get(hsm.id) === requestText) return;
+    if (requested.get(hsm.id) === requestText) return;
+    requested.delete(hsm.id);
     await this.#parts.host.call('run', request);
-    this.#requested.set(hsm.id, requestText);
-  }
-
-  #runRequest(cluster: ClusterRecord, hsm: HsmRecord): RunRequest {
-    const { host, port } = addressOf(hsm, this.#parts);
-    return {
-      hsmId: hsm.id,
-      clusterId: cluster.id,
-      family: cluster.family,
-      address: host,
-      port,
-      bootstrap: bootstraps.indexOf(hsm.beginning),
-      made: hsm.state !== 'CREATE_IN_PROGRESS',
-      mode: modes.indexOf(cluster.start),
-      members: membersOf(cluster).map(({ id }) => id),
-      backupId: hsm.backupId ?? '',
-      clusterCertificate: cluster.initialization?.clusterCertificate ?? '',
-      device: deviceRequest(cluster, this.#parts),
-    };
-  }
-
-  async #commitProgress(stored: StoredCluster): Promise<void> {
-    const progress = progressOf(stored, this.#parts);
-    if (progress === undefined) return;
-    await this.#parts.events.commit(progress.change, progress.event);
-    // The new row may require another step.
-    this.reconcile(stored.id);
+    requested.set(hsm.id, requestText);
   }
 
   /** Records exports as soon as their number changes, because the HSM may be lost later. */
@@ -188,12 +202,6 @@ export class Reconciler {
     const reported = Math.max(0, ...cluster.hsms.map(({ id }) => this.#parts.host.status(id)?.exports ?? 0));
     if (reported === (this.#exports.get(cluster.id) ?? 0)) return;
     if (await recordExports(cluster, this.#parts)) this.#exports.set(cluster.id, reported);
-  }
-
-  #later(act: () => void): void {
-    if (this.#stopped) return;
-    clearTimeout(this.#retry);
-    this.#retry = setTimeout(act, RETRY_MS).unref();
   }
 }
 

@@ -13,7 +13,7 @@ import { invalidRequest } from '../errors.ts';
 import { backupArn, clusterArn, newId } from '../ids.ts';
 import { backupResource } from '../resources.ts';
 import { chosenDevice } from '../rules/device.ts';
-import { requireMachine } from '../rules/machine.ts';
+import { requireAnyHost } from '../rules/machine.ts';
 import {
   MAX_CLUSTERS,
   modeOf,
@@ -23,7 +23,7 @@ import {
   zonesOf,
 } from '../rules/new-cluster.ts';
 import { recordSecretsTag } from '../saved-secrets.ts';
-import { chosenMode, requireValidTags } from '../tags.ts';
+import { chosenMode, requireValidNetworks, requireValidTags } from '../tags.ts';
 
 /** CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without initialization. */
 export const createCluster = operation('CreateCluster', {
@@ -73,6 +73,7 @@ function newCluster(
   requireHsmType(HsmType);
   requireNetworkType(input.NetworkType);
   requireValidTags(TagList);
+  requireValidNetworks(TagList);
   const start = chosenMode(TagList);
   const source = backup === null ? undefined : requireSource(backup, SourceBackupId);
   if (source !== undefined && start !== undefined && start !== source.start)
@@ -80,7 +81,7 @@ function newCluster(
       `The HSMs of the backup are ${source.start}, and so are those restored from it. Their administrator can ` +
         'change that afterwards: lockholm hsm mode.',
     );
-  if (source !== undefined) requireMachine(source, parts.host);
+  requireAnyHost(call.account, parts.host);
   const device = chosenDevice(TagList, call.account, source, parts);
   const id = newId('cluster');
   return {
@@ -96,7 +97,6 @@ function newCluster(
     retentionDays: retentionDays(input.BackupRetentionPolicy),
     family: source?.family ?? id,
     ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
-    ...(source?.elsewhere !== undefined && { elsewhere: source.elsewhere }),
     ...(device !== undefined && { device }),
     tags: TagList,
     ...recordSecretsTag(TagList, call.time),

@@ -3,12 +3,12 @@ import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { describeHsm } from '../cluster/describe.ts';
-import { type ClusterRecord, type HsmRecord, replaceCluster } from '../cluster.ts';
+import { type ClusterRecord, type HsmRecord, hasHadHsms, replaceCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { networkId, newId } from '../ids.ts';
 import { clusterResource } from '../resources.ts';
 import { allocateAddress } from '../rules/addresses.ts';
-import { currentMachine, requireMachine } from '../rules/machine.ts';
+import { placeHsm, requireBackupAt } from '../rules/machine.ts';
 import { MAX_HSMS } from '../rules/new-cluster.ts';
 
 /** CloudHSM API reference, "CreateHsm". */
@@ -25,26 +25,29 @@ export const createHsm = operation('CreateHsm', {
           `${Object.keys(value.subnets).join(', ')}.`,
       );
     const begin = await bootstrapOf(value, parts);
-    const { elsewhere: _last, machineNames: _names, ...rest } = value;
-    const placed = begin.beginning === 'first' ? { ...rest, ...currentMachine(parts.host) } : value;
-    requireMachine(placed, parts.host);
+    const isFirst = begin.beginning === 'first' || !hasHadHsms(value);
+    const { placed, machine } = placeHsm(value, AvailabilityZone, isFirst, parts.host);
+    const location = { account: value.account, machine };
+    const copy =
+      begin.backupId === undefined ? {} : await requireBackupAt(location, placed, begin.backupId, parts);
     const counted = await parts.clusters.counted(call);
     if (counted.hsms >= MAX_HSMS)
       throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
     const id = newId('hsm');
-    const taken = await allocateAddress(id, IpAddress, parts);
+    const taken = await allocateAddress(id, IpAddress, machine !== undefined, parts);
     const hsm = {
       id,
       zone: AvailabilityZone,
       eniId: networkId('eni', id),
       address: taken.address,
+      ...(machine !== undefined && { machine }),
       state: 'CREATE_IN_PROGRESS',
       ...begin,
       created: call.time,
     } as const;
     call.record.responseElements = { hsmId: id };
     const put = replaceCluster(cluster, { ...placed, hsms: [...value.hsms, hsm] });
-    await call.commit(joinChanges(put, counted.change, taken.change));
+    await call.commit(joinChanges(put, counted.change, taken.change, copy));
     parts.reconcile(cluster.id);
     return { Hsm: describeHsm(placed, hsm, parts.host) };
   },

@@ -3,12 +3,12 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { existing } from '../../../platform/service/resolvers.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
-import { isUsable } from '../cluster/describe.ts';
+import { hasUsableHsm } from '../cluster/describe.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
 import { clusterResource } from '../resources.ts';
-import { requireMachine } from '../rules/machine.ts';
+import { machineProblem } from '../rules/machine.ts';
 
 /** CloudHSM API reference, "DeleteHsm". An active cluster is backed up before the HSM is erased. */
 export const deleteHsm = operation('DeleteHsm', {
@@ -28,7 +28,12 @@ export const deleteHsm = operation('DeleteHsm', {
     call.record.responseElements = { hsmId: hsm.id };
     await call.commit(
       joinChanges(
-        putHsm(cluster, hsm.id, { state: 'DELETE_IN_PROGRESS', ...lastBackup }),
+        putHsm(cluster, hsm.id, {
+          state: 'DELETE_IN_PROGRESS',
+          deleted: call.time,
+          deletedIn: cluster.value.start,
+          ...lastBackup,
+        }),
         last?.change ?? {},
         parts.timers.deleteHsm({ account, region, clusterId: id, hsmId: hsm.id }, call.time),
       ),
@@ -55,10 +60,13 @@ function requireDeletable(
   { host }: CloudHsm,
 ): 'needs-backup' | 'is-saved' {
   const discarded = cluster.tags.some(({ Key, Value }) => Key === DISCARD_TAG && Value === hsm.id);
-  if (!discarded) requireMachine(cluster, host);
+  // Every key is stored on all members before it is acknowledged, so any usable one has the keys of a lost one.
+  const isServed = hasUsableHsm(cluster, host);
+  const problem = discarded || isServed ? undefined : machineProblem(cluster, hsm, host);
+  if (problem !== undefined) throw invalidRequest(problem);
   // If the cluster or the HSM never became active, no user keys can be lost.
   if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
-  if (cluster.hsms.some((each) => isUsable(each, host))) return 'needs-backup';
+  if (isServed) return 'needs-backup';
   const state = host.state(hsm.id);
   const status = host.status(hsm.id);
   const nothingNew = status !== undefined && status.saved > 0 && status.saved >= status.changes;

@@ -3,7 +3,14 @@ import { operation } from '../cloudhsm.ts';
 import { putCluster } from '../cluster.ts';
 import { clusterOrBackup } from '../resources.ts';
 import { recordSecretsTag } from '../saved-secrets.ts';
-import { mergeTags, putTags, requireNoReservedTags, requireValidTags } from '../tags.ts';
+import {
+  CLIENT_NETWORKS_TAG,
+  mergeTags,
+  putTags,
+  requireNoReservedTags,
+  requireValidNetworks,
+  requireValidTags,
+} from '../tags.ts';
 
 /** CloudHSM API reference, "TagResource". */
 export const tagResource = operation('TagResource', {
@@ -11,10 +18,12 @@ export const tagResource = operation('TagResource', {
   accepts: 'all',
   readOnly: false,
   audit: ['ResourceId', 'TagList'],
-  async run({ TagList }, call, resource) {
+  async run({ TagList }, call, resource, { reconcile }) {
     requireValidTags(TagList);
     const isCluster = resource.kind === 'cluster';
-    requireNoReservedTags(TagList.map(({ Key }) => Key).filter((key) => !isCluster || key !== SECRETS_TAG));
+    const changeable = isCluster ? [SECRETS_TAG, CLIENT_NETWORKS_TAG] : [];
+    requireNoReservedTags(TagList.map(({ Key }) => Key).filter((key) => !changeable.includes(key)));
+    requireValidNetworks(TagList);
     const tags = mergeTags(resource.stored.value.tags, TagList);
     await call.commit(
       isCluster
@@ -24,6 +33,7 @@ export const tagResource = operation('TagResource', {
           })
         : putTags(resource, tags),
     );
+    if (isCluster) reconcile(resource.stored.id);
     return {};
   },
 });

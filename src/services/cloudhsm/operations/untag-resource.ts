@@ -1,6 +1,6 @@
 import { operation } from '../cloudhsm.ts';
 import { clusterOrBackup } from '../resources.ts';
-import { putTags, requireNoReservedTags } from '../tags.ts';
+import { CLIENT_NETWORKS_TAG, putTags, requireNoReservedTags } from '../tags.ts';
 
 /** CloudHSM API reference, "UntagResource". Tag keys that the resource does not have are ignored. */
 export const untagResource = operation('UntagResource', {
@@ -8,10 +8,11 @@ export const untagResource = operation('UntagResource', {
   accepts: 'all',
   readOnly: false,
   audit: ['ResourceId', 'TagKeyList'],
-  async run({ TagKeyList }, call, resource) {
-    requireNoReservedTags(TagKeyList);
+  async run({ TagKeyList }, call, resource, { reconcile }) {
+    requireNoReservedTags(TagKeyList.filter((key) => key !== CLIENT_NETWORKS_TAG));
     const kept = resource.stored.value.tags.filter(({ Key }) => !TagKeyList.includes(Key));
     await call.commit(putTags(resource, kept));
+    if (resource.kind === 'cluster') reconcile(resource.stored.id);
     return {};
   },
 });

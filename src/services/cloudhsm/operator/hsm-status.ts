@@ -97,7 +97,7 @@ function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm
   const command = hsmCommand(of, each, parts);
   return {
     HsmId: each.id,
-    Address: addressText(addressOf(each, parts)),
+    Address: addressText(addressOf(of, each, parts)),
     State: parts.host.state(each.id) ?? 'unknown',
     ...(problem !== undefined && { Problem: problem }),
     ...(command !== undefined && { Command: command }),

@@ -6,11 +6,12 @@
 
 import { createHash } from 'node:crypto';
 import type { HsmAddress } from '../../../hsm/client/connection.ts';
-import type { HostClient } from '../../../hsm-host/client.ts';
+import type { HsmHosts } from '../../../hsm-host/hosts.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { type HsmRecord, hsmsByAddress } from '../cluster.ts';
+import { type ClusterRecord, type HsmRecord, hsmsByAddress, locationOf, machinesOf } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
+import { presumedHost } from './machine.ts';
 
 export interface AllocatedAddress {
   readonly address: string;
@@ -26,13 +27,13 @@ const TRIES = 64;
 export async function allocateAddress(
   hsmId: string,
   wanted: string | undefined,
-  { rows, network, host }: CloudHsm,
+  isRemote: boolean,
+  { rows, network }: CloudHsm,
 ): Promise<AllocatedAddress> {
   const isFree = async (address: string): Promise<boolean> =>
     (await rows.get(hsmsByAddress, address)) === undefined;
   if (wanted !== undefined) {
-    if (host.machine !== undefined)
-      throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
+    if (isRemote) throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
     const ours = wanted.startsWith(`${network.prefix}.`) && isHost(wanted);
     if (!ours)
       throw invalidRequest(
@@ -42,8 +43,7 @@ export async function allocateAddress(
     return taken(wanted, hsmId);
   }
   for (let attempt = 0; attempt < TRIES; attempt += 1) {
-    const address =
-      host.machine === undefined ? candidate(network.prefix, hsmId, attempt) : `:${network.port + attempt}`;
+    const address = isRemote ? `:${network.port + attempt}` : candidate(network.prefix, hsmId, attempt);
     if (await isFree(address)) return taken(address, hsmId);
   }
   throw invalidRequest('No address is free for another HSM.');
@@ -51,16 +51,26 @@ export async function allocateAddress(
 
 const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':');
 
+/** While the HSM's host is not connected, its last name is used, because the HSM itself may still be reachable. */
+function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
+  const location = locationOf(cluster, hsm);
+  const recorded = machinesOf(cluster)
+    .find(({ id }) => id === location.machine)
+    ?.names.at(-1);
+  return hosts.find(location)?.machine ?? recorded ?? presumedHost(cluster, hsm, hosts)?.machine ?? '';
+}
+
 /** Formats the address for `lockholm hsm --hsm`. The port is omitted for local HSMs, which all use `hsm-port`. */
-export function formatAddress(hsm: HsmRecord, { machine = '' }: HostClient): string {
+export function formatAddress(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
   if (!isElsewhere(hsm)) return hsm.address;
+  const machine = machineName(cluster, hsm, hosts);
   return (machine.includes(':') ? `[${machine}]` : machine) + hsm.address;
 }
 
 /** The address and port that clients connect to. */
-export const addressOf = (hsm: HsmRecord, { network, host }: CloudHsm): HsmAddress =>
+export const addressOf = (cluster: ClusterRecord, hsm: HsmRecord, { network, host }: CloudHsm): HsmAddress =>
   isElsewhere(hsm)
-    ? { host: host.machine ?? '', port: Number(hsm.address.slice(1)) }
+    ? { host: machineName(cluster, hsm, host), port: Number(hsm.address.slice(1)) }
     : { host: hsm.address, port: network.port };
 
 const taken = (address: string, hsmId: string): AllocatedAddress => ({

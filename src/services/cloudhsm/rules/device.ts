@@ -26,7 +26,7 @@ export function chosenDevice(
     throw invalidRequest(`The keys of the backup are not in the device ${name}, and cannot be moved there.`);
   if (source !== undefined || name === undefined) return source?.device;
   if (!DEVICE_NAME.test(name)) throw tagError(`The value of ${DEVICE_TAG} must be the name of a device.`);
-  if (parts.host.machine === undefined && findDevice(name, account, parts) === undefined)
+  if (parts.host.usableBy(account).length === 0 && findDevice(name, account, parts) === undefined)
     throw invalidRequest(
       `This account has no device ${name}. The operator adds devices to the setting devices: docs/operate/devices.md.`,
     );
@@ -35,10 +35,10 @@ export function chosenDevice(
 
 /** Returns what the host needs to know about the cluster's device. Settings never go to another machine. */
 export function deviceRequest(
-  { device: name, account }: ClusterRecord,
+  { device: name, account, elsewhere }: ClusterRecord,
   parts: CloudHsm,
 ): RunRequest['device'] {
   if (name === undefined) return undefined;
-  const found = parts.host.machine === undefined ? findDevice(name, account, parts) : undefined;
+  const found = elsewhere === undefined ? findDevice(name, account, parts) : undefined;
   return { name, account, settings: found && JSON.stringify(found) };
 }

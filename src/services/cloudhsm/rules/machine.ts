@@ -1,47 +1,142 @@
-/** HSMs stay on the machine where they were created: the server's own, or the one in the setting `hsm-host`. */
+/** An HSM stays on the machine where it was created. The settings choose that machine by account and zone. */
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import type { HostClient } from '../../../hsm-host/client.ts';
+import type { HsmHosts, Location } from '../../../hsm-host/hosts.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import { putBackup, remoteCopiesOf } from '../backup.ts';
+import { requireBackup } from '../backups.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type ClusterRecord, type HsmRecord, locationOf, machinesOf, withMachine } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 
-/** A cluster or backup. `elsewhere`: the id of a machine other than the server's. */
-interface OnMachine {
-  readonly elsewhere?: string;
+const NO_HOST =
+  'This server has no machine for HSMs. Its operator must run lockholm hsm-host and name it in the setting hsm-host: ' +
+  'docs/use/hsms-on-several-machines.md.';
+/** A host states its own id, so a hostile one could make the list grow without end. */
+const MAX_MACHINES = 64;
+
+const notReached = ({ problem, machine }: HostClient): string =>
+  problem ?? `The HSM machine ${machine} cannot be reached yet.`;
+
+/** Returns the host of an HSM. While it is not connected, that is presumably the one for its zone. */
+export function presumedHost(
+  cluster: ClusterRecord,
+  hsm: HsmRecord,
+  hosts: HsmHosts,
+): HostClient | undefined {
+  const ofZone = hosts.forZone(cluster.account, hsm.zone);
+  const isUnidentified = ofZone?.machine !== undefined && ofZone.machineId === undefined;
+  return hosts.find(locationOf(cluster, hsm)) ?? (isUnidentified ? ofZone : undefined);
 }
 
-/** Why the HSMs or the backup cannot be reached now; undefined if they can. */
-export function machineProblem({ elsewhere }: OnMachine, { machine, machineId, problem }: HostClient) {
-  if (machine === undefined)
-    return elsewhere === undefined
-      ? undefined
-      : 'It is on another machine: start the server with --hsm-host set to its address.';
-  if (elsewhere === undefined)
-    return `It is on the server's own machine, whose HSMs do not run while --hsm-host is ${machine}.`;
-  if (machineId === undefined) return problem ?? `The HSM machine ${machine} cannot be reached yet.`;
-  return elsewhere === machineId
-    ? undefined
-    : `It is not on ${machine}, the current --hsm-host, or it is in a different folder there.`;
+/** Why an HSM cannot be reached now; undefined if it can. */
+export function machineProblem(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string | undefined {
+  const location = locationOf(cluster, hsm);
+  if (hosts.find(location) !== undefined) return undefined;
+  const usable = hosts.usableBy(cluster.account);
+  const names = usable.map(({ machine }) => machine).join(', ');
+  if (location.machine === undefined)
+    return usable.length === 0
+      ? NO_HOST
+      : `It is on the server's own machine, whose HSMs do not run while --hsm-host is ${names}.`;
+  if (usable.length === 0)
+    return 'It is on another machine: start the server with --hsm-host set to its address.';
+  const presumed =
+    presumedHost(cluster, hsm, hosts) ?? usable.find(({ machineId }) => machineId === undefined);
+  return presumed === undefined
+    ? `It is not on ${names}, the current --hsm-host, or it is in a different folder there.`
+    : notReached(presumed);
 }
 
-/** Throws CloudHsmInvalidRequestException unless the server is using the machine that holds the resource. */
-export function requireMachine(resource: OnMachine, host: HostClient): void {
-  const problem = machineProblem(resource, host);
-  if (problem !== undefined) throw invalidRequest(problem);
+/** Throws HsmError `unavailable` unless the HSM can be reached, so that a job is retried. */
+export function requireReachable(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): void {
+  const problem = machineProblem(cluster, hsm, hosts);
+  if (problem !== undefined) throw new HsmError('unavailable', problem);
+  hosts.follow(hsm.id, locationOf(cluster, hsm));
+}
+
+/** Throws CloudHsmInvalidRequestException if the account has no machine for HSMs. */
+export function requireAnyHost(account: string, hosts: HsmHosts): void {
+  if (hosts.local === undefined && hosts.usableBy(account).length === 0) throw invalidRequest(NO_HOST);
+}
+
+export interface Placement {
+  /** The cluster with the machine in its history, where the custody report finds it. */
+  readonly placed: ClusterRecord;
+  /** The id of the machine, or undefined for the server's own. */
+  readonly machine: string | undefined;
 }
 
 /**
- * Like `requireMachine`, but throws HsmError `unavailable`, so that a job is retried. Without this check, a removal
- * sent to the wrong host would appear to succeed.
+ * Chooses the machine of a new HSM. `isFirst`: no earlier HSM of the cluster had keys. Throws
+ * CloudHsmInvalidRequestException if there is none, or if it is not connected.
  */
-export function requireReachable(resource: OnMachine, host: HostClient): void {
-  const problem = machineProblem(resource, host);
-  if (problem !== undefined) throw new HsmError('unavailable', problem);
+export function placeHsm(cluster: ClusterRecord, zone: string, isFirst: boolean, hosts: HsmHosts): Placement {
+  const { elsewhere: _first, machines: _machines, machineNames: _names, ...unplaced } = cluster;
+  const known: ClusterRecord = isFirst ? unplaced : cluster;
+  const isLocal = !isFirst && cluster.elsewhere === undefined;
+  const host = isLocal ? hosts.local : hosts.forZone(cluster.account, zone);
+  // A cluster is either on the server's machine or on others, because only the former is in backups of the server.
+  if (host === undefined || (host === hosts.local && known.elsewhere !== undefined)) {
+    const [hsm] = cluster.hsms;
+    throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
+  }
+  if (host.machine === undefined) return { placed: known, machine: undefined };
+  const machine = host.machineId;
+  if (machine === undefined) throw invalidRequest(notReached(host));
+  const machines = withMachine(known, machine, host.machine);
+  if (hosts.find({ account: cluster.account, machine }) !== host)
+    throw invalidRequest(
+      `Two HSM machines have the id of ${host.machine}. Each needs a data folder of its own.`,
+    );
+  if (machines.length > (cluster.device === undefined ? MAX_MACHINES : 1))
+    throw invalidRequest(
+      cluster.device === undefined
+        ? `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`
+        : `The keys are in the device ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
+    );
+  return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine };
 }
 
-/** Returns the machine for new HSMs. Throws CloudHsmInvalidRequestException if it is remote and not connected. */
-export function currentMachine(host: HostClient): OnMachine {
-  const { machine, machineId, problem } = host;
-  if (machine === undefined) return {};
-  if (machineId === undefined)
-    throw invalidRequest(problem ?? `The HSM machine ${machine} cannot be reached yet: try again.`);
-  return { elsewhere: machineId };
+function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: HsmHosts): string {
+  if (hosts.usableBy(account).length === 0) return NO_HOST;
+  return elsewhere === undefined && hosts.forZone(account, zone) !== undefined
+    ? "The cluster is on the server's own machine, which no longer runs HSMs. Create another cluster from its backup."
+    : `The setting hsm-hosts names no machine for this account in ${zone}. Use another zone, or ask the operator.`;
+}
+
+/**
+ * Checks that a machine has the file of a backup, and returns the change that records a copy that its owner has put
+ * there. Throws CloudHsmInvalidRequestException if it has none.
+ */
+export async function requireBackupAt(
+  location: Location,
+  cluster: ClusterRecord,
+  backupId: string,
+  { backups, clusters, host }: CloudHsm,
+): Promise<RowsChange> {
+  const stored = requireBackup(await backups.get(cluster, backupId), backupId);
+  const { machine } = location;
+  const copies = remoteCopiesOf(stored.value);
+  if (machine === undefined) {
+    if (stored.value.elsewhere === undefined) return {};
+    throw invalidRequest(
+      `The backup ${backupId} is on another machine: start the server with --hsm-host set to its address.`,
+    );
+  }
+  if (cluster.device !== undefined && !copies.includes(machine))
+    throw invalidRequest(`The keys are in the device ${cluster.device}, so the HSM must be on its machine.`);
+  const { exists } = await host.callAt(location, 'hasBackup', { backupId }).catch((error: unknown) => {
+    throw error instanceof HsmError ? invalidRequest('The HSM machine did not answer: try again.') : error;
+  });
+  if (exists) return copies.includes(machine) ? {} : putBackup(stored, { machines: [...copies, machine] });
+  const source = await clusters.get(cluster, stored.value.clusterId);
+  const holders = machinesOf(source?.value ?? cluster).filter(
+    ({ id }) => id !== machine && copies.includes(id),
+  );
+  const from = holders.map(({ names }) => names.at(-1)).join(' or ') || 'the machine that made it';
+  throw invalidRequest(
+    `The machine of this zone does not have the backup ${backupId}. Use a zone of ${from}, or copy the file ` +
+      `hsm-backups/${backupId} from its data folder to that of this machine.`,
+  );
 }

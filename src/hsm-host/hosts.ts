@@ -1,0 +1,127 @@
+/** All hosts of a server's HSMs, as one node sees them (docs/decisions/hsm-hosts.md). */
+import { HsmError } from '../hsm/protocol/errors.ts';
+import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
+import type { Term } from '../platform/database/leader.ts';
+import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } from './client.ts';
+import { type HsmStatus, leaderMessages } from './messages.ts';
+
+/** Where an HSM or a backup file of an account is. */
+export interface Location {
+  readonly account: string;
+  /** The id of the machine, or undefined for the server's own. */
+  readonly machine: string | undefined;
+}
+
+/** Chooses the host for a new HSM, and sends each request to the host of its HSM. */
+export class HsmHosts {
+  /** The host on the server's own machine. Undefined if HSMs do not run there. */
+  readonly local: HostClient | undefined;
+  readonly remote: readonly HostClient[];
+  readonly #all: readonly HostClient[];
+  readonly #locations = new Map<string, Location>();
+  #term: Term | undefined;
+
+  constructor(all: readonly HostClient[]) {
+    this.#all = all;
+    this.local = all.find(({ machine }) => machine === undefined);
+    this.remote = all.filter(({ machine }) => machine !== undefined);
+  }
+
+  get isLeading(): boolean {
+    return this.#term !== undefined;
+  }
+
+  /** No host is connected or started before this. `serverIdentity` is the same on all nodes. */
+  open(serverIdentity: string): void {
+    for (const host of this.#all) host.open(serverIdentity);
+  }
+
+  close(): void {
+    for (const host of this.#all) host.close();
+  }
+
+  /** Sets the receiver of the events of all hosts. */
+  subscribe(events: HostEvents): void {
+    for (const host of this.#all)
+      host.subscribe({
+        ...events,
+        attached: () => {
+          this.#claim(host);
+          events.attached();
+        },
+      });
+  }
+
+  /** Allows this node to change the hosts during a term, and locks former leaders out. Undefined ends that. */
+  lead(term: Term | undefined): void {
+    this.#term = term;
+    for (const host of this.remote) this.#claim(host);
+  }
+
+  /** Returns the remote hosts that are not reserved for another account. */
+  usableBy(account: string): readonly HostClient[] {
+    return this.remote.filter(({ options }) => (options.account ?? account) === account);
+  }
+
+  /** Returns the host for new HSMs in a zone. An account for which any host is reserved gets no other. */
+  forZone(account: string, zone: string): HostClient | undefined {
+    const usable = this.usableBy(account);
+    if (usable.length === 0) return this.local;
+    const reserved = usable.filter(({ options }) => options.account !== undefined);
+    const hosts = reserved.length > 0 ? reserved : usable;
+    return (
+      hosts.find(({ options }) => options.zones?.includes(zone)) ??
+      hosts.find(({ options }) => options.zones === undefined)
+    );
+  }
+
+  /** Returns the host at a location, if it is connected or local. If two hosts state one id, neither is trusted. */
+  find({ account, machine }: Location): HostClient | undefined {
+    if (machine === undefined) return this.local;
+    const found = this.usableBy(account).filter(({ machineId }) => machineId === machine);
+    return found.length === 1 ? found[0] : undefined;
+  }
+
+  /** Records where an HSM is, and keeps its status up to date. */
+  follow(hsmId: string, location: Location): void {
+    this.#locations.set(hsmId, location);
+    this.find(location)?.follow(hsmId);
+  }
+
+  /** Sends a request to the host of an HSM that is followed. Rejects with HsmError. */
+  call<N extends HostMessageName>(
+    name: N,
+    request: HostRequest<N> & { readonly hsmId: string },
+  ): Promise<HostReply<N>> {
+    return this.callAt(this.#locations.get(request.hsmId), name, request);
+  }
+
+  /** Rejects with HsmError: `unavailable` if the host is not connected, or if a change is requested outside a term. */
+  async callAt<N extends HostMessageName>(
+    location: Location | undefined,
+    name: N,
+    request: HostRequest<N>,
+  ): Promise<HostReply<N>> {
+    const host = location && this.find(location);
+    if (host === undefined) throw new HsmError('unavailable', 'the host of the HSM is not connected');
+    if (!leaderMessages.includes(name)) return host.call(name, request);
+    if (this.#term === undefined) throw new HsmError('unavailable', 'this node does not lead');
+    return host.callAsLeader(this.#term, name, request);
+  }
+
+  /** The last status since the HSM's host was connected; undefined if there is none. */
+  status(hsmId: string): HsmStatus | undefined {
+    const location = this.#locations.get(hsmId);
+    return location && this.find(location)?.status(hsmId);
+  }
+
+  /** Undefined while the state is not known. */
+  state(hsmId: string): HsmState | undefined {
+    const status = this.status(hsmId);
+    return status?.running ? hsmStates[status.state] : undefined;
+  }
+
+  #claim(host: HostClient): void {
+    if (this.#term !== undefined) void host.claim(this.#term);
+  }
+}

@@ -1,0 +1,137 @@
+/** A cluster is only as private as its weakest host, and as the hosts that it was on before. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import type { AccountRegion } from '../../src/core/ids.ts';
+import { Clusters } from '../../src/custody/collect/clusters.ts';
+import { keyStoreTable } from '../../src/services/kms/index.ts';
+import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
+import { overwriteRow } from '../support/rows.ts';
+import { declare, machine, reporterOf } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+
+const ID = 'cluster-first222222';
+const place = { account: ACCOUNT, region: REGION } as AccountRegion;
+const declared = [
+  declare('party', { party: 'tenant', kind: 'tenant', owner: 'tenant' }),
+  declare('party', { party: 'partner', kind: 'host-provider', owner: 'partner' }),
+  declare('root', { party: 'tenant', host: 'own' }),
+  declare('root', { party: 'tenant', host: 'own-too' }),
+  declare('root', { party: 'partner', host: 'partners' }),
+];
+const hsm = new Clusters({
+  rows: kms.rows,
+  now: () => 100,
+  otherMachine: 'own',
+  moreMachines: ['own-too', 'partners', 'undeclared'],
+  isOtherHere: () => false,
+  stateOf: () => 'active',
+  isUnattended: () => false,
+  refreshStatus: async () => undefined,
+  recordExports: async () => true,
+  machine: async () => machine,
+  serverBackups: async () => [],
+  copied: async () => new Set(),
+});
+
+const hsmOn = (id: string) => ({ id: `hsm-on-${id}`, machine: id, state: 'ACTIVE', created: 0 });
+const put = (table: 'hsm-cluster' | 'hsm-backup', id: string, value: object) =>
+  overwriteRow(kms.rows, table, `${ACCOUNT}/${REGION}/${id}`, {
+    ...place,
+    id,
+    family: ID,
+    created: 0,
+    elsewhere: 'own',
+    ...value,
+  });
+/** Stores a cluster that has an HSM on `own`, and has had one on `other`. */
+const putCluster = (other: string, more: object) =>
+  put('hsm-cluster', ID, {
+    state: 'ACTIVE',
+    start: 'attended',
+    machines: ['own', other].map((id) => ({ id, names: [id] })),
+    hsms: [hsmOn('own')],
+    ...more,
+  });
+
+async function judged() {
+  const [subject] = (await reporterOf(kms, { hsm, declared }).about(ID)).subjects;
+  const isOther = (party: string) => party === 'partner' || party === 'root';
+  return {
+    readers: subject?.rows
+      .flatMap(({ actor, cells }) => (cells.M.answer === 'alone' ? actor.id : []))
+      .filter(isOther),
+    thief: subject?.rows.find(({ actor }) => actor.id === 'thief-of-disk')?.cells.M.answer,
+    exposed: [...new Set(subject?.exposed.map(({ party }) => party))].filter(isOther),
+  };
+}
+const holding = async (erased?: number, storeId?: string) =>
+  (await hsm.clustersWithMaterial({
+    ...place,
+    lineage: 'l',
+    clusterId: ID,
+    storeId,
+    made: 0,
+    erased,
+  })) ?? [];
+
+for (const [other, party] of [
+  ['own-too', undefined],
+  ['partners', 'partner'],
+  ['undeclared', 'root'],
+] as const)
+  test(`the root user of the second host ${other} counts, also after its HSM is lost or erased`, async () => {
+    const parties = party === undefined ? [] : [party];
+    await putCluster(other, { hsms: [hsmOn('own'), hsmOn(other)] });
+    assert.deepEqual((await judged()).readers, parties);
+    await putCluster(other, { lost: [hsmOn(other)] });
+    assert.deepEqual((await judged()).readers, parties);
+    await putCluster(other, {});
+    assert.deepEqual((await judged()).exposed, parties);
+  });
+
+test('a key that was deleted after an HSM was lost is still in that HSM', async () => {
+  await putCluster('partners', { lost: [{ ...hsmOn('partners'), deleted: 5 }] });
+  const hosts = async (erased: number) =>
+    (await holding(erased)).flatMap(({ members }) => members.map(({ host }) => host));
+  assert.deepEqual([await hosts(4), await hosts(6)], [[], ['partners']]);
+});
+
+test('a lost HSM keeps the mode and the password of the key store that it had', async () => {
+  const credential = { state: 'discarded', notReached: [], since: 0 };
+  const store = { ...place, id: 'cks-1', clusterId: ID, state: 'DISCONNECTED', credential };
+  await overwriteRow(kms.rows, keyStoreTable.name, `${ACCOUNT}/${REGION}/cks-1`, store);
+  const isDiscarded = async () => (await holding(undefined, 'cks-1'))[0]?.store?.passwordDiscarded;
+  const isStolen = async () => (await judged()).thief === 'alone';
+  await putCluster('own-too', {});
+  assert.deepEqual([await isDiscarded(), await isStolen()], [true, false]);
+  await putCluster('own-too', { lost: [{ ...hsmOn('own-too'), deleted: 5, deletedIn: 'unattended' }] });
+  assert.deepEqual([await isDiscarded(), await isStolen()], [false, true]);
+});
+
+test('each file of a backup counts, until its host has erased it', async () => {
+  await putCluster('partners', {});
+  const hosts = async (state: string, machines: readonly string[]) => {
+    await put('hsm-backup', 'backup-1', { clusterId: ID, state, machines, content: { keys: 1 } });
+    return (await holding()).flatMap(({ backups }) => backups.map(({ host }) => host));
+  };
+  assert.deepEqual(await hosts('READY', ['own', 'partners']), ['own', 'partners']);
+  assert.deepEqual(await hosts('DELETED', ['partners']), ['partners']);
+  assert.deepEqual(await hosts('DELETED', []), []);
+});
+
+test('a restored cluster inherits the hosts of a source that is gone', async () => {
+  await putCluster('partners', { state: 'DELETED', hsms: [], meteredHours: 1 });
+  const machines = [{ id: 'own-too', names: ['own-too'] }];
+  await put('hsm-cluster', 'cluster-second22222', {
+    state: 'ACTIVE',
+    created: 9,
+    machines,
+    hsms: [hsmOn('own-too')],
+  });
+  assert.deepEqual(
+    (await holding()).map(({ open }) => [open?.from, open?.machines.flat()]),
+    [[0, ['own', 'partners', 'own-too']]],
+  );
+});

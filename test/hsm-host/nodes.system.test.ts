@@ -1,0 +1,81 @@
+/** Several nodes on PostgreSQL with one `lockholm hsm-host`. The tests run in their order. */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { KMS } from '@aws-sdk/client-kms';
+import { keyInStore } from '../custody/key-in-store.ts';
+import { temporaryFolder } from '../operator/node.ts';
+import { HsmUser, waitFor } from '../support/cloudhsm.ts';
+import { lockholm } from '../support/command-line.ts';
+import { startHsmMachine, withHsmsAt } from '../support/hsm-machine.ts';
+import { startNodes } from '../support/nodes.ts';
+import { startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import type { TestServer } from '../support/server.ts';
+
+await requirePrograms('postgres');
+const folder = await temporaryFolder();
+const [postgres, machine] = await Promise.all([startPostgres(), startHsmMachine(join(folder.path, 'hsms'))]);
+// The first node leads, because it starts alone.
+const server = await startNodes(await postgres.createDatabase(), 1, { args: withHsmsAt(machine) });
+const [leader, follower] = [server.nodes[0] as TestServer, await server.add()];
+
+const { credentials } = server;
+const credentialsFile = join(folder.path, 'credentials');
+await writeFile(
+  credentialsFile,
+  `[default]\naws_access_key_id = ${credentials.accessKeyId}\naws_secret_access_key = ${credentials.secretAccessKey}\n`,
+);
+const clients = new DisposableStack();
+const userAt = (node: TestServer) =>
+  clients.adopt(new HsmUser({ ...node, credentialsFile }), (user) => user.close());
+const kmsAt = ({ endpoint }: TestServer) =>
+  clients.adopt(new KMS({ endpoint, region: 'us-east-1', credentials }), (kms) => kms.destroy());
+after(async () => {
+  clients.dispose();
+  await server.stop();
+  await Promise.all([machine.stop(), postgres.destroy()]);
+  await folder.remove();
+});
+
+const Plaintext = Buffer.from('attack at dawn');
+const user = userAt(follower);
+let made = { id: '', hsms: [''], KeyId: '' };
+
+test('a cluster that is made through a follower is active on every node, and serves each key store pool', async () => {
+  const { id, hsm } = await user.active();
+  const hsms = [hsm, await user.join(id, hsm)];
+  const { arn: KeyId } = await keyInStore({ kms: kmsAt(follower) }, user, id, hsm);
+  made = { id, hsms, KeyId };
+  for (const each of hsms) await userAt(leader).hsmReaches(id, each, 'ACTIVE');
+  const { CiphertextBlob } = await kmsAt(leader).encrypt({ KeyId, Plaintext });
+  assert.deepEqual(
+    Buffer.from((await kmsAt(follower).decrypt({ CiphertextBlob })).Plaintext ?? []),
+    Plaintext,
+  );
+});
+
+test('a follower has the leader make a backup', async () => {
+  const { code, stderr } = await lockholm([
+    'hsm',
+    'backup',
+    '--cluster-id',
+    made.id,
+    '--data',
+    follower.data,
+  ]);
+  assert.equal(code, 0, stderr);
+});
+
+test('replacing every node locks no HSM, and the new leader changes the cluster', async () => {
+  const { id, hsms, KeyId } = made;
+  const next = await server.add();
+  await follower.kill();
+  await leader.stop();
+  const late = userAt(next);
+  for (const hsm of hsms) await late.hsmReaches(id, hsm, 'ACTIVE');
+  await kmsAt(next).encrypt({ KeyId, Plaintext });
+  await late.deleteHsm(id, hsms[1] ?? '');
+  await waitFor('the key', () => kmsAt(next).encrypt({ KeyId, Plaintext }));
+});
