@@ -10,7 +10,11 @@ import { startPostgres } from '../test/support/postgres.ts';
 import { skipWithout } from '../test/support/programs.ts';
 
 /** These use only the APIs. Tests that look into the data folder, or need HSMs or volumes, cannot pass on nodes. */
-const API_TESTS = ['test/database/races.test.ts'];
+const API_TESTS = [
+  'test/clients/{javascript,sessions,tagging}.test.ts',
+  'test/database/races.test.ts',
+  'test/s3/{bucket-settings,versions}.test.ts',
+];
 
 const missing = skipWithout('postgres');
 if (missing) throw new Error(`This ${missing}`);

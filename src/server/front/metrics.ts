@@ -63,10 +63,10 @@ const rows: Readonly<Record<string, Row>> = {
     unsealed.watch.states().map(({ lane, restarts }) => [lane, restarts]),
   ),
   disk_free_bytes: by('folder', 'Free space on the disk under a folder.', ({ settings }) =>
-    measureDisks(settings.data).map(({ id, bytes }) => [id, bytes]),
+    measureDisks(settings).map(({ id, bytes }) => [id, bytes]),
   ),
   disk_size_bytes: by('folder', 'Size of the disk under a folder.', ({ settings }) =>
-    measureDisks(settings.data).map(({ id, total }) => [id, total]),
+    measureDisks(settings).map(({ id, total }) => [id, total]),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state?.backedUp ? Math.max(0, clock.now() - state.backedUp) / 1000 : Number.POSITIVE_INFINITY,

@@ -75,7 +75,8 @@ export async function startServices(
 
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.journalBudget,
-    freeBytes: () => freeSpace(journalPath(data)).bytes,
+    // PostgreSQL does not report its free space.
+    freeBytes: () => (storage.postgres === undefined ? freeSpace(journalPath(data)).bytes : Infinity),
     clock,
     log,
   });
