@@ -3,6 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { authorityPath } from '../../src/server/tls/authority-files.ts';
+import { programEnvironment } from '../../test/support/environment.ts';
 import { type ProxyFile, requestMetadata } from '../../test/support/xks.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
@@ -34,7 +35,7 @@ const withProxy = (apiPort: number): Contender => ({
 
 function createProxy(folder: string) {
   const args = [projectPath('src', 'main.ts'), 'xks', 'create', NAME, '--data', folder, '--json'];
-  const env = { ...process.env, XDG_STATE_HOME: folder };
+  const env = { ...programEnvironment, XDG_STATE_HOME: folder };
   const { Proxy: proxy } = JSON.parse(
     execFileSync(process.execPath, args, { cwd: folder, env, stdio: 'pipe' }).toString(),
   );
