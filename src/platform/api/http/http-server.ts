@@ -56,6 +56,8 @@ export function createHttpServer(
     ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true }),
   } as const;
   const server = createTlsServer({ ...options, ...tls, ...certificate, handshakeTimeout: headersMs });
+  // Without a handshake, an answer would wait for ever and keep the connection open.
+  server.on('tlsClientError', (_error, socket) => socket.destroy());
   const renew = (next: ListenerCertificate) => server.setSecureContext({ ...tls, ...next });
   return { server, opened: 'secureConnection', renew };
 }
