@@ -14,7 +14,7 @@ import type { Subject } from '../judge.ts';
 import type { AccessPath, Cuts } from './access-path.ts';
 import { type BackupGroup, backupFacts, groupBackups, restoringFacts } from './backups.ts';
 import { type BucketKeyOf, bucketKeyFacts } from './bucket-keys.ts';
-import { type AccountsWithAccess, Callers, type NamedCaller } from './callers.ts';
+import { Callers, type NamedCaller } from './callers.ts';
 import {
   type ContentProvider,
   contentProviderFacts,
@@ -35,7 +35,7 @@ import {
 } from './copies.ts';
 import { type Account, activeCredentials, credentialFacts, otherAccountFacts } from './credentials.ts';
 import { type CustodianContext, withCustodians } from './custodians.ts';
-import { dataKeyFacts } from './data-keys.ts';
+import { dataKeyFacts, keyOutputsOf } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
 import { disclosureFacts, hasNotices } from './disclosures.ts';
 import { type DiskSubject, Disks, diskFacts } from './disks.ts';
@@ -49,7 +49,7 @@ import { type AccessPeriod, accessPeriodsOf, formerFacts } from './exposures.ts'
 import { type ClusterWithMaterial, hsmFacts, mayHaveUnknownExports } from './hsm.ts';
 import type { UnreachableClusters } from './hsm-facts.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from './key-history.ts';
-import { isUsable, useFacts } from './key-use.ts';
+import { EVERY_CREDENTIAL, isUsable, useFacts } from './key-use.ts';
 import { collectKnownNames } from './known-names.ts';
 import { machineFacts } from './machine.ts';
 import { materialFacts } from './materials.ts';
@@ -122,7 +122,6 @@ interface Common {
   readonly silent: UnreachableClusters;
 }
 
-const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [], paths: [] };
 const DEV_FOLDER =
   'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
   'could read and change everything. No answer can rule out that somebody did.';
@@ -268,7 +267,7 @@ export class Collector {
       escaped: (material: MaterialHistory) =>
         exportsOfMaterial(hsmExports, material).find(({ arrivedIn }) => arrivedIn.length === 0),
     };
-    const keyOutputs = await this.#keyOutputs(own);
+    const keyOutputs = await keyOutputsOf(this.#sources, own);
     const { callers } = this.#common;
     const access = new Map(
       await Promise.all(
@@ -391,17 +390,6 @@ export class Collector {
           holdings.push(...(clusters ?? []).map((cluster) => ({ key, material, cluster })));
         }
     return { holdings, known, hsmExports };
-  }
-
-  /**
-   * Counts the outputs of each KMS key from the journal. An S3 root has no events; its objects are counted in the
-   * store.
-   */
-  async #keyOutputs(keys: readonly KeyHistory[]): Promise<ReadonlyMap<string, KeyOutputs>> {
-    const counted = keys
-      .filter(({ name }) => name !== undefined)
-      .map(async ({ nameInFacts }) => [nameInFacts, await this.#sources.keyOutputs(nameInFacts)] as const);
-    return new Map(await Promise.all(counted));
   }
 }
 

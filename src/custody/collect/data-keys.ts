@@ -2,6 +2,19 @@
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import { recorded, withBasis } from '../basis.ts';
 import type { Fact } from '../facts.ts';
+import type { KeyHistory } from './key-history.ts';
+import type { Sources } from './sources.ts';
+
+/** Counts the outputs of each KMS key from the journal. An S3 root has no events; its objects are counted in the store. */
+export async function keyOutputsOf(
+  sources: Sources,
+  keys: readonly KeyHistory[],
+): Promise<ReadonlyMap<string, KeyOutputs>> {
+  const counted = keys
+    .filter(({ name }) => name !== undefined)
+    .map(async ({ nameInFacts }) => [nameInFacts, await sources.keyOutputs(nameInFacts)] as const);
+  return new Map(await Promise.all(counted));
+}
 
 /** Returns how many plaintext data keys each principal received from each key. */
 export const dataKeyFacts = (keyOutputs: ReadonlyMap<string, KeyOutputs>): readonly Fact[] =>

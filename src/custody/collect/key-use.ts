@@ -14,6 +14,8 @@ import { COMMAND, credentialName, FRONT, hsmName } from './names.ts';
 import type { People } from './people.ts';
 import type { Machine } from './sources.ts';
 
+export const EVERY_CREDENTIAL: AccountsWithAccess = { own: true, others: [], paths: [] };
+
 /** Returns the key's state as the API reports it, or `Destroyed`. */
 export function keyStateNow(key: KeyHistory, now: number, holdings: readonly ClusterWithMaterial[]): string {
   const { record } = key;
