@@ -190,6 +190,8 @@ describe('a writer of the database', () => {
       'UPDATE lockholm.log_head SET (content, mac) = (SELECT content, mac FROM lockholm.old)',
     );
     await assert.rejects(journal.catchUp(), corrupt);
+    await assert.rejects(journal.append(event()), corrupt);
+    assert(journal.tamperedAt > 0);
     for (const table of ['block', 'account'])
       await database.query(`DELETE FROM lockholm.log_${table} WHERE first = 1`);
     const later = await open();
@@ -215,6 +217,42 @@ describe('a writer of the database', () => {
 });
 
 describe('upkeep', () => {
+  it("skips blocks of calls when it looks for Lockholm's own events, and none can be disguised as one", async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const journal = await open();
+    await number(journal);
+    const own = await number(journal, event({ type: 'LockholmEvent' }));
+    await number(journal);
+    assert.deepEqual(ids(await collect(journal.read(0, 'own'))), [own.id]);
+    await database.query(
+      `UPDATE lockholm.log_block SET header = (convert_from(header, 'UTF8')::jsonb || '{"callsOnly":true}')::text::bytea WHERE first = 1`,
+    );
+    await assert.rejects(collect(journal.read(0, 'own')), corrupt);
+  });
+
+  it('searches past more blocks than one step examines', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const journal = await open();
+    const written = [
+      await number(journal),
+      ...Array.from({ length: 6000 }, () => event({ account: '444455556666' })),
+    ];
+    await Promise.all(written.slice(1).map((each) => journal.append(each)));
+    await journal.catchUp();
+    const last = await number(journal);
+    // These rows are outside the period, so only the index is read for them.
+    await database.query(
+      'INSERT INTO lockholm.log_account SELECT 0, $1, n, 0, 0 FROM generate_series(1, 6000) n',
+      [ACCOUNT],
+    );
+    for (const newestFirst of [false, true]) {
+      const steps = await collect(journal.readAccount({ ...everything, since: 1, newestFirst }));
+      const found = ids(steps.flatMap(({ entry }) => entry ?? []));
+      assert.deepEqual(newestFirst ? found.reverse() : found, [written[0]?.id, last.id]);
+      assert(steps.some(({ index }) => index > 0 && index < 6001));
+    }
+  });
+
   it('drops expired partitions, but none that is needed or that a backup reads', async (t) => {
     const { store, database, clock, open } = await emptyDatabase(t, url);
     const journal = await open();
@@ -261,9 +299,9 @@ describe('upkeep', () => {
     } satisfies Partial<HmacAuthenticator>);
     const rotating = await open(undefined, both);
     await rotating.replaceMacs(() => undefined);
-    await assert.rejects(before.catchUp(), corrupt);
     await store.commit({ put: [row(FENCE.id)] });
     await assert.rejects(before.append(event()), /the seal was rotated/);
+    await assert.rejects(before.catchUp(), corrupt);
     await rotating.catchUp();
     assert.deepEqual(ids(await entriesOf(await open(undefined, next))), ids(written));
     await assert.rejects(open(), corrupt);

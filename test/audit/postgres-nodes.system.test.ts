@@ -132,3 +132,13 @@ test('status reports a forged batch', async () => {
   assert.match(await onB('audit', 'tail', '--event', 'JournalTampered'), /JournalTampered/);
   assert.match((await lockholm(['status', '--check', '--data', b.data])).stdout, /forged/);
 });
+
+test('a node does not start on a domain state that is older than the one in the journal', async () => {
+  await sql(url, "CREATE TABLE old AS SELECT * FROM lockholm.stored_row WHERE tbl = 'domain'");
+  await callOperator(b.data, 'RevokeSessions', {});
+  await sql(
+    url,
+    'UPDATE lockholm.stored_row r SET content = old.content FROM old WHERE (r.tbl, r.id) = (old.tbl, old.id)',
+  );
+  await assert.rejects(cluster.add(), /epoch/);
+});

@@ -51,7 +51,7 @@ export const recordedSince = async (
   mark: Checkpoint = NONE,
 ): Promise<RecordedState> => {
   let last: RecordedState = mark;
-  for await (const entry of journal.read(mark.index)) {
+  for await (const entry of journal.read(mark.index, 'own')) {
     const state = stateIn(entry);
     // A node may record a state just after another node has replaced it.
     if (state !== undefined && state.epoch >= last.epoch) last = state;

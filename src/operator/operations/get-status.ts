@@ -118,7 +118,8 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         parts.hsms(),
         server.problems(),
         server.seal({ call: 'describe' }),
-        journal.catchUp(),
+        // If this fails, the size is older, and the problems have the reason.
+        journal.catchUp().catch(() => undefined),
       ]);
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();

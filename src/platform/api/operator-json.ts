@@ -57,6 +57,7 @@ export class OperatorJson implements Protocol {
 
 /** Only operators see that the disk is full, because only they can free disk space. */
 function writeFailureMessage(cause: unknown): string | undefined {
+  if (cause instanceof JournalError && cause.code === 'corrupt') return cause.message;
   if (cause instanceof JournalError)
     return `${cause.message} Until then all commands fail, even read-only ones, because they cannot be recorded.`;
   return cause instanceof StoreError && cause.code === 'full' ? cause.message : undefined;

@@ -64,6 +64,9 @@ export interface JournalEntry extends Omit<EncodedEvent, 'copies'> {
   readonly index: number;
 }
 
+/** `own`: entries whose type is not LockholmEvent may be left out. */
+export type ReadFilter = 'own';
+
 export interface Journal {
   /**
    * Resolves when the event and its copies are durable. Rejects with JournalError when the journal cannot be written.
@@ -79,7 +82,7 @@ export interface Journal {
   /** Time of the last durable entry, ms since the epoch; 0 when empty. */
   readonly lastTime: number;
   /** Returns the durable entries from `index` on, in order. */
-  read(index: number): AsyncIterable<JournalEntry>;
+  read(index: number, filter?: ReadFilter): AsyncIterable<JournalEntry>;
   /** Calls `listener` after each successful write of this process. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void;
   close(): Promise<void>;

@@ -146,11 +146,9 @@ export class SharedDeclarationEntries {
     await journal.catchUp();
     const isNewer = stored !== undefined && stored.index > this.#list.index;
     const known = await clampToJournal(isNewer ? stored : this.#list, journal);
-    const list = { index: known.index, entries: [...known.entries] };
-    for await (const entry of journal.read(list.index)) {
+    const list = { index: journal.size, entries: [...known.entries] };
+    for await (const entry of journal.read(known.index, 'own'))
       if (envelopeIncludes(entry, DECLARATIONS_CHANGED)) addEntry(list.entries, entry);
-      list.index = entry.index + 1;
-    }
     this.#list = list;
   });
 }

@@ -106,6 +106,11 @@ export function entryTime(event: { readonly envelope: Uint8Array }): number {
   return Date.parse(envelope.toString('latin1', at, envelope.indexOf(QUOTE, at)));
 }
 
+const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
+/** Whether an event has the type LockholmEvent. */
+export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
+  view(event.envelope).lastIndexOf(OWN_TYPE) !== -1;
+
 /** The facts of an entry that subscribers of the journal use. */
 export type EntryFacts = Pick<
   EventFacts,

@@ -28,6 +28,7 @@ export interface BlockHeader {
   readonly digest: string;
   readonly previous: string;
   readonly time: number;
+  readonly callsOnly?: true;
 }
 
 export interface WriterState {

@@ -4,7 +4,7 @@ import { DAY_MS } from '../../../core/clock.ts';
 import { MIB } from '../../../core/lru-cache.ts';
 import type { Queryable } from '../../database/postgres/database.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
-import { entryAccount, entryTime } from '../entry.ts';
+import { entryAccount, entryTime, isOwnEvent } from '../entry.ts';
 import {
   type BlockHeader,
   blockFacts,
@@ -155,6 +155,12 @@ function buildBlock(first: number, events: readonly LogRecord[], previous: strin
     latest = Math.max(latest, time);
   }
   const data = encodeBlock(events);
-  const header: BlockHeader = { count: events.length, digest: hash('sha256', data), previous, time: latest };
+  const header: BlockHeader = {
+    count: events.length,
+    digest: hash('sha256', data),
+    previous,
+    time: latest,
+    ...(!events.some(isOwnEvent) && { callsOnly: true }),
+  };
   return { first, header: Buffer.from(JSON.stringify(header)), data, accounts: [...accounts.values()] };
 }

@@ -13,6 +13,7 @@ import {
   type EventFacts,
   type JournalEntry,
   JournalError,
+  type ReadFilter,
   type ServerJournal,
 } from '../contract.ts';
 import { type EventAccount, JOURNAL_TAMPERED, lockholmEvent } from '../lockholm-event.ts';
@@ -42,7 +43,10 @@ export class PostgresJournal implements ServerJournal {
   #stored: StoredHead | undefined;
   #isClosed = false;
   #keepFrom = 0;
+  /** When this node last found a loss that the head does not record. */
   #ownLoss = 0;
+  /** While the head is damaged, new events might never be numbered, so they are refused. */
+  #damage: JournalError | undefined;
 
   constructor(options: PostgresJournalOptions) {
     this.#options = options;
@@ -83,19 +87,19 @@ export class PostgresJournal implements ServerJournal {
   get name(): string {
     return this.#head.name;
   }
-  /** When batches were last found to be forged or missing, in ms since the epoch; 0 if never. */
+  /** When a part of the journal was last found to be forged or missing, in ms since the epoch; 0 if never. */
   get tamperedAt(): number {
     return Math.max(this.#stored?.head.tampered ?? 0, this.#ownLoss);
   }
   /** Why the last append failed, until one succeeds. */
   get failure(): JournalError | undefined {
-    return this.#opened?.appender.failure;
+    return this.#damage ?? this.#opened?.appender.failure;
   }
 
   /** Rejects with RangeError for an event that the format cannot hold, else with JournalError. */
   append(event: EncodedEvent): Promise<void> {
     try {
-      return this.#open.appender.append(event);
+      return this.#appender.append(event);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -104,7 +108,7 @@ export class PostgresJournal implements ServerJournal {
   /** Returns a store whose commits insert their events into this journal, so that it needs no outbox. */
   journalCommits(store: Store): Store {
     return withCommit(store, async (change) =>
-      eventsOf(change).length === 0 ? store.commit(change) : this.#open.appender.commit(store, change),
+      eventsOf(change).length === 0 ? store.commit(change) : this.#appender.commit(store, change),
     );
   }
 
@@ -119,20 +123,28 @@ export class PostgresJournal implements ServerJournal {
     return () => listeners.delete(listener);
   }
 
-  readonly catchUp = coalesceRuns(() =>
-    this.#catchUp().catch((error: unknown) => {
-      throw journalFailure(error);
-    }),
-  );
+  readonly catchUp = coalesceRuns(async () => {
+    try {
+      await this.#catchUp();
+      // The pipeline waits for a write before it is ready again, and retries follow only a failure.
+      if (this.#damage !== undefined) this.#open.appender.failure = this.#damage;
+      this.#damage = undefined;
+    } catch (error) {
+      const failure = this.#noteFailure(error);
+      if (failure.code === 'corrupt') this.#damage = failure;
+      throw failure;
+    }
+  });
 
   /** Yields entries from `index`, or from `first` if that is later. */
-  async *read(index: number): AsyncGenerator<JournalEntry> {
-    for (let next = Math.max(index, this.first); next < this.size; next = Math.max(next, this.first)) {
+  async *read(index: number, filter?: ReadFilter): AsyncGenerator<JournalEntry> {
+    for (let next = Math.max(index, this.first); next < this.size; next = this.first) {
       try {
-        for await (const entry of this.#open.reader.read(next)) {
+        for await (const entry of this.#open.reader.read(next, filter)) {
           yield entry;
           next = entry.index + 1;
         }
+        return;
       } catch (error) {
         await this.#rethrowUnlessExpired(error, next);
       }
@@ -189,6 +201,10 @@ export class PostgresJournal implements ServerJournal {
       throw new JournalError('closed', 'the journal is closed');
     return this.#opened;
   }
+  get #appender(): Appender {
+    if (this.#damage !== undefined) throw this.#damage;
+    return this.#open.appender;
+  }
   get #head(): Head {
     return assertDefined(this.#stored, 'head of the journal').head;
   }
@@ -231,6 +247,12 @@ export class PostgresJournal implements ServerJournal {
       await this.catchUp();
       if (index < this.first) return;
     }
-    throw journalFailure(error);
+    throw this.#noteFailure(error);
+  }
+
+  #noteFailure(error: unknown): JournalError {
+    const failure = journalFailure(error);
+    if (failure.code === 'corrupt') this.#ownLoss = this.#options.clock.now();
+    return failure;
   }
 }

@@ -1,7 +1,7 @@
 /** Reads numbered entries. Every block is verified, and a missing block is an error. */
 import { hash } from 'node:crypto';
 import { MIB } from '../../../core/lru-cache.ts';
-import type { AccountRange, AccountStep, JournalEntry } from '../contract.ts';
+import type { AccountRange, AccountStep, JournalEntry, ReadFilter } from '../contract.ts';
 import { entryAccount, entryTime } from '../entry.ts';
 import { BLOCK_MAX, type BlockHeader, blockFacts, damaged, decodeBlock, type Head } from './format.ts';
 import { bounded, type LogParts, MAC_COLUMN } from './head.ts';
@@ -18,10 +18,14 @@ export const HEADER_COLUMNS = `first::float8, ${bounded('header', 512)}, ${MAC_C
 const COLUMNS = `${HEADER_COLUMNS}, ${bounded('data', BLOCK_MAX)}`;
 const IN_SEGMENT = 'FROM lockholm.log_block b WHERE lockholm.require_primary() AND segment = $1';
 const CONTAINING = `(SELECT max(first) ${IN_SEGMENT} AND first <= $2)`;
-const PAGE = `SELECT ${COLUMNS} FROM (
+const pageWith = (data: string) => `SELECT ${COLUMNS} FROM (
     SELECT *, sum(octet_length(data)) OVER (ORDER BY first) - octet_length(data) AS before
-    FROM (SELECT * ${IN_SEGMENT} AND first >= ${CONTAINING} ORDER BY first LIMIT ${PAGE_BLOCKS}) AS page
+    FROM (SELECT first, header, mac, ${data} AS data ${IN_SEGMENT}
+      AND first >= ${CONTAINING} ORDER BY first LIMIT ${PAGE_BLOCKS}) AS page
   ) AS sized WHERE before < ${PAGE_BYTES} ORDER BY sized.first`;
+const PAGE = pageWith('data');
+/** The verified header decides whether the data is needed. This only avoids sending it. */
+const OWN_PAGE = pageWith(`CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`);
 const indexPage = (order: 'ASC' | 'DESC') => `
   SELECT count(*)::int, min(first)::float8 AS low, max(first)::float8 AS high,
     array_agg(first::float8 ORDER BY first ${order}) FILTER (WHERE latest >= $5::float8 AND earliest <= $6::float8) AS found
@@ -66,10 +70,13 @@ export class LogReader {
   }
 
   /** Yields the entries from `index` on, which MUST be retained. */
-  async *read(index: number): AsyncGenerator<JournalEntry> {
+  async *read(index: number, filter?: ReadFilter): AsyncGenerator<JournalEntry> {
     let previous: string | undefined;
     for (let next = index; next < this.#head().size; ) {
-      const rows = await this.#blocks<BlockRow>(PAGE, [await this.#segmentOf(next), next]);
+      const rows = await this.#blocks<BlockRow>(filter ? OWN_PAGE : PAGE, [
+        await this.#segmentOf(next),
+        next,
+      ]);
       if (rows.length === 0) throw damaged(`entry ${next} is missing`);
       for (const row of rows) {
         const { size, last } = this.#head();
@@ -80,7 +87,7 @@ export class LogReader {
         const link = hash('sha256', row.header);
         if ((previous ?? header.previous) !== header.previous || (end === size && link !== last))
           throw damaged(`entry ${next} belongs to another history`);
-        yield* entriesOf(row).slice(next - row.first);
+        if (!(filter && header.callsOnly)) yield* entriesOf(row).slice(next - row.first);
         [next, previous] = [end, link];
       }
     }
