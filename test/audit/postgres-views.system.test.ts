@@ -65,7 +65,7 @@ async function cluster(t: TestContext) {
     await a.journal.catchUp();
     return checkCounters(a.journal.read(0));
   };
-  return { a, b, live, retention, database, clock, stored, counters };
+  return { a, b, live, retention, database, clock, rows, stored, counters };
 }
 
 it('every node counts each use at once and exactly once, with no leader and with changing ones', async (t) => {
@@ -82,6 +82,24 @@ it('every node counts each use at once and exactly once, with no leader and with
     assert.equal((await reader.audit.accessKeyUse(caller.accessKeyId ?? ''))?.time, time);
     assert((await reader.audit.receipts(keyArn())).some(({ lastRead }) => lastRead === time));
   }
+});
+
+it('no use counts twice if a leader stopped between its rows and their position', async (t) => {
+  const { a, b, rows, stored } = await cluster(t);
+  a.lead();
+  await stored();
+  const id = `position/${a.journal.name}`;
+  const before = await rows.get(id);
+  await a.use();
+  await stored();
+  await a.leader.end();
+  await rows.write([[id, before?.value]]);
+  await b.use();
+  const count = async () => (await b.audit.keyOutputs(keyArn())).plaintexts.get(caller.arn);
+  assert.equal(await count(), 2);
+  b.lead();
+  await stored();
+  assert.equal(await count(), 2);
 });
 
 it('the leader closes the sessions of a node that is gone, again after a thaw, and a node closes its own', async (t) => {
