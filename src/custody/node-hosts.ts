@@ -43,10 +43,14 @@ export async function recordNodeHost(
     await rows.commit(nodeHostTable.insert(id, { ...facts, since })).catch(ignoreConflict);
 }
 
-/** Adds the nodes to the description of this machine, if the data has ever been in PostgreSQL. */
-export async function withNodes(machine: Machine, rows: Rows, generation: number): Promise<Machine> {
+/**
+ * Adds the nodes to the description of this machine, if the data has ever been in PostgreSQL. On a node,
+ * the database counts even if its administrator has deleted these rows.
+ */
+export async function withNodes(machine: Machine, rows: Rows, generation: number, isNode = false): Promise<Machine> {
   const ever = await Array.fromAsync(scanAll(rows, nodeHostTable, ''), ({ value }) => value);
-  if (ever.length === 0) return machine;
+  if (ever.length === 0 && !isNode) return machine;
+  if (ever.length === 0) ever.push({ ...machine, generation, since: 0 });
   const nodes = {
     ever,
     present: ever.filter((each) => each.generation >= generation),

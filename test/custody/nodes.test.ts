@@ -1,5 +1,6 @@
 /** The report of several nodes on PostgreSQL: their hosts, the database's administrator, and its history. */
 
+import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
@@ -122,4 +123,10 @@ test('the weakest seal of any node counts until the seal is rotated', async (t) 
   assert.equal(await isInClear(1), true);
   await join({}, 2);
   assert.equal(await isInClear(2), false);
+});
+
+test('a node counts the database even without the rows of hosts', async () => {
+  const rows = { scan: async () => [] } as unknown as Rows;
+  assert.equal((await withNodes(machine, rows, 1)).nodes, undefined);
+  assert.equal((await withNodes(machine, rows, 1, true)).nodes?.since, 0);
 });

@@ -107,6 +107,8 @@ test('the token cache is bounded, keeps tokens in use, and evicts on request', (
   }
   opened.forget(hot);
   assert.notEqual(opened.open(state, hot, binding), first);
+  opened.clear();
+  assert.equal(opened.size, 0);
 });
 
 test('cached tokens under a retired domain key are evicted', () => {

@@ -170,7 +170,8 @@ test('a node with other settings obeys the shared ones until a reload, which hol
   const other = await cluster.add({ args: ['--config', config] });
   const KeyArn = (await kms(other).createKey({})).KeyMetadata?.Arn ?? '';
   assert.ok((await problemsOf(other)).includes('SettingsDiffer'));
-  await callOperator(other.data, 'ReloadSettings', {});
+  const { Changed } = await callOperator<{ Changed: string[] }>(other.data, 'ReloadSettings', {});
+  assert.deepEqual(Changed, ['key-quota', 'facts']);
   await assert.rejects(kms(a).createKey({}), { name: 'LimitExceededException' });
   assert.ok(!(await problemsOf(other)).includes('SettingsDiffer'));
   assert.ok((await problemsOf(a)).includes('SettingsDiffer'));
@@ -212,11 +213,12 @@ test('a node whose clock is two minutes ahead is not ready, and refuses calls', 
 test('an approval is spent once, and the archive of an order is on the leader', async () => {
   const { leader, follower } = await roles();
   await establishCustodians(follower.data);
+  const Recipient = await identityToRecipient(await generateX25519Identity());
+  await api(a).json('lockholm', 'Lockholm.PutRootRecipient', { Recipient });
   const request = await approvedRequest(a.data, 'CreateAccessKey', { AccountId });
   const runs = await Promise.allSettled([a, b].map(({ data }) => runFile(data, request)));
   assert.deepEqual(runs.map(({ status }) => status).sort(), ['fulfilled', 'rejected']);
 
-  const Recipient = await identityToRecipient(await generateX25519Identity());
   const order = await callOperator<{ OrderId: string }>(follower.data, 'OpenOrder', {
     ...{ AccountId, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
     ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://papers/'] },

@@ -56,7 +56,7 @@ function sourcesOf(
   const { clock } = events;
   const now = () => clock.now();
   const machine = async () =>
-    withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration);
+    withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, services.joined !== undefined);
   const clusters: ServerSources['clusters'] = {
     rows,
     now,

@@ -4,6 +4,7 @@
 
 import type { Log } from '../../core/log.ts';
 import type { Reloaded } from '../ipc.ts';
+import { reloadSettings } from '../settings/reload.ts';
 import { freezeSettings, type Settings } from '../settings/settings.ts';
 
 /** Holds the front's current settings as one frozen value, which a reload replaces as a whole. */
@@ -62,17 +63,27 @@ export class LiveSettings {
     this.#waiting = [];
     try {
       if ('problem' in reloaded) log.error('the settings were not reloaded', reloaded);
-      else {
-        const { settings, ...names } = reloaded;
-        this.#own = settings as unknown as Settings;
-        this.override(this.#overrides);
-        await this.onChange(this.#current);
-        log.info('the settings were reloaded', names);
-      }
-      for (const { resolve } of waiting) resolve(reloaded);
+      const outcome = 'problem' in reloaded ? reloaded : await this.#apply(reloaded, log);
+      for (const { resolve } of waiting) resolve(outcome);
     } catch (error) {
       log.error('the reloaded settings could not be recorded', { error });
       for (const { reject } of waiting) reject(error);
     }
+  }
+
+  /** The result also names the shared settings that changed because this node's values have replaced them. */
+  async #apply({ settings, ...read }: Exclude<Reloaded, { problem: string }>, log: Log): Promise<Reloaded> {
+    const before = this.given;
+    this.#own = settings as unknown as Settings;
+    this.override(this.#overrides);
+    await this.onChange(this.#current);
+    const { changed, needRestart } = reloadSettings(before, this.given);
+    const names = {
+      ...read,
+      changed: [...new Set([...read.changed, ...changed])],
+      needRestart: [...new Set([...read.needRestart, ...needRestart])],
+    };
+    log.info('the settings were reloaded', names);
+    return { settings, ...names };
   }
 }

@@ -92,8 +92,8 @@ export class SharedSettings {
 
   #own(): JsonObject {
     const { own } = this.#live;
-    return Object.fromEntries(
-      shared.map(({ key, name }) => [key, key === ROOTS ? this.#ownRoots : own[name]]),
-    ) as JsonObject;
+    const values = shared.map(({ key, name }) => [key, key === ROOTS ? this.#ownRoots : own[name]]);
+    // The row has no undefined members, and equal values must compare as equal.
+    return JSON.parse(JSON.stringify(Object.fromEntries(values)));
   }
 }

@@ -280,6 +280,7 @@ export const settingRows: readonly SettingRow[] = [
     defaultText: 'public addresses only',
     parse: xksAllowList,
     reloads: true,
+    isShared: true,
   }),
   row('hsmNetwork', {
     takes: '<network>',

@@ -1,0 +1,129 @@
+/** State in memory that must follow the commits of another node. Here a node is a cache of rows on a common store. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { systemClock } from '../../src/core/clock.ts';
+import { type Engine, EngineError } from '../../src/engine/protocol/messages.ts';
+import { reloadingEngine } from '../../src/operator/domain-keys/reloading-engine.ts';
+import { enforcementFrom, openEnforcement } from '../../src/platform/auth/enforcement.ts';
+import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
+import { JobRunner, schedule } from '../../src/platform/database/job-runner.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { settingTable } from '../../src/platform/database/table.ts';
+import type { Platform } from '../../src/platform/service/platform.ts';
+import { keyStoreRowId } from '../../src/services/kms/key-store.ts';
+import { startKms } from '../../src/services/kms/start.ts';
+import { PinnedRows } from '../../src/services/s3/model/pinned-rows.ts';
+import { bucketTable, getObject, objectTable } from '../../src/services/s3/model/rows.ts';
+import { ACCOUNT, REGION } from '../support/kms.ts';
+import { deleteRow, overwriteRow } from '../support/rows.ts';
+import { HmacAuthenticator } from './hmac-authenticator.ts';
+import { temporaryStore } from './temporary.ts';
+
+const { store, destroy } = await temporaryStore();
+after(destroy);
+const authenticator = new HmacAuthenticator();
+const newNode = () => openRows(store, authenticator);
+const other = await newNode();
+
+test('a listener that fails gets its changes again, and the catch-up fails meanwhile', async () => {
+  const rows = await newNode();
+  const seen: unknown[] = [];
+  rows.watch(settingTable, (changes) => assert.ok(seen.push(changes !== 'unknown' && changes[0]?.id) > 1));
+  await overwriteRow(other, 'alias', 'unwatched', {});
+  await overwriteRow(other, 'setting', 'watched', {});
+  await assert.rejects(rows.refresh());
+  for (let i = 0; i < 2; i++) await rows.refresh();
+  assert.deepEqual(seen, ['watched', 'watched']);
+});
+
+test('policies bind root users once another node has enforced them', async () => {
+  const rows = await newNode();
+  const enforcement = await openEnforcement(rows, rows);
+  await other.commit(enforcementFrom(0));
+  await rows.refresh();
+  assert.equal(enforcement.isOn, true);
+});
+
+test('a job sees the change with which another node scheduled it', async () => {
+  const rows = await newNode();
+  await overwriteRow(rows, 'setting', 'subject', { isWanted: false });
+  await overwriteRow(other, 'setting', 'subject', { isWanted: true });
+  await other.commit(schedule({ id: 'subject', kind: 'work', due: 0, payload: {} }));
+  let found: unknown;
+  const run = async () => {
+    found = (await rows.get(settingTable, 'subject'))?.value;
+  };
+  const runner = new JobRunner({
+    rows,
+    clock: systemClock,
+    guard: new ClockGuard({ rows, lastTime: systemClock.now }),
+    handlers: { work: { destructive: false, run } },
+    owner: 'leader',
+    beforeRun: () => rows.refresh(),
+    log: assert.fail,
+  });
+  await runner.poll();
+  await runner.idle();
+  await runner.stop();
+  assert.deepEqual(found, { isWanted: true });
+});
+
+test('a call reads no object of a bucket that another node has given to another tenant meanwhile', async () => {
+  const rows = await newNode();
+  await overwriteRow(rows, 'bucket', 'papers', { key: 'first' });
+  const pinned = new PinnedRows(rows, () => rows.refresh());
+  pinned.pin((await rows.get(bucketTable, 'papers')) ?? assert.fail());
+  await deleteRow(other, 'bucket', 'papers');
+  await overwriteRow(other, 'bucket', 'papers', { key: 'second' });
+  await overwriteRow(other, 'object', 'papers/secret', {});
+  // A concurrent call has cached the object.
+  await rows.get(objectTable, 'papers/secret');
+  await assert.rejects(async () => getObject(pinned, 'papers', 'secret'), { code: 'NoSuchBucket' });
+  await assert.rejects(pinned.scan(objectTable, 'papers/', { limit: 1 }), { code: 'NoSuchBucket' });
+});
+
+test('a token of a new domain key is tried again, even if a concurrent call has loaded that key', async () => {
+  let calls = 0;
+  const call = async () => (calls++ === 0 ? Promise.reject(new EngineError('unknown-domain-key', '')) : {});
+  await reloadingEngine({ call } as unknown as Engine, async () => false).call('forgetAll', {});
+  assert.equal(calls, 2);
+});
+
+test('KMS drops opened tokens and closes the pool of a key store when another node ends them', async (t) => {
+  const rows = await newNode();
+  const messages: string[] = [];
+  await using closing = new AsyncDisposableStack();
+  const { stores } = await startKms({
+    rows,
+    feed: rows,
+    closing,
+    engine: { call: async (name: string) => messages.push(name) },
+    live: { current: { regions: [] } },
+    log: { warn: () => undefined },
+    backup: { isDrill: () => false },
+    audit: {},
+    onReady: () => undefined,
+  } as unknown as Platform);
+
+  await overwriteRow(other, 'material', 'one', {});
+  await rows.refresh();
+  assert.deepEqual(messages, []);
+  await deleteRow(other, 'material', 'one');
+  await rows.refresh();
+  assert.deepEqual(messages, ['forgetAll']);
+
+  const name = { account: ACCOUNT, region: REGION, id: 'cks-1' } as Parameters<
+    typeof stores.connections.pool
+  >[0];
+  const setState = async (state: string) => {
+    await overwriteRow(other, 'key-store', keyStoreRowId(name, name.id), { ...name, state, attempt: '1' });
+    await rows.refresh();
+  };
+  t.mock.method(stores.credentials, 'password', async () => 'password');
+  await setState('CONNECTED');
+  const close = t.mock.method(await stores.connections.pool(name), 'close');
+  await setState('CONNECTED');
+  assert.equal(close.mock.callCount(), 0);
+  await setState('DISCONNECTING');
+  assert.equal(close.mock.callCount(), 1);
+});
