@@ -47,7 +47,12 @@ export async function recordNodeHost(
  * Adds the nodes to the description of this machine, if the data has ever been in PostgreSQL. On a node,
  * the database counts even if its administrator has deleted these rows.
  */
-export async function withNodes(machine: Machine, rows: Rows, generation: number, isNode = false): Promise<Machine> {
+export async function withNodes(
+  machine: Machine,
+  rows: Rows,
+  generation: number,
+  isNode = false,
+): Promise<Machine> {
   const ever = await Array.fromAsync(scanAll(rows, nodeHostTable, ''), ({ value }) => value);
   if (ever.length === 0 && !isNode) return machine;
   if (ever.length === 0) ever.push({ ...machine, generation, since: 0 });

@@ -1,6 +1,5 @@
 /** The report of several nodes on PostgreSQL: their hosts, the database's administrator, and its history. */
 
-import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
@@ -8,6 +7,7 @@ import type { NodeHost } from '../../src/custody/collect/sources.ts';
 import type { Declared } from '../../src/custody/declarations.ts';
 import { factsOfKind } from '../../src/custody/facts.ts';
 import { recordNodeHost, withNodes } from '../../src/custody/node-hosts.ts';
+import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { importing } from '../kms/importing.ts';
 import { startKms } from '../support/kms.ts';
 import { commandOnly, declare, HOST, machine, reporterOf, withCredential } from './collected.ts';

@@ -1,4 +1,5 @@
 /** The leader, and what nodes keep in memory: docs/decisions/several-nodes.md. The tests run in order on one cluster. */
+
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,8 +10,14 @@ import { KMS } from '@aws-sdk/client-kms';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
+import { systemClock } from '../../src/core/clock.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
+import { JsonLog } from '../../src/core/log.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
+import type { Term } from '../../src/platform/database/leader.ts';
+import { LiveSettings } from '../../src/server/front/live-settings.ts';
+import { openStoreAndJournal } from '../../src/server/front/store-and-journal.ts';
+import { loadSettings } from '../../src/server/settings/settings.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '../support/console.ts';
@@ -161,6 +168,35 @@ test('a frozen leader is replaced, its job is finished, and it follows after the
   await until(() => leader.logged().includes('no longer leads'));
   const { Epoch, Keys } = await domain();
   assert.deepEqual([Epoch, Keys.length], [before.Epoch + 2, 1]);
+});
+
+test('the store of a node refuses the commits of an ended term, and of an ended seal', async () => {
+  const flags = { store: await postgres.createDatabase(), data: folder };
+  const settings = loadSettings({ flags, env: {}, cwd: folder });
+  await using closing = new AsyncDisposableStack();
+  const { store, leader, sealFence } = await openStoreAndJournal({
+    ...{ settings, closing, clock: systemClock, seal: assert.fail },
+    ...{ live: new LiveSettings(settings, assert.fail), log: new JsonLog('error', assert.fail) },
+  });
+  const put = (table: string, version: number) =>
+    store.commit({ put: [{ table, id: '1', version, content: Buffer.from('{}'), mac: Buffer.of() }] });
+  const terms: Term[] = [];
+  leader.whileLeading((term) => {
+    terms.push(term);
+    return () => undefined;
+  });
+  await put('leader', 1);
+  leader.begin(store, { table: 'leader', id: '1', version: 1 });
+  const [term = assert.fail()] = terms;
+  await term.run(() => put('setting', 1));
+  await put('leader', 2);
+  await assert.rejects(
+    term.run(() => put('setting', 2)),
+    /no longer the leader/,
+  );
+  sealFence.generation = 1;
+  await put('ended-seal', 1);
+  await assert.rejects(put('setting', 2), /seal was rotated/);
 });
 
 test('a node with other settings obeys the shared ones until a reload, which holds on all nodes', async () => {

@@ -137,7 +137,10 @@ test('tables have distinct names, and backups exclude those that say so', () => 
   assert.equal(new Set(allTables.map(({ name }) => name)).size, allTables.length);
   assert.deepEqual(
     allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
-    ['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
+    [
+      ...['console-key', 'node', 'leader', 'ended-seal', 'shared-settings'],
+      ...['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
+    ],
   );
 });
 

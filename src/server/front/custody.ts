@@ -56,7 +56,12 @@ function sourcesOf(
   const { clock } = events;
   const now = () => clock.now();
   const machine = async () =>
-    withNodes(await machineOf(server, listen.host), rows, domain.inForce.sealGeneration, services.joined !== undefined);
+    withNodes(
+      await machineOf(server, listen.host),
+      rows,
+      domain.inForce.sealGeneration,
+      services.joined !== undefined,
+    );
   const clusters: ServerSources['clusters'] = {
     rows,
     now,
