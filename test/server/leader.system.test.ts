@@ -175,7 +175,7 @@ test('the store of a node refuses the commits of an ended term, and of an ended 
   const settings = loadSettings({ flags, env: {}, cwd: folder });
   await using closing = new AsyncDisposableStack();
   const { store, leader, sealFence } = await openStoreAndJournal({
-    ...{ settings, closing, clock: systemClock, seal: assert.fail },
+    ...{ settings, closing, clock: systemClock, seal: () => assert.fail() },
     ...{ live: new LiveSettings(settings, assert.fail), log: new JsonLog('error', assert.fail) },
   });
   const put = (table: string, version: number) =>
