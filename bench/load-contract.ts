@@ -52,6 +52,15 @@ export interface SoftHsmPlan extends CipherWork {
   readonly library: string;
 }
 
+/** The plan for pkcs11-load.ts, which generates a key pair and signs with it. */
+export interface SigningPlan extends Span {
+  readonly pkcs11js: string;
+  /** The path of the PKCS #11 module. */
+  readonly library: string;
+  readonly pin: string;
+  readonly keySpec: 'RSA_2048' | 'ECC_NIST_P256';
+}
+
 export interface LoadResult {
   readonly seconds: number;
   /** The number of responses with status 200 and the expected length. */

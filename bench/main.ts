@@ -11,6 +11,7 @@ import { keyPairs } from './groups/key-pairs.ts';
 import { device, keyStore } from './groups/key-store.ts';
 import { kms } from './groups/kms.ts';
 import { log } from './groups/log.ts';
+import { pkcs11, signing } from './groups/pkcs11.ts';
 import { policy } from './groups/policy.ts';
 import { s3 } from './groups/s3.ts';
 import { slowCalls } from './groups/slow-calls.ts';
@@ -31,6 +32,8 @@ const groups: readonly Group[] = [
   device,
   xks,
   hsm,
+  pkcs11,
+  signing,
   s3,
   volumes,
   policy,

@@ -23,12 +23,16 @@ const WARM_UP_MS = 500;
 /** Returns the durations of a turn that measures for `seconds` after half a second of warm-up. */
 export const spanOf = (seconds: number): Span => ({ warmUpMs: WARM_UP_MS, measureMs: seconds * 1000 });
 
-/** Runs `plan` in `program`, a file in bench/ that calls runLoad. Rejects if the program exits without a result. */
+/**
+ * Runs `plan` in `program`, a file in bench/ that calls runLoad. Calls `measuring` after the warm-up. Rejects if the
+ * program exits without a result.
+ */
 export const measureTurn = <Plan extends Span>(
   program: string,
   plan: Plan,
   measured: Measured,
   env: Readonly<Record<string, string>> = {},
+  measuring?: () => void,
 ): Promise<Measurement> =>
   new Promise((resolve, reject) => {
     const load = fork(benchPath(program), { env: { ...process.env, ...env } });
@@ -37,8 +41,10 @@ export const measureTurn = <Plan extends Span>(
     let turn: Measurement | undefined;
     load.on('message', (message: LoadMessage) => {
       if (message.type === 'ready') load.send(plan);
-      else if (message.type === 'measuring') cpuBefore = cpu();
-      else turn = turnOf(message.result, cpuBefore, cpu());
+      else if (message.type === 'measuring') {
+ cpuBefore = cpu();
+ measuring?.();
+ } else turn = turnOf(message.result, cpuBefore, cpu());
     });
     load.on('error', reject);
     load.on('exit', (code) => {

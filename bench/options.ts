@@ -71,6 +71,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   device     the same through a key store on SoftHSM, beside one on virtual HSMs
   xks        the XKS proxy's Encrypt, without and with an integrity value, beside that of KMS; all with TLS; the aim is 0.7
   hsm        AES-GCM in an HSM over TLS, beside SoftHSM in the caller's process (Debian package softhsm2)
+  pkcs11     an application that signs through p11-kit, beside SoftHSM behind the same p11-kit; the aim is 0.8 with RSA
+  signing    Encrypt through a key store, with and without such an application on its HSMs; the aim is 0.5
   s3         PutObject and GetObject of 4 KiB, 1 MiB and 256 MiB, 1 GiB in 8 parallel parts, read and copied, and lists of
              100,000 keys with versions, beside plain files through node:http, and SeaweedFS and MinIO (with and
              without SSE-S3) if the programs weed and minio are on the PATH (conda-forge: seaweedfs, minio-server)

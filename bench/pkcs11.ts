@@ -8,7 +8,7 @@ export interface Mechanism {
 }
 interface Attribute {
   readonly type: number;
-  readonly value: number | boolean;
+  readonly value: number | boolean | Buffer;
 }
 
 interface Pkcs11 {
@@ -22,6 +22,9 @@ interface Pkcs11 {
   C_Logout(session: Handle): void;
   C_InitPIN(session: Handle, pin: string): void;
   C_GenerateKey(session: Handle, mechanism: Mechanism, template: readonly Attribute[]): Handle;
+  C_GenerateKeyPair(session: Handle, mechanism: Mechanism, publicTemplate: readonly Attribute[], privateTemplate: readonly Attribute[]): { readonly privateKey: Handle };
+  C_SignInit(session: Handle, mechanism: Mechanism, key: Handle): void;
+  C_Sign(session: Handle, data: Buffer, out: Buffer): Buffer;
   C_EncryptInit(session: Handle, mechanism: Mechanism, key: Handle): void;
   C_Encrypt(session: Handle, data: Buffer, out: Buffer): Buffer;
   C_DecryptInit(session: Handle, mechanism: Mechanism, key: Handle): void;

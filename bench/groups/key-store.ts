@@ -19,15 +19,15 @@ const ON_DEVICE = 'softhsm-store';
 const PASSWORD = 'bench-password-1';
 const CONNECTS_WITHIN_MS = 60_000;
 
-/** Creates a cluster with two HSMs and the user that KMS logs in as. Returns its id. */
-const makeCluster = async (user: HsmUser, token?: TestToken): Promise<string> => {
+/** Creates a cluster with two HSMs and the user that KMS logs in as. Returns its id, and that of its first HSM. */
+export const makeCluster = async (user: HsmUser, token?: TestToken) => {
   const { id, hsm } = await user.active(token && { TagList: [{ Key: DEVICE_TAG, Value: ON_DEVICE }] });
   const admin = await user.login(id, hsm);
   if (token !== undefined) await admin.call('setDevicePin', { pin: token.pin });
   await user.join(id, hsm);
   await admin.call('createUser', { user: 'kmsuser', role: CRYPTO_USER_ROLE, password: PASSWORD });
   admin.close();
-  return id;
+  return { id, hsm };
 };
 
 const connected = async (target: Target, CustomKeyStoreId: string): Promise<void> => {
@@ -44,7 +44,7 @@ const connected = async (target: Target, CustomKeyStoreId: string): Promise<void
 };
 
 /** Creates and connects a custom key store. Returns its id. */
-const makeStore = async (target: Target, CloudHsmClusterId: string, user: HsmUser): Promise<string> => {
+export const makeStore = async (target: Target, CloudHsmClusterId: string, user: HsmUser): Promise<string> => {
   const { CustomKeyStoreId } = await call(target, 'CreateCustomKeyStore', {
     CustomKeyStoreName: CloudHsmClusterId,
     CloudHsmClusterId,
@@ -60,7 +60,7 @@ const makeStore = async (target: Target, CloudHsmClusterId: string, user: HsmUse
 /** Creates a key in a new store, on `token` if there is one. */
 const makeKeyInStore = async (target: Target, user: HsmUser, token?: TestToken) => {
   logProgress('a cluster of two HSMs, and a store that is connected to it');
-  const CustomKeyStoreId = await makeStore(target, await makeCluster(user, token), user);
+  const CustomKeyStoreId = await makeStore(target, (await makeCluster(user, token)).id, user);
   return makeKey(target, { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId });
 };
 

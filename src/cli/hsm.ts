@@ -26,6 +26,7 @@ import { registerWrap } from './hsm/key/wrap.ts';
 import { registerApprove } from './hsm/member/approve.ts';
 import { registerList as registerMemberList } from './hsm/member/list.ts';
 import { registerMode } from './hsm/mode.ts';
+import { registerPkcs11 } from './hsm/pkcs11.ts';
 import { applyClusterProfile } from './hsm/profile-defaults.ts';
 import { registerVerify as registerReceiptVerify } from './hsm/receipt/verify.ts';
 import { registerTamperAnswer } from './hsm/tamper-answer.ts';
@@ -62,6 +63,7 @@ export function registerHsm(program: Command): void {
   const crypto = hsm.command('crypto').description('encrypt and decrypt inside an HSM');
   registerEncrypt(crypto);
   registerDecrypt(crypto);
+  registerPkcs11(hsm);
   registerReceiptVerify(hsm.command('receipt').description('read and verify receipts, which HSMs sign'));
   const audit = hsm.command('audit').description('read the signed audit log of an HSM');
   registerAuditList(audit);

@@ -25,7 +25,7 @@ import {
 } from './operations/operation.ts';
 import { useOperations } from './operations/use.ts';
 import { userOperations } from './operations/users.ts';
-import { HsmError } from './protocol/errors.ts';
+import { HsmError, NOT_LOGGED_IN } from './protocol/errors.ts';
 import { type Handlers, Link, routesOf } from './protocol/link.ts';
 import {
   ALPN,
@@ -347,4 +347,4 @@ function storageKeyOf(raw: Uint8Array): KeyObject {
   return key;
 }
 
-const notLoggedIn = (): HsmError => new HsmError('not-allowed', 'log in first');
+const notLoggedIn = (): HsmError => new HsmError('not-allowed', NOT_LOGGED_IN);

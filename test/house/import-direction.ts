@@ -9,6 +9,7 @@ export const order = [
   'pkcs11',
   'engine',
   'hsm',
+  'hsm-bridge',
   'platform/database',
   'platform/processes',
   'platform/audit',

@@ -23,6 +23,8 @@ interface Source {
   readonly conda?: string;
   /** The file that shows that it is installed, if the PATH does not. */
   readonly file?: string;
+  /** Whether a program on the PATH is recent enough. */
+  readonly accepts?: (file: string) => boolean;
 }
 
 /** Returns the folder of PostgreSQL's programs: the one on the PATH, or else Debian's newest. */
@@ -45,8 +47,19 @@ const sources = {
   fio: { command: 'apt-get install fio' },
   git: { command: 'apt-get install git', conda: 'git' },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
+  nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
   pgbouncer: { command: 'apt-get install pgbouncer', file: '/usr/sbin/pgbouncer' },
+  /** Debian 12's 0.24 lacks mechanisms. It prints no version, so a command that came with 0.25 tells them apart. */
+  'p11-kit': {
+    command: 'install micromamba, then npm run test:system',
+    conda: 'p11-kit=0.26.5',
+    accepts: (file) => `${spawnSync(file, ['--help']).stdout}`.includes('import-object'),
+  },
+  'pkcs11-engine': {
+    command: 'apt-get install libengine-pkcs11-openssl p11-kit-modules',
+    file: '/usr/share/doc/libengine-pkcs11-openssl',
+  },
   'pkcs11-tool': { command: 'apt-get install opensc' },
   postgres: { command: 'apt-get install postgresql', file: join(postgresFolder(), 'postgres') },
   prlimit: { command: 'apt-get install util-linux' },
@@ -106,16 +119,21 @@ export async function requirePrograms(...programs: readonly Program[]): Promise<
 
 const searchPath = (): readonly string[] => (process.env.PATH ?? '').split(delimiter);
 /** Returns the file that the PATH has for a program. */
-export const findOnPath = (name: string): string | undefined =>
+export const findOnPath = (name: string, accepts: Source['accepts'] = () => true): string | undefined =>
   searchPath()
     .map((folder) => join(folder, name))
-    .find((file) => existsSync(file));
-const isOnPath = (name: string): boolean => findOnPath(name) !== undefined;
+    .find((file) => existsSync(file) && accepts(file));
+/** Like `findOnPath`, but skips versions that are too old. */
+export const findProgram = (name: Program): string | undefined =>
+  findOnPath(name, (sources[name] as Source).accepts);
+const isOnPath = (name: string, accepts?: Source['accepts']): boolean =>
+  findOnPath(name, accepts) !== undefined;
 
-function provide(name: string, { conda, file }: Source): boolean {
+function provide(name: string, { conda, file, accepts }: Source): boolean {
   if (file !== undefined) return existsSync(file);
-  if (!isOnPath(name) && conda !== undefined && isOnPath('micromamba')) installFromConda(name, conda);
-  return isOnPath(name);
+  if (!isOnPath(name, accepts) && conda !== undefined && isOnPath('micromamba'))
+    installFromConda(name, conda);
+  return isOnPath(name, accepts);
 }
 
 /** Test files run concurrently, so each installs into its own folder and publishes the program by a rename. */

@@ -5,11 +5,11 @@ import { createServer, type Socket } from 'node:net';
 import { type Command, InvalidArgumentError } from 'commander';
 import { relay } from '../../volume-host/nbd/relay.ts';
 import { Failure } from '../failure.ts';
+import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
 import { createPrivateFolder, statePath } from '../user-state.ts';
 import { Link, type LinkOptions, withoutBrackets } from './link.ts';
-import { chooseSocketPath, listenPrivately } from './local-socket.ts';
 
 interface Options extends TaskOptions, LinkOptions {
   readonly socket?: string;

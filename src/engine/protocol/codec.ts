@@ -43,6 +43,10 @@ export class Writer {
   }
   bytes(value: Uint8Array): void {
     this.u32(value.length);
+    this.raw(value);
+  }
+  /** Writes bytes without their length. */
+  raw(value: Uint8Array): void {
     const at = this.reserve(value.length);
     this.#buffer.set(value, at);
   }
@@ -108,7 +112,10 @@ export class Reader {
   }
   /** Returns a view into the frame's buffer. Copy it to keep it. */
   bytes(): Buffer {
-    const size = this.u32();
+    return this.raw(this.u32());
+  }
+  /** Like `bytes`, for a field whose size is known. */
+  raw(size: number): Buffer {
     const at = this.#take(size);
     return this.#buffer.subarray(at, at + size);
   }

@@ -115,6 +115,9 @@ export class HsmError extends CodedError<HsmErrorCode> {
 /** The free bytes required before a change: more than it needs on this HSM, the other members and the host. */
 export const CHANGE_SPACE = 64 * 1024;
 
+/** The message of `not-allowed` on a connection that has no login, or whose login the HSM has ended. */
+export const NOT_LOGGED_IN = 'log in first';
+
 /** If the disk is full, HSMs use their keys but create and change nothing. */
 export const DISK_FULL = 'the disk of the HSMs is full';
 export const diskFull = (): HsmError => new HsmError('full', `${DISK_FULL}: free some space`);

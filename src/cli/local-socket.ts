@@ -1,19 +1,19 @@
-/** The Unix socket of `volume connect`. It serves plaintext without authentication, so only its owner may open it. */
+/** The Unix sockets of `volume connect` and `hsm pkcs11`. They carry plaintext, so only their owner may open them. */
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { lstat, rm } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
-import { EXIT_USAGE, Failure } from '../failure.ts';
-import { createPrivateFolder, statePath } from '../user-state.ts';
+import { EXIT_USAGE, Failure } from './failure.ts';
+import { createPrivateFolder, statePath } from './user-state.ts';
 
 /** The limit of macOS, which is lower than that of Linux. */
 const MAX_PATH_BYTES = 103;
 
 /** Returns the absolute path of the socket. The default one is in a private folder, which is created. */
-export async function chooseSocketPath(volumeId: string, given: string | undefined): Promise<string> {
+export async function chooseSocketPath(id: string, given: string | undefined): Promise<string> {
   const { XDG_RUNTIME_DIR: runtime } = process.env;
-  const name = `${volumeId}.sock`;
+  const name = `${id}.sock`;
   const path = resolve(given ?? (runtime ? join(runtime, 'lockholm', name) : statePath(name)));
   if (Buffer.byteLength(path) > MAX_PATH_BYTES)
     throw new Failure(`${path} is too long for a socket. Choose another path with --socket.`, EXIT_USAGE);

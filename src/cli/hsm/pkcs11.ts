@@ -1,0 +1,95 @@
+import { once } from 'node:events';
+import { globSync } from 'node:fs';
+import { createServer, type Socket } from 'node:net';
+import { type Command, Option } from 'commander';
+import { TokenBucket } from '../../core/token-bucket.ts';
+import { addressText } from '../../hsm/client/address.ts';
+import { serveApplication } from '../../hsm-bridge/bridge.ts';
+import { Cluster } from '../../hsm-bridge/cluster.ts';
+import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
+import { print, printJson, printNotice, quoteForShell } from '../output.ts';
+import { connectToHsm, withAnyHsm } from './connect.ts';
+import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
+
+interface Options extends Selection {
+  readonly socket?: string;
+  readonly stdio?: true;
+}
+
+/** An HSM has 900 logins. */
+const MAX_APPLICATIONS = 900;
+const LOG_RATE = { burst: 100, perSecond: 1 };
+const MODULE = 'p11-kit-client.so';
+const MODULE_FOLDERS = ['/usr/{local/,}lib{/*-linux-*,64,}/pkcs11', '/opt/homebrew/lib/pkcs11'];
+
+export function registerPkcs11(hsm: Command): void {
+  const command = hsm
+    .command('pkcs11')
+    .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/use/pkcs11.md`)
+    .option('--socket <path>', 'where to create the socket (default: in a private folder)')
+    .addOption(
+      new Option('--stdio', 'serve one application on standard input and output').conflicts([
+        'socket',
+        'json',
+      ]),
+    );
+  addHsmOptions(command).action(async (options: Options) => {
+    const cluster = await openCluster(options);
+    if (options.stdio) await serveApplication(cluster, process.stdin, process.stdout);
+    else await serveSocket(cluster, options);
+  });
+}
+
+/** Rejects with a Failure unless an HSM can be used now. All others must then belong to the same cluster. */
+async function openCluster(given: Selection): Promise<Cluster> {
+  const id = await withAnyHsm(given, async ({ connection }) => connection.peer.clusterId);
+  const selection = { ...given, clusterId: id };
+  let targets = await targetsOf(selection);
+  const log = new TokenBucket(LOG_RATE);
+  return new Cluster({
+    id,
+    async members() {
+      // The server knows of replaced HSMs, but the others must stay usable while it is down.
+      targets = await targetsOf(selection).catch(() => targets);
+      return targets.map((target) => ({
+        address: addressText(target.address),
+        connect: async () => (await connectToHsm(target, selection, false)).connection,
+      }));
+    },
+    report(line) {
+      if (log.take(performance.now())) printNotice(`lockholm: ${line}`);
+    },
+  });
+}
+
+async function serveSocket(cluster: Cluster, { socket, json }: Options): Promise<void> {
+  const path = await chooseSocketPath(cluster.id, socket);
+  const clients = new Set<Socket>();
+  const server = createServer((client) => {
+    clients.add(client);
+    void serveApplication(cluster, client, client).finally(() => clients.delete(client));
+  });
+  server.maxConnections = MAX_APPLICATIONS;
+  await listenPrivately(server, path);
+  const stopped = Promise.race(['SIGINT', 'SIGTERM'].map((signal) => once(process, signal)));
+  const address = `unix:path=${path.split('/').map(encodeURIComponent).join('/')}`;
+  const [module] = globSync(MODULE_FOLDERS.map((folder) => `${folder}/${MODULE}`));
+  if (json) printJson({ ClusterId: cluster.id, Socket: path, Address: address, Module: module });
+  else print(instructions(cluster.id, address, module));
+  await stopped;
+  server.close();
+  for (const client of clients) client.destroy();
+}
+
+const instructions = (id: string, address: string, module: string | undefined): string =>
+  `${id} is served as a PKCS#11 token. Keep this command running while applications use it.
+${module === undefined ? `${MODULE} was not found. Install p11-kit (Debian: p11-kit-modules).\n` : ''}
+Give applications this environment:
+  export P11_KIT_SERVER_ADDRESS=${quoteForShell(address)}
+  export PKCS11_MODULE_PATH=${quoteForShell(module ?? `/path/to/${MODULE}`)}
+
+The PIN is USER:PASSWORD of a crypto user. To list the user's keys:
+  pkcs11-tool --module "$PKCS11_MODULE_PATH" --login --list-objects
+
+OpenSSL and nginx name a key by a URI:
+  pkcs11:token=${id};object=LABEL;type=private`;

@@ -1,0 +1,63 @@
+/** Defines a function of PKCS #11 by its number in p11-kit's protocol, its arguments and its results. */
+import type { Application, Session } from '../application.ts';
+import type { ResultName } from '../errors.ts';
+import { type Argument, number, type Returned } from '../rpc/values.ts';
+
+export interface Pkcs11Function {
+  readonly id: number;
+  readonly takes: readonly Argument<unknown>[];
+  readonly returns: readonly Returned<unknown>[];
+  /**
+   * Calls with the same queue run one at a time. `session` is the queue of the first argument. `login` is for calls
+   * that can change the login.
+   */
+  readonly queue: 'session' | 'login' | 'none';
+  /** The return value if the HSM does not find an object. Default: CKR_OBJECT_HANDLE_INVALID. */
+  readonly notFound?: ResultName;
+  /** Throws or rejects with CallError or HsmError. */
+  run(application: Application, ...values: unknown[]): unknown;
+}
+
+type Values<List> = {
+  -readonly [I in keyof List]: List[I] extends Argument<infer T> ? T : never;
+};
+type Results<List> = { readonly [I in keyof List]: List[I] extends Returned<infer T> ? T : never };
+/** `[never]` makes the compiler infer a tuple for the returned array. */
+type Outcome<List> = Results<List> | [never] | (List extends readonly [] ? unknown : never);
+
+/** Defines a function whose `run` gets a `Subject` before its arguments. */
+type Definer<Subject> = <
+  const Takes extends readonly Argument<unknown>[],
+  const Returns extends readonly Returned<unknown>[],
+>(
+  id: number,
+  takes: Takes,
+  returns: Returns,
+  run: (subject: Subject, ...values: Values<Takes>) => Outcome<Returns> | Promise<Outcome<Returns>>,
+) => Pkcs11Function;
+
+export const define: Definer<Application> = (id, takes, returns, run) => ({
+  id,
+  takes,
+  returns,
+  queue: 'none',
+  run: run as Pkcs11Function['run'],
+});
+
+/** Like `define`, for a function whose first argument is a session. */
+export const inSession: Definer<Session> = (id, takes, returns, run) => ({
+  id,
+  takes: [number, ...takes],
+  returns,
+  queue: 'session',
+  run: (application, session, ...values) =>
+    run(application.session(session as number), ...(values as Values<typeof takes>)),
+});
+
+export const changingLogin = (defined: Pkcs11Function): Pkcs11Function => ({ ...defined, queue: 'login' });
+
+/** Marks a function whose handles are those of keys. */
+export const withKey = (
+  defined: Pkcs11Function,
+  notFound: ResultName = 'CKR_KEY_HANDLE_INVALID',
+): Pkcs11Function => ({ ...defined, notFound });

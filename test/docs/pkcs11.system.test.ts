@@ -1,0 +1,174 @@
+/** Runs the shell blocks of docs/use/pkcs11.md with stock applications, on a cluster of two HSMs. */
+import assert from 'node:assert/strict';
+import {
+  createCipheriv,
+  createPublicKey,
+  randomBytes,
+  randomInt,
+  verify,
+  X509Certificate,
+} from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync, existsSync, readFileSync, statSync } from 'node:fs';
+import { get } from 'node:https';
+import { after, before, test } from 'node:test';
+import { addressText } from '../../src/hsm/client/address.ts';
+import { runShell, shellBlocks } from '../support/documents.ts';
+import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { ADMIN, ALICE, TestCluster } from '../support/hsm-cluster.ts';
+import { HsmCommands } from '../support/hsm-command.ts';
+import { clientModule, reachCluster } from '../support/p11-kit.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { findModule } from '../support/tokens.ts';
+
+await requirePrograms(
+  'bash',
+  'curl',
+  'nginx',
+  'openssl',
+  'p11-kit',
+  'pkcs11-engine',
+  'pkcs11-tool',
+  'ssh-keygen',
+);
+
+const cluster = new TestCluster();
+const first = await cluster.active();
+const hsms = [first, await cluster.join(first, 'hsm-second23456')];
+const files = new HsmCommands(cluster, ...hsms);
+const read = (name: string): Buffer => readFileSync(files.path(name));
+const port = 20_000 + randomInt(12_000);
+const PIN = `${ALICE.user}:${ALICE.password}`;
+chmodSync(files.write('askpass', '#!/bin/sh\necho "$PIN"\n'), 0o700);
+chmodSync(files.write('lockholm', `#!/bin/sh\nexec '${process.execPath}' '${lockholmMain}' "$@"\n`), 0o700);
+const env = {
+  ...programEnvironment,
+  PATH: `${cluster.folder}:${programEnvironment.PATH}:/usr/sbin`,
+  HOME: cluster.folder,
+  LOCKHOLM_HSM: hsms.map(({ address }) => addressText(address)).join(','),
+  LOCKHOLM_HSM_TRUST_ANCHOR: files.path('customerCA.crt'),
+  SSH_ASKPASS: files.path('askpass'),
+  SSH_ASKPASS_REQUIRE: 'force',
+};
+
+async function run(script: string, more: Record<string, string> = {}): Promise<string> {
+  const { code, stdout, stderr } = await runShell(script, { cwd: cluster.folder, env: { ...env, ...more } });
+  assert.equal(code, 0, `${stdout}\n${stderr}\n${read('bridge.log')}`);
+  return stdout;
+}
+
+/** Runs `pkcs11-tool` once for each line of arguments. */
+const tool = (lines: readonly string[], module = clientModule(), more = {}): Promise<string> =>
+  run(lines.map((line) => `pkcs11-tool --module '${module}' --login --pin '${PIN}' ${line}`).join('\n'), {
+    P11_KIT_SERVER_ADDRESS: `unix:path=${files.path('hsm.sock')}`,
+    ...more,
+  });
+
+let shown: string;
+before(
+  async () => {
+    const page = shellBlocks('docs/use/pkcs11.md')
+      .join('\n')
+      .replace(' &\n', ' > bridge.log 2>&1 & echo $! > bridge.pid\n')
+      .replace(/\/usr\/lib\S+client\.so/, clientModule())
+      .replaceAll(':8443', `:${port}`)
+      // Without root, nginx cannot write to the folders that it was built with.
+      .replace('access_log off;', (line) =>
+        ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].reduce(
+          (all, name) => `${all} ${name}_temp_path ${name};`,
+          line,
+        ),
+      );
+    shown = await run(page);
+  },
+  { timeout: 120_000 },
+);
+
+after(async () => {
+  for (const name of ['nginx.pid', 'bridge.pid'])
+    if (existsSync(files.path(name))) process.kill(Number(read(name)));
+  await cluster.remove();
+});
+
+test('the bridge prints what an application needs, and only its user can open the socket', () => {
+  assert.ok(
+    `${read('bridge.log')}`.includes(`export P11_KIT_SERVER_ADDRESS=unix:path=${files.path('hsm.sock')}\n`),
+  );
+  assert.match(`${read('bridge.log')}`, /export PKCS11_MODULE_PATH=\/usr\/\S+\/p11-kit-client\.so\n/);
+  assert.equal(statSync(files.path('hsm.sock')).mode & 0o777, 0o600);
+});
+
+test('OpenSSL, ssh-keygen and nginx use keys that were generated in the HSMs', () => {
+  assert.match(shown, /Access: +sensitive, always sensitive, never extractable, local/);
+  assert.match(shown, /^web\.crt: OK$/m);
+  assert.match(shown, /Signing CA: RSA SHA256:\S+ \(using rsa-sha2-512\)/);
+  assert.match(shown, /^signed in an HSM$/m);
+});
+
+test('pkcs11-tool signs and encrypts files of any length, and stores a certificate', async () => {
+  const [message, secret, iv] = [randomBytes(100_000), randomBytes(32), randomBytes(16)];
+  files.write('message', message);
+  files.write('secret', secret);
+  files.write('web.der', new X509Certificate(read('web.crt')).raw);
+  await tool([
+    '--sign --id 01 -m SHA256-RSA-PKCS-PSS -i message -o pss',
+    '--sign --id 02 -m ECDSA-SHA384 -f openssl -i message -o ecdsa',
+    '--write-object secret --type secrkey --key-type AES:32 --sensitive --id 03',
+    `--encrypt --id 03 -m AES-CBC-PAD --iv ${iv.toString('hex')} -i message -o sealed`,
+    '--write-object web.der --type cert --id 02',
+    '--read-object --type cert --id 02 -o stored.der',
+  ]);
+  assert.ok(verify('sha256', message, { key: createPublicKey(read('ca.crt')), padding: 6 }, read('pss')));
+  assert.ok(verify('sha384', message, createPublicKey(read('web.crt')), read('ecdsa')));
+  const cipher = createCipheriv('aes-256-cbc', secret, iv);
+  assert.ok(read('sealed').equals(Buffer.concat([cipher.update(message), cipher.final()])));
+  assert.deepEqual(read('stored.der'), read('web.der'));
+});
+
+test('the system’s own p11-kit can start a bridge on standard input and output', async () => {
+  const digest = randomBytes(32);
+  files.write('digest', digest);
+  const address = reachCluster(addressText(first.address), files.path('customerCA.crt'));
+  const printed = await tool(
+    [
+      '--sign --id 01 -m SHA256-RSA-PKCS -i digest -o pkcs1',
+      '--sign --id 01 -m RSA-PKCS-PSS --hash-algorithm SHA256 -i digest -o pss',
+    ],
+    findModule('pkcs11/p11-kit-client.so'),
+    address,
+  );
+  assert.equal(printed, '');
+  assert.ok(verify('sha256', digest, createPublicKey(read('ca.crt')), read('pkcs1')));
+  assert.equal(read('pss').length, 256);
+});
+
+test('nginx completes every handshake while the HSM that it uses is killed', async () => {
+  const handshake = async (): Promise<void> => {
+    const request = get({
+      host: '127.0.0.1',
+      servername: 'localhost',
+      port,
+      ca: read('ca.crt'),
+      agent: false,
+    });
+    const [response] = await once(request, 'response');
+    assert.equal(response.resume().statusCode, 200);
+  };
+  const handshakes = (count: number) =>
+    Promise.all(
+      Array.from({ length: 4 }, async () => {
+        for (let done = 0; done < count; done += 1) await handshake();
+      }),
+    );
+  await handshakes(5);
+  const logins = await Promise.all(
+    hsms.map(async (hsm) => {
+      const { users } = await (await cluster.login(hsm, ADMIN)).call('listUsers', {});
+      return users.find(({ user }) => user === ALICE.user)?.sessions ?? 0;
+    }),
+  );
+  const busiest = hsms[logins.indexOf(Math.max(...logins))];
+  await Promise.all([handshakes(20), handshake().then(() => busiest?.kill())]);
+  await handshakes(5);
+  assert.match(`${read('bridge.log')}`, /alice now uses the HSM at/);
+});
