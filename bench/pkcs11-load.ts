@@ -32,7 +32,7 @@ runLoad<SigningPlan>(async (plan, measuring) => {
   const { generate, sign, template, prefix } = specs[plan.keySpec];
   const module = new (loadPkcs11Js(plan.pkcs11js).PKCS11)();
   module.load(plan.library);
-  module.C_Initialize();
+  module.C_Initialize({ flags: CKF.OS_LOCKING_OK });
   const [slot = Buffer.alloc(0)] = module.C_GetSlotList(true);
   const session = module.C_OpenSession(slot, CKF.SERIAL_SESSION | CKF.RW_SESSION);
   module.C_Login(session, CKU_USER, plan.pin);
@@ -53,6 +53,6 @@ runLoad<SigningPlan>(async (plan, measuring) => {
     meter.answered(performance.now() - began);
     await turnOfTheLoop();
   }
-  // The bridge or p11-kit's server must outlive the measurement of their CPU time.
+  // C_Finalize would end the bridge before its CPU time is read.
   return result;
 });

@@ -13,7 +13,7 @@ interface Attribute {
 
 interface Pkcs11 {
   load(library: string): void;
-  C_Initialize(): void;
+  C_Initialize(options?: { readonly flags: number }): void;
   C_Finalize(): void;
   C_GetSlotList(tokenPresent: boolean): readonly Handle[];
   C_InitToken(slot: Handle, pin: string, label: string): void;

@@ -1,7 +1,7 @@
 /** Runs the shell blocks of docs/use/pkcs11.md with stock applications, on a cluster of two HSMs. */
 import assert from 'node:assert/strict';
 import {
-  createCipheriv,
+  createCipheriv, createECDH, generateKeyPairSync,
   createPublicKey,
   randomBytes,
   randomInt,
@@ -35,6 +35,9 @@ await requirePrograms(
 const cluster = new TestCluster();
 const first = await cluster.active();
 const hsms = [first, await cluster.join(first, 'hsm-second23456')];
+/** It has the same CA and users, so only the id of its cluster keeps the bridge from logging in to it. */
+const otherCluster = new TestCluster('cluster-otherother2');
+const stranger = await otherCluster.active();
 const files = new HsmCommands(cluster, ...hsms);
 const read = (name: string): Buffer => readFileSync(files.path(name));
 const port = 20_000 + randomInt(12_000);
@@ -45,7 +48,7 @@ const env = {
   ...programEnvironment,
   PATH: `${cluster.folder}:${programEnvironment.PATH}:/usr/sbin`,
   HOME: cluster.folder,
-  LOCKHOLM_HSM: hsms.map(({ address }) => addressText(address)).join(','),
+  LOCKHOLM_HSM: [...hsms, stranger].map(({ address }) => addressText(address)).join(','),
   LOCKHOLM_HSM_TRUST_ANCHOR: files.path('customerCA.crt'),
   SSH_ASKPASS: files.path('askpass'),
   SSH_ASKPASS_REQUIRE: 'force',
@@ -87,7 +90,7 @@ before(
 after(async () => {
   for (const name of ['nginx.pid', 'bridge.pid'])
     if (existsSync(files.path(name))) process.kill(Number(read(name)));
-  await cluster.remove();
+  await Promise.all([cluster.remove(), otherCluster.remove()]);
 });
 
 test('the bridge prints what an application needs, and only its user can open the socket', () => {
@@ -96,6 +99,12 @@ test('the bridge prints what an application needs, and only its user can open th
   );
   assert.match(`${read('bridge.log')}`, /export PKCS11_MODULE_PATH=\/usr\/\S+\/p11-kit-client\.so\n/);
   assert.equal(statSync(files.path('hsm.sock')).mode & 0o777, 0o600);
+});
+
+test('the bridge sends no password to an HSM of another cluster', async () => {
+  const { lines } = await (await otherCluster.login(stranger, ADMIN)).call('readAudit', { first: 1, limit: 100 });
+  assert.ok(`${read('bridge.log')}`.includes(`The HSM at ${addressText(stranger.address)} has failed`));
+  assert.deepEqual(lines.filter((line) => line.includes('LOGIN') && line.includes(ALICE.user)), []);
 });
 
 test('OpenSSL, ssh-keygen and nginx use keys that were generated in the HSMs', () => {
@@ -123,6 +132,19 @@ test('pkcs11-tool signs and encrypts files of any length, and stores a certifica
   const cipher = createCipheriv('aes-256-cbc', secret, iv);
   assert.ok(read('sealed').equals(Buffer.concat([cipher.update(message), cipher.final()])));
   assert.deepEqual(read('stored.der'), read('web.der'));
+});
+
+test('pkcs11-tool derives the secret that the peer derives', async () => {
+  const peer = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  files.write('peer.der', peer.publicKey.export({ type: 'spki', format: 'der' }));
+  const printed = await tool([
+    '--keypairgen --key-type EC:prime256v1 --usage-derive --id 04',
+    '--derive --id 04 -m ECDH1-DERIVE -i peer.der -o shared',
+  ]);
+  const [, point = ''] = /EC_POINT: +0441(\w+)/.exec(printed) ?? [];
+  const ecdh = createECDH('prime256v1');
+  ecdh.setPrivateKey(peer.privateKey.export({ format: 'jwk' }).d ?? '', 'base64url');
+  assert.deepEqual(read('shared'), ecdh.computeSecret(Buffer.from(point, 'hex')));
 });
 
 test('the system’s own p11-kit can start a bridge on standard input and output', async () => {

@@ -1,8 +1,10 @@
 /** What the bridge adds to an HSM: logins, sessions, operations in parts, and failover. */
 import assert from 'node:assert/strict';
-import { createCipheriv, createHash, randomBytes } from 'node:crypto';
+import { createCipheriv, createHash, generateKeyPairSync, privateDecrypt, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
-import { CKA, CKK, CKM, CKO, CKU_USER } from '../../src/pkcs11/constants.ts';
+import { HsmError } from '../../src/hsm/protocol/errors.ts';
+import { Cluster } from '../../src/hsm-bridge/cluster.ts';
+import { CKA, CKG, CKK, CKM, CKO, CKU_USER } from '../../src/pkcs11/constants.ts';
 import { ADMIN, ALICE, TestCluster } from '../support/hsm-cluster.ts';
 import { array, input, mechanism, PIN, ROOMY, TestApplication, template, u32, ulong } from './application.ts';
 import { bridgeTo } from './cluster.ts';
@@ -154,6 +156,46 @@ test('a long message is hashed by the bridge and signed as its digest', async ()
     await app.result('C_Verify', session, input(message.subarray(1)), signature),
     'CKR_SIGNATURE_INVALID',
   );
+});
+
+test('asking for the size of a wrapped key stores no receipt', async () => {
+  await using app = new TestApplication(cluster);
+  const session = await app.login();
+  const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  const MODULUS = Buffer.from(publicKey.export({ format: 'jwk' }).n ?? '', 'base64url');
+  const rsa = { CLASS: CKO.PUBLIC_KEY, KEY_TYPE: CKK.RSA, MODULUS, PUBLIC_EXPONENT: Buffer.of(1, 0, 1), WRAP: true };
+  const wrapping = await app.handle('C_CreateObject', session, template(rsa));
+  const key = await app.handle('C_CreateObject', session, template({ ...AES, TOKEN: true, EXTRACTABLE: true }));
+  const oaep = mechanism(CKM.RSA_PKCS_OAEP, ulong(CKM.SHA_1), ulong(CKG.MGF1_SHA1), ulong(0), u32(0xffff_ffff));
+  const wrap = (capacity: number) => app.output('C_WrapKey', session, oaep, wrapping, key, u32(capacity));
+  assert.deepEqual([await wrap(0), await wrap(255)], [256, 256]);
+  assert.deepEqual(privateDecrypt(privateKey, (await wrap(256)) as Buffer), SECRET);
+  const { receipts } = await (await hsms.login(first)).call('listExports', { handle: key.toString('hex') });
+  assert.equal(receipts.length, 1);
+});
+
+test('a call that creates a key is not repeated if its reply is lost', async () => {
+  const lossy = new Cluster({
+    id: hsms.clusterId,
+    report: () => undefined,
+    members: async () => [{
+      address: 'lossy',
+      async connect() {
+        const connection = await hsms.connect(first);
+        const call = connection.call.bind(connection);
+        connection.call = async (name, request) => {
+          const reply = await call(name, request);
+          if (name === 'createObject') throw new HsmError('unavailable', 'the reply was lost');
+          return reply;
+        };
+        return connection;
+      },
+    }],
+  });
+  await using app = new TestApplication(lossy);
+  const session = await app.login();
+  assert.equal(await app.result('C_CreateObject', session, template({ ...AES, TOKEN: true, LABEL: 'once' })), 'CKR_DEVICE_ERROR');
+  assert.equal(await app.count(session, { LABEL: 'once' }), 1);
 });
 
 test('a nested attribute is not sent if its buffer is too small', async () => {

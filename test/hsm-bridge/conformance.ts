@@ -45,17 +45,8 @@ async function check(prefix: string, cwd: string, env: Record<string, string>): 
     join(prefix, 'lib/python3.[0-9][0-9]/site-packages/pkcs11_check/testcases', FILES),
   ).sort();
   const report = join(mkdtempSync(join(cwd, 'check-')), 'report.xml');
-  const options = [
-    '--module',
-    clientModule(),
-    '--isolation',
-    'none',
-    '--output',
-    'junit',
-    '--output-file',
-    report,
-  ];
-  const child = spawn(join(prefix, 'bin', 'pkcs11-check'), ['test', ...options, ...cases], {
+  const options = ['-p', 'no:cacheprovider', '--p11-module', clientModule(), '--junitxml', report];
+  const child = spawn(join(prefix, 'bin', 'python'), ['-m', 'pytest', ...options, ...cases], {
     cwd,
     env: { ...process.env, ...env },
     stdio: 'ignore',

@@ -7,6 +7,7 @@ import { input, number } from '../rpc/values.ts';
 import { changingLogin, define, inSession } from './define.ts';
 import { requireSlot, SLOT } from './token.ts';
 
+const CKU_SO = 0;
 const CKU_CONTEXT_SPECIFIC = 2;
 const CKS = {
   RO_PUBLIC_SESSION: 0,
@@ -50,6 +51,7 @@ export const sessionFunctions = {
   C_Login: changingLogin(
     inSession(18, [number, input], [], ({ application }, userType, pin) => {
       if (userType === CKU_CONTEXT_SPECIFIC) throw new CallError('CKR_OPERATION_NOT_INITIALIZED');
+      if (userType === CKU_SO && application.isLoggedIn) throw new CallError('CKR_USER_ANOTHER_ALREADY_LOGGED_IN');
       if (userType !== CKU_USER)
         throw new CallError('CKR_USER_TYPE_INVALID', 'administrators use the commands of lockholm hsm');
       if (application.isLoggedIn) throw new CallError('CKR_USER_ALREADY_LOGGED_IN');

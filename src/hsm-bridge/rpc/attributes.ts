@@ -10,9 +10,9 @@ import {
 } from '../../hsm/protocol/attributes.ts';
 import { CKA, results } from '../../pkcs11/constants.ts';
 import { CallError, type ResultName } from '../errors.ts';
-import { MAX_REQUEST } from './stream.ts';
 import { type Argument, NULL_LENGTH, type Returned, readBytes } from './values.ts';
 
+/** An object has 12 KiB at most, so this also bounds a reply that repeats one value. */
 const MAX_ATTRIBUTES = 256;
 /** The size of a CK_ATTRIBUTE in the application. */
 const ATTRIBUTE_SIZE = 24;
@@ -104,8 +104,6 @@ function writeAttributes(writer: Writer, attributes: readonly Found[]): ResultNa
 }
 
 function writeAttribute(writer: Writer, { type, capacity, nested, value }: Found): ResultName | undefined {
-  // A template can ask for the same large value many times.
-  if (writer.length > MAX_REQUEST) throw new CallError('CKR_DEVICE_MEMORY', 'the attributes are too large');
   const omit = (failure: ResultName): ResultName => {
     writer.u8(0);
     return failure;
