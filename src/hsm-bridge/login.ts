@@ -1,6 +1,7 @@
 /** The login of one application. It keeps the password, to log in to another HSM if the current one fails. */
 import { HsmError, NOT_LOGGED_IN } from '../hsm/protocol/errors.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../hsm/protocol/messages.ts';
+import { CKA } from '../pkcs11/constants.ts';
 import type { Cluster, Credentials, Route } from './cluster.ts';
 import { CallError } from './errors.ts';
 
@@ -16,6 +17,8 @@ const repeatable: ReadonlySet<MessageName> = new Set([
   'random',
 ]);
 const MAX_ATTEMPTS = 3;
+/** How long the result of a check is reused. */
+const CHECK_MS = 1000;
 
 export class Login {
   readonly #cluster: Cluster;
@@ -23,6 +26,7 @@ export class Login {
   #credentials: Credentials | undefined;
   #route: Route;
   #reconnecting: Promise<Route> | undefined;
+  #lastCheck: { readonly of: string; readonly size: number; readonly until: number } | undefined;
 
   private constructor(cluster: Cluster, credentials: Credentials, route: Route) {
     this.#cluster = cluster;
@@ -41,6 +45,7 @@ export class Login {
 
   /** Calls an HSM of the cluster. Rejects with HsmError or CallError. */
   async call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
+    if (!repeatable.has(name)) this.#lastCheck = undefined;
     for (let attempt = 1; ; attempt += 1) {
       const { connection } = this.#route.connection.open ? this.#route : await this.#reconnect();
       try {
@@ -54,6 +59,20 @@ export class Login {
         if (attempt === MAX_ATTEMPTS || !(wasEnded || repeatable.has(name))) throw error;
       }
     }
+  }
+
+  /**
+   * Returns the size of an operation's output, if the HSM allows it. A series of signatures is checked once a second,
+   * which halves the calls. The HSM repeats the check for each signature.
+   */
+  async check(request: RequestOf<'checkOperation'>): Promise<number> {
+    if (request.function !== CKA.SIGN) return (await this.call('checkOperation', request)).size;
+    const { type, hash, mgf, saltLength } = request.mechanism;
+    const [of, now] = [[request.handle, type, hash, mgf, saltLength].join(), performance.now()];
+    if (this.#lastCheck?.of === of && now < this.#lastCheck.until) return this.#lastCheck.size;
+    const { size } = await this.call('checkOperation', request);
+    this.#lastCheck = { of, size, until: now + CHECK_MS };
+    return size;
   }
 
   /** The HSM deletes the session objects when the connection closes. */

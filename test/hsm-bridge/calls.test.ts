@@ -158,6 +158,16 @@ test('a long message is hashed by the bridge and signed as its digest', async ()
   );
 });
 
+test('a key that was just used to sign is checked again after it changes', async () => {
+  await using app = new TestApplication(cluster);
+  const session = await app.login();
+  const key = await app.handle('C_GenerateKey', session, mechanism(CKM.GENERIC_SECRET_KEY_GEN), template({ VALUE_LEN: 32, SIGN: true }));
+  await app.call('C_SignInit', session, mechanism(CKM.SHA256_HMAC), key);
+  await app.call('C_Sign', session, input(IV), ROOMY);
+  await app.call('C_SetAttributeValue', session, key, template({ SIGN: false }));
+  assert.equal(await app.result('C_SignInit', session, mechanism(CKM.SHA256_HMAC), key), 'CKR_KEY_FUNCTION_NOT_PERMITTED');
+});
+
 test('asking for the size of a wrapped key stores no receipt', async () => {
   await using app = new TestApplication(cluster);
   const session = await app.login();

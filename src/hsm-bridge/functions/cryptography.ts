@@ -77,7 +77,7 @@ const init = (id: number, kind: keyof typeof attributeOf) =>
     inSession(id, [mechanismOrNull, handle], [], (session, given, handle) =>
       begin(session, kind, given, async (mechanism) => {
         const { hsm } = session.application;
-        const { size } = await hsm.call('checkOperation', { handle, mechanism, function: attributeOf[kind] });
+        const size = await hsm.check({ handle, mechanism, function: attributeOf[kind] });
         return kind === 'sign' || kind === 'verify'
           ? new Signature(hsm, handle, mechanism, size)
           : new Cipher(hsm, handle, mechanism, size, kind === 'encrypt');
