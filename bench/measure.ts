@@ -42,9 +42,9 @@ export const measureTurn = <Plan extends Span>(
     load.on('message', (message: LoadMessage) => {
       if (message.type === 'ready') load.send(plan);
       else if (message.type === 'measuring') {
- cpuBefore = cpu();
- measuring?.();
- } else turn = turnOf(message.result, cpuBefore, cpu());
+        cpuBefore = cpu();
+        measuring?.();
+      } else turn = turnOf(message.result, cpuBefore, cpu());
     });
     load.on('error', reject);
     load.on('exit', (code) => {

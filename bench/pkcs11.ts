@@ -22,7 +22,12 @@ interface Pkcs11 {
   C_Logout(session: Handle): void;
   C_InitPIN(session: Handle, pin: string): void;
   C_GenerateKey(session: Handle, mechanism: Mechanism, template: readonly Attribute[]): Handle;
-  C_GenerateKeyPair(session: Handle, mechanism: Mechanism, publicTemplate: readonly Attribute[], privateTemplate: readonly Attribute[]): { readonly privateKey: Handle };
+  C_GenerateKeyPair(
+    session: Handle,
+    mechanism: Mechanism,
+    publicTemplate: readonly Attribute[],
+    privateTemplate: readonly Attribute[],
+  ): { readonly privateKey: Handle };
   C_SignInit(session: Handle, mechanism: Mechanism, key: Handle): void;
   C_Sign(session: Handle, data: Buffer, out: Buffer): Buffer;
   C_EncryptInit(session: Handle, mechanism: Mechanism, key: Handle): void;

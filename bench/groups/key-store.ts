@@ -44,7 +44,11 @@ const connected = async (target: Target, CustomKeyStoreId: string): Promise<void
 };
 
 /** Creates and connects a custom key store. Returns its id. */
-export const makeStore = async (target: Target, CloudHsmClusterId: string, user: HsmUser): Promise<string> => {
+export const makeStore = async (
+  target: Target,
+  CloudHsmClusterId: string,
+  user: HsmUser,
+): Promise<string> => {
   const { CustomKeyStoreId } = await call(target, 'CreateCustomKeyStore', {
     CustomKeyStoreName: CloudHsmClusterId,
     CloudHsmClusterId,

@@ -82,9 +82,10 @@ export class Application {
     const owned = [...this.sessionObjects].filter(([, owner]) => owner === session).map(([handle]) => handle);
     for (const handle of owned) this.sessionObjects.delete(handle);
     // If this fails, the objects were lost with their HSM, or will be deleted with the login.
-    while (owned.length > 0)
-      { const handles = owned.splice(0, MAX_DROPPED);
- await this.#login?.call('dropObjects', { handles }).catch(() => undefined); }
+    while (owned.length > 0) {
+      const handles = owned.splice(0, MAX_DROPPED);
+      await this.#login?.call('dropObjects', { handles }).catch(() => undefined);
+    }
   }
 
   closeAllSessions(): void {

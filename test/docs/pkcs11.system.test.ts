@@ -1,8 +1,10 @@
 /** Runs the shell blocks of docs/use/pkcs11.md with stock applications, on a cluster of two HSMs. */
 import assert from 'node:assert/strict';
 import {
-  createCipheriv, createECDH, generateKeyPairSync,
+  createCipheriv,
+  createECDH,
   createPublicKey,
+  generateKeyPairSync,
   randomBytes,
   randomInt,
   verify,
@@ -102,9 +104,15 @@ test('the bridge prints what an application needs, and only its user can open th
 });
 
 test('the bridge sends no password to an HSM of another cluster', async () => {
-  const { lines } = await (await otherCluster.login(stranger, ADMIN)).call('readAudit', { first: 1, limit: 100 });
+  const { lines } = await (await otherCluster.login(stranger, ADMIN)).call('readAudit', {
+    first: 1,
+    limit: 100,
+  });
   assert.ok(`${read('bridge.log')}`.includes(`The HSM at ${addressText(stranger.address)} has failed`));
-  assert.deepEqual(lines.filter((line) => line.includes('LOGIN') && line.includes(ALICE.user)), []);
+  assert.deepEqual(
+    lines.filter((line) => line.includes('LOGIN') && line.includes(ALICE.user)),
+    [],
+  );
 });
 
 test('OpenSSL, ssh-keygen and nginx use keys that were generated in the HSMs', () => {
@@ -164,7 +172,7 @@ test('the system’s own p11-kit can start a bridge on standard input and output
   assert.equal(read('pss').length, 256);
 });
 
-test('nginx completes every handshake while the HSM that it uses is killed', async () => {
+test('nginx completes every handshake while one HSM is killed', async () => {
   const handshake = async (): Promise<void> => {
     const request = get({
       host: '127.0.0.1',
@@ -183,14 +191,12 @@ test('nginx completes every handshake while the HSM that it uses is killed', asy
       }),
     );
   await handshakes(5);
-  const logins = await Promise.all(
-    hsms.map(async (hsm) => {
-      const { users } = await (await cluster.login(hsm, ADMIN)).call('listUsers', {});
-      return users.find(({ user }) => user === ALICE.user)?.sessions ?? 0;
-    }),
-  );
-  const busiest = hsms[logins.indexOf(Math.max(...logins))];
-  await Promise.all([handshakes(20), handshake().then(() => busiest?.kill())]);
-  await handshakes(5);
+  // The workers may use either HSM, so each is killed in turn.
+  for (const hsm of hsms) {
+    await Promise.all([handshakes(10), handshake().then(() => hsm.kill())]);
+    await handshakes(3);
+    await hsm.start();
+    await cluster.unlock(hsm);
+  }
   assert.match(`${read('bridge.log')}`, /alice now uses the HSM at/);
 });

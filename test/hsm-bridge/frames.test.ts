@@ -91,7 +91,7 @@ test('every mutated call gets a reply that is not an internal error', async () =
         // The first four bytes select the function.
         for (const [at, value] of changes) content[4 + (at % (content.length - 4))] = value;
         const { result } = await app.send(content);
-        assert.notEqual(result, 'CKR_GENERAL_ERROR', log.at(-1));
+        assert.notEqual(result, 'CKR_GENERAL_ERROR', `${log.at(-1)}`);
         results.add(result);
       },
     ),
@@ -111,7 +111,7 @@ test('arbitrary bodies are refused in every version, and the connection stays us
         const { result } = await app.send(
           name === null ? Buffer.from(bytes) : body(name, Buffer.from(bytes)),
         );
-        assert.notEqual(result, 'CKR_GENERAL_ERROR', log.at(-1));
+        assert.notEqual(result, 'CKR_GENERAL_ERROR', `${log.at(-1)}`);
       }),
       { numRuns: RUNS / 10, endOnFailure: true },
     );

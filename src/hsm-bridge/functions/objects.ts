@@ -63,10 +63,10 @@ export const objectFunctions = {
   C_GetAttributeValue: inSession(24, [handle, wanted], [found], async ({ application }, handle, wanted) => {
     const types = [...new Set(wanted.map(({ type }) => type))];
     const { attributes, sensitive } = await application.hsm.call('getAttributes', { handle, types });
-    const valueOf = (type: number): Found['value'] =>
+    const lookUp = (type: number): Found['value'] =>
       attributes.find((each) => each.type === type)?.value ??
       (sensitive.includes(type) ? 'CKR_ATTRIBUTE_SENSITIVE' : 'CKR_ATTRIBUTE_TYPE_INVALID');
-    return [wanted.map((each) => ({ ...each, value: valueOf(each.type) }))];
+    return [wanted.map((each) => ({ ...each, value: lookUp(each.type) }))];
   }),
 
   C_SetAttributeValue: inSession(25, [handle, template], [], (session, handle, template) => {

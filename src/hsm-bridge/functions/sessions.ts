@@ -51,7 +51,8 @@ export const sessionFunctions = {
   C_Login: changingLogin(
     inSession(18, [number, input], [], ({ application }, userType, pin) => {
       if (userType === CKU_CONTEXT_SPECIFIC) throw new CallError('CKR_OPERATION_NOT_INITIALIZED');
-      if (userType === CKU_SO && application.isLoggedIn) throw new CallError('CKR_USER_ANOTHER_ALREADY_LOGGED_IN');
+      if (userType === CKU_SO && application.isLoggedIn)
+        throw new CallError('CKR_USER_ANOTHER_ALREADY_LOGGED_IN');
       if (userType !== CKU_USER)
         throw new CallError('CKR_USER_TYPE_INVALID', 'administrators use the commands of lockholm hsm');
       if (application.isLoggedIn) throw new CallError('CKR_USER_ALREADY_LOGGED_IN');

@@ -161,11 +161,19 @@ test('a long message is hashed by the bridge and signed as its digest', async ()
 test('a key that was just used to sign is checked again after it changes', async () => {
   await using app = new TestApplication(cluster);
   const session = await app.login();
-  const key = await app.handle('C_GenerateKey', session, mechanism(CKM.GENERIC_SECRET_KEY_GEN), template({ VALUE_LEN: 32, SIGN: true }));
+  const key = await app.handle(
+    'C_GenerateKey',
+    session,
+    mechanism(CKM.GENERIC_SECRET_KEY_GEN),
+    template({ VALUE_LEN: 32, SIGN: true }),
+  );
   await app.call('C_SignInit', session, mechanism(CKM.SHA256_HMAC), key);
   await app.call('C_Sign', session, input(IV), ROOMY);
   await app.call('C_SetAttributeValue', session, key, template({ SIGN: false }));
-  assert.equal(await app.result('C_SignInit', session, mechanism(CKM.SHA256_HMAC), key), 'CKR_KEY_FUNCTION_NOT_PERMITTED');
+  assert.equal(
+    await app.result('C_SignInit', session, mechanism(CKM.SHA256_HMAC), key),
+    'CKR_KEY_FUNCTION_NOT_PERMITTED',
+  );
 });
 
 test('asking for the size of a wrapped key stores no receipt', async () => {
@@ -173,10 +181,26 @@ test('asking for the size of a wrapped key stores no receipt', async () => {
   const session = await app.login();
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   const MODULUS = Buffer.from(publicKey.export({ format: 'jwk' }).n ?? '', 'base64url');
-  const rsa = { CLASS: CKO.PUBLIC_KEY, KEY_TYPE: CKK.RSA, MODULUS, PUBLIC_EXPONENT: Buffer.of(1, 0, 1), WRAP: true };
+  const rsa = {
+    CLASS: CKO.PUBLIC_KEY,
+    KEY_TYPE: CKK.RSA,
+    MODULUS,
+    PUBLIC_EXPONENT: Buffer.of(1, 0, 1),
+    WRAP: true,
+  };
   const wrapping = await app.handle('C_CreateObject', session, template(rsa));
-  const key = await app.handle('C_CreateObject', session, template({ ...AES, TOKEN: true, EXTRACTABLE: true }));
-  const oaep = mechanism(CKM.RSA_PKCS_OAEP, ulong(CKM.SHA_1), ulong(CKG.MGF1_SHA1), ulong(0), u32(0xffff_ffff));
+  const key = await app.handle(
+    'C_CreateObject',
+    session,
+    template({ ...AES, TOKEN: true, EXTRACTABLE: true }),
+  );
+  const oaep = mechanism(
+    CKM.RSA_PKCS_OAEP,
+    ulong(CKM.SHA_1),
+    ulong(CKG.MGF1_SHA1),
+    ulong(0),
+    u32(0xffff_ffff),
+  );
   const wrap = (capacity: number) => app.output('C_WrapKey', session, oaep, wrapping, key, u32(capacity));
   assert.deepEqual([await wrap(0), await wrap(255)], [256, 256]);
   assert.deepEqual(privateDecrypt(privateKey, (await wrap(256)) as Buffer), SECRET);
@@ -188,23 +212,28 @@ test('a call that creates a key is not repeated if its reply is lost', async () 
   const lossy = new Cluster({
     id: hsms.clusterId,
     report: () => undefined,
-    members: async () => [{
-      address: 'lossy',
-      async connect() {
-        const connection = await hsms.connect(first);
-        const call = connection.call.bind(connection);
-        connection.call = async (name, request) => {
-          const reply = await call(name, request);
-          if (name === 'createObject') throw new HsmError('unavailable', 'the reply was lost');
-          return reply;
-        };
-        return connection;
+    members: async () => [
+      {
+        address: 'lossy',
+        async connect() {
+          const connection = await hsms.connect(first);
+          const call = connection.call.bind(connection);
+          connection.call = async (name, request) => {
+            const reply = await call(name, request);
+            if (name === 'createObject') throw new HsmError('unavailable', 'the reply was lost');
+            return reply;
+          };
+          return connection;
+        },
       },
-    }],
+    ],
   });
   await using app = new TestApplication(lossy);
   const session = await app.login();
-  assert.equal(await app.result('C_CreateObject', session, template({ ...AES, TOKEN: true, LABEL: 'once' })), 'CKR_DEVICE_ERROR');
+  assert.equal(
+    await app.result('C_CreateObject', session, template({ ...AES, TOKEN: true, LABEL: 'once' })),
+    'CKR_DEVICE_ERROR',
+  );
   assert.equal(await app.count(session, { LABEL: 'once' }), 1);
 });
 
