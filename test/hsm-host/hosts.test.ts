@@ -6,14 +6,19 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { trustedAddress } from '../../src/cli/key-store/cluster.ts';
 import { HostClient, type HostClientOptions } from '../../src/hsm-host/client.ts';
 import { Host } from '../../src/hsm-host/host.ts';
 import { HsmHosts } from '../../src/hsm-host/hosts.ts';
 import { connectToHost, peerIdentity, peerKey, serverIdentity } from '../../src/hsm-host/preshared-key.ts';
 import { ServerListener } from '../../src/hsm-host/server-listener.ts';
 import type { Term } from '../../src/platform/database/leader.ts';
+import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
+import type { CloudHsm } from '../../src/services/cloudhsm/cloudhsm.ts';
+import { destroyBackup, eraseLeftBackups } from '../../src/services/cloudhsm/cluster/backup-jobs.ts';
+import type { BackupTimer } from '../../src/services/cloudhsm/timers.ts';
 
 const [ACCOUNT, OTHER] = ['111111111111', '222222222222'];
 const [ONE, TWO] = ['hsm-aaaaaaaaaaa', 'hsm-bbbbbbbbbbb'];
@@ -25,6 +30,7 @@ function startHost(t: TestContext, id = 'm') {
   t.after(() => rmSync(data, { recursive: true }));
   const machine = { id, address: '127.0.0.1', devices: [] };
   const host = new Host({ data, machine, log: () => undefined, requestSecret: () => undefined });
+  t.after(() => host.stop());
   const file = join(data, 'hsm-backups', backupId);
   writeFileSync(file, '');
   const connect = async (options: Partial<HostClientOptions> = {}): Promise<HostClient> => {
@@ -103,6 +109,39 @@ test('a former leader that claims the host again changes nothing, and the leader
   await assert.rejects(next.callAsLeader(current, 'removeBackup', { backupId }), { code: 'unavailable' });
   await next.callAsLeader(current, 'removeBackup', { backupId });
   assert.ok(!host.hasFile());
+});
+
+test('the file of a deleted backup is erased when its host is back, and stays recorded until then', async (t) => {
+  const [near, far] = [startHost(t, 'near'), startHost(t, 'far')];
+  const place = { account: ACCOUNT, region: 'us-east-1' };
+  const value = {
+    ...place,
+    id: backupId,
+    state: 'PENDING_DELETION',
+    deletion: 0,
+    elsewhere: 'near',
+    machines: ['near', 'far'],
+  };
+  let stored = { id: 'row', value };
+  const commit = async ({ put }: RowsChange) => {
+    stored = { ...stored, value: put?.[0]?.value as typeof value };
+  };
+  const partsWith = (client: HostClient) => {
+    const host = new HsmHosts([client]);
+    host.lead(termOf());
+    const backups = { get: async () => stored, everywhere: () => [stored] };
+    return { host, backups, rows: { commit }, events: { commit } } as unknown as CloudHsm;
+  };
+  const outcome = () => [stored.value.state, stored.value.machines, near.hasFile(), far.hasFile()];
+  await destroyBackup({ ...place, backupId } as BackupTimer, 1, partsWith(await near.connect()));
+  assert.deepEqual(outcome(), ['DELETED', ['far'], false, true]);
+  await eraseLeftBackups(partsWith(await far.connect()));
+  assert.deepEqual(outcome(), ['DELETED', [], false, false]);
+});
+
+test('--hsms-on with several machines accepts only those', () => {
+  assert.deepEqual(trustedAddress({ HsmId: ONE, EniIp: 'b:7' }, 'a,b'), { host: 'b', port: 7 });
+  assert.throws(() => trustedAddress({ HsmId: ONE, EniIp: 'evil:7' }, 'a,b'), /not one of a,b/);
 });
 
 test('a new HSM goes to the host of its zone, and never leaves the hosts reserved for its account', () => {
