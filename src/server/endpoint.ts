@@ -17,12 +17,12 @@ export const hostAndPort = ({ host, port }: ListenAddress): string =>
  * machine without IPv6 has only one. Resolves with the port.
  */
 export async function listenOn(
-  { host, port }: ListenAddress,
+  address: ListenAddress,
   listen: (where: ListenAddress) => Promise<number | undefined>,
 ): Promise<number> {
-  if (host !== 'localhost') return (await listen({ host, port })) ?? port;
-  const used = (await listen({ host: '127.0.0.1', port })) ?? port;
-  await listen({ host: '::1', port: used }).catch((error: NodeJS.ErrnoException) => {
+  if (address.host !== 'localhost') return (await listen(address)) ?? address.port;
+  const used = (await listen({ ...address, host: '127.0.0.1' })) ?? address.port;
+  await listen({ ...address, host: '::1', port: used }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EADDRNOTAVAIL' && error.code !== 'EAFNOSUPPORT') throw error;
   });
   return used;

@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readdirSync } from 'node:fs';
-import { createServer, type ListenOptions } from 'node:net';
+import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
 import { checkSealFolder, loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
@@ -18,7 +18,10 @@ export async function checkFirstStart({ data, seal, listen }: Settings): Promise
   if (hasMarkerFile(data)) return;
   if (existsSync(seal)) loadSeal(seal);
   else if (dirname(seal) !== data) requireSealFolder(seal);
-  await explainListenError(listen, listenOn(listen, listenOnce));
+  await explainListenError(
+    listen,
+    listenOn(listen, async (where) => void (await listenOnce(where))),
+  );
 }
 
 /**
@@ -45,12 +48,15 @@ export function requireSealFolder(seal: string): void {
     throw new Error(`The folder ${dirname(seal)} for the seal does not exist: create it, or mount its disk.`);
 }
 
-/** Tests that the address can be bound. It returns no port, because a free one may be taken a moment later. */
-function listenOnce(where: ListenOptions): Promise<undefined> {
+/** Tests that the address can be bound. Resolves with the port, which is free again. */
+export function listenOnce(where: ListenOptions): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();
     server.once('error', reject);
-    server.listen({ ...where }, () => server.close(() => resolve(undefined)));
+    server.listen({ ...where }, () => {
+      const { port } = server.address() as AddressInfo;
+      server.close(() => resolve(port));
+    });
   });
 }
 

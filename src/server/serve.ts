@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path';
 import { isatty } from 'node:tty';
 import type { RunningServer } from '../cli/serve.ts';
 import { lockholmVersion } from '../cli/version.ts';
+import { assertDefined } from '../core/ids.ts';
 import type { JsonObject } from '../core/json.ts';
 import { programFile } from '../core/program-file.ts';
 import { SealError } from '../engine/seal/file.ts';
@@ -15,6 +16,7 @@ import { DataFolderError, openDataFolder } from '../platform/database/data-folde
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { withDiskSpace } from '../platform/database/disk-space.ts';
 import type { Addresses, Reloaded } from './ipc.ts';
+import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight.ts';
 import { createSeal } from './seal/create.ts';
 import { ServerSeal } from './seal/server-seal.ts';
@@ -22,7 +24,6 @@ import { backupBucket } from './settings/backup.ts';
 import { remoteHsmHosts } from './settings/hsm-hosts.ts';
 import { reloadSettings } from './settings/reload.ts';
 import type { Settings } from './settings/settings.ts';
-import { startSupervisor } from './supervisor.ts';
 import { authorityPath } from './tls/authority-files.ts';
 
 const { NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } = process.env;
@@ -69,28 +70,38 @@ export async function serve(
       stopped: Promise.resolve({ exitCode: 0, refusal: undefined }),
     };
   }
-  const { promise: ready, resolve } = Promise.withResolvers<Addresses>();
+  if (seal.isRotating && settings.nodes > 1)
+    throw new Error('The seal is in the middle of a rotation. Complete it with one start without --nodes.');
+  const nodes = (await placeNodes(settings, data)).map((place) => ({
+    place,
+    ready: Promise.withResolvers<Addresses>(),
+  }));
+  const ready = Promise.all(nodes.map((node) => node.ready.promise)).then(([first]) =>
+    assertDefined(first, 'node'),
+  );
   let refusal: string | undefined;
-  const supervisor = startSupervisor({
-    front: {
-      main: FRONT,
-      argv: [],
-      settings: plainData({ ...settings, data }),
-      env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
-    },
-    data,
-    seal,
-    volumeListen: volumeAddress(settings),
-    drainMs: settings.drainTimeout * 1000,
-    reload: reloader(settings, data, read, settingsFile),
-    onReady: resolve,
-    onRefused: (message) => {
-      refusal = message;
-    },
-    onFatal: (message) => {
-      refusal ??= message;
-    },
-  });
+  const supervisor = superviseNodes(
+    nodes.map(({ place, ready }) => ({
+      front: {
+        main: FRONT,
+        argv: [],
+        settings: plainData({ ...settings, ...place }),
+        env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
+      },
+      data: place.data,
+      seal,
+      volumeListen: volumeAddress(settings),
+      drainMs: settings.drainTimeout * 1000,
+      reload: reloader(settings, place, read, settingsFile),
+      onReady: ready.resolve,
+      onRefused: (message) => {
+        refusal = message;
+      },
+      onFatal: (message) => {
+        refusal ??= message;
+      },
+    })),
+  );
   stopWithParent(() => supervisor.stop());
   return {
     ready: ready.then(({ endpoint, consoleUrl }) => ({
@@ -150,7 +161,7 @@ async function claimDataFolder(settings: Settings): Promise<{ data: string; unlo
 
 function reloader(
   started: Settings,
-  data: string,
+  place: NodePlace,
   read: () => Settings,
   settingsFile: () => string | undefined,
 ): () => Reloaded {
@@ -161,7 +172,7 @@ function reloader(
       const file = settingsFile();
       running = settings;
       return {
-        settings: plainData({ ...settings, data }),
+        settings: plainData({ ...settings, ...place }),
         ...names,
         ...(file !== undefined && { file: resolve(file) }),
       };

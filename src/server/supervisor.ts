@@ -33,6 +33,8 @@ export interface SupervisorOptions {
   readonly volumeListen?: VolumeProcessOptions['listen'];
   /** It MUST be open. */
   readonly seal: ServerSeal;
+  /** Other supervisors use the same seal, so it must not change. */
+  readonly isSealShared?: boolean;
   /** Milliseconds that the front may take to drain. Default 10,000. */
   readonly drainMs?: number;
   readonly backoff?: BackoffOptions;
@@ -41,6 +43,8 @@ export interface SupervisorOptions {
   readonly log?: Log;
   /** Reads the settings again after a SIGHUP or a request of the front. */
   readonly reload?: () => Reloaded;
+  /** Called instead of `reload` when the front requests one. */
+  readonly onReloadWanted?: () => void;
   /** Called when clients can connect, after each start of the front. */
   readonly onReady?: (addresses: Addresses) => void;
   /** Called with advice for the operator if the front cannot start. The server then stops. */
@@ -54,6 +58,9 @@ export interface Supervisor {
   readonly stopped: Promise<number>;
   /** Answers pending requests, then stops, as for SIGTERM and SIGINT. A second call stops at once. */
   stop(): void;
+  readonly isStopping: boolean;
+  /** Reads the settings again, as for SIGHUP. The front logs the result. */
+  reload(): void;
   /** For status and tests; undefined while that child is being restarted. */
   pid(child: Lane | 'front' | 'hsm-host'): number | undefined;
 }
@@ -79,7 +86,7 @@ class Running implements Supervisor {
   readonly #finished: (code: number) => void;
   readonly #onSignal = (): void => this.stop();
   /** SIGHUP reloads the settings. On a terminal it means that the terminal was closed, so it stops the server. */
-  readonly #onHangup: () => void = isatty(0) ? this.#onSignal : () => this.#reload();
+  readonly #onHangup: () => void = isatty(0) ? this.#onSignal : () => this.reload();
   /** The settings for the next start of the front. */
   #settings: JsonObject;
   #stopping = false;
@@ -125,7 +132,7 @@ class Running implements Supervisor {
         else if (message.type === 'refused') options.onRefused?.(message.message);
         else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
         else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
-        else if (message.type === 'reload') this.#reload();
+        else if (message.type === 'reload') (options.onReloadWanted ?? (() => this.reload()))();
         else if (message.type === 'seal') void this.#callSeal(message.id, message.request);
         else this.#engines.requestPair(message.lane);
       },
@@ -142,6 +149,10 @@ class Running implements Supervisor {
     for (const signal of signals) process.on(signal, this.#onSignal);
     process.on('SIGHUP', this.#onHangup);
     this.#front.start();
+  }
+
+  get isStopping(): boolean {
+    return this.#stopping;
   }
 
   stop(): void {
@@ -176,7 +187,11 @@ class Running implements Supervisor {
   }
 
   async #callSeal(id: number, request: SealRequest): Promise<void> {
-    const { seal } = this.#options;
+    const { seal, isSealShared } = this.#options;
+    if (isSealShared && request.call === 'prepare') {
+      const problem = 'To change the seal, first restart the server without --nodes.';
+      return this.#sendToFront({ type: 'seal', id, answer: { problem } });
+    }
     const caller = this.#front.pid;
     const answer = await seal.call(request).then(
       (state) => ({ state }),
@@ -213,8 +228,7 @@ class Running implements Supervisor {
     return front;
   }
 
-  /** Reads the settings again. The front logs the result. */
-  #reload(): void {
+  reload(): void {
     const reloaded = this.#options.reload?.() ?? { problem: 'this server cannot read its settings again' };
     if ('settings' in reloaded) this.#settings = reloaded.settings;
     this.#sendToFront({ type: 'reloaded', reloaded });

@@ -6,12 +6,11 @@ import type { Reply } from '../../platform/api/protocol.ts';
 import type { Authenticator } from '../../platform/auth/authenticator.ts';
 import { services } from '../../services/index.ts';
 import { explainListenError, ListenError, listenOn, localEndpoint } from '../endpoint.ts';
-import type { ListenAddress, Settings } from '../settings/settings.ts';
+import { CONSOLE_ADDRESS } from '../settings/console.ts';
+import type { Settings } from '../settings/settings.ts';
 import type { ConsoleConfig } from './config.ts';
 import { consoleProtocols } from './protocols.ts';
 import { ConsoleSite, securityHeaders } from './site.ts';
-
-const DEFAULT_ADDRESS: ListenAddress = { host: '127.0.0.1', port: 4567 };
 
 export interface RunningConsole {
   /** Where browsers reach it. */
@@ -32,7 +31,7 @@ export async function startConsole(
   const { consoleListen, consoleUrl, listen } = live.current;
   // A server on any free port shares its machine with others, so it takes no fixed port unasked.
   if (consoleListen === 'off' || (consoleListen === null && listen.port === 0)) return undefined;
-  const address = consoleListen ?? DEFAULT_ADDRESS;
+  const address = consoleListen ?? CONSOLE_ADDRESS;
   const config = () => configOf(live.current);
   const site = new ConsoleSite(config);
   const listener = new HttpListener({

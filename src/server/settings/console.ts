@@ -5,6 +5,8 @@ import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
 
+export const CONSOLE_ADDRESS = { host: '127.0.0.1', port: 4567 } as const;
+
 /** Browsers offer the cryptography that signs requests only on HTTPS and on loopback. */
 const secureOrigin: Parser<string | null> = (raw) => {
   if (raw === '') return null;

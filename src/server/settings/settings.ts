@@ -39,7 +39,7 @@ import {
   type SettingInput,
   type SettingSources,
 } from './sources.ts';
-import { storeProblems, storeRows } from './store.ts';
+import { nodesProblems, storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
 import { xksProblems, xksRows } from './xks.ts';
 import { xksAllowList } from './xks-allow-list.ts';
@@ -343,6 +343,7 @@ export function loadSettings(sources: SettingSources): Settings {
   if (values.tls === 'auto' && values.tlsCert !== null)
     problems.push('tls auto creates its own certificate: do not combine it with tls-cert and tls-key');
   problems.push(...storeProblems(values as unknown as Settings));
+  problems.push(...nodesProblems(values as unknown as Settings));
   problems.push(...objectProblems(values as unknown as Settings));
   problems.push(...backupProblems(values as unknown as Settings));
   if (problems.length > 0) throw new SettingsError(problems);

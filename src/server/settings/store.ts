@@ -1,7 +1,7 @@
 /** The settings that make a server one node of several: docs/operate/several-nodes.md. */
 import { resolve } from 'node:path';
 import { parsePostgresUrl } from '../../platform/database/postgres/address.ts';
-import { optionalPath, type Parser } from './parsers.ts';
+import { integer, optionalPath, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
@@ -38,7 +38,25 @@ export const storeRows: readonly SettingRow[] = [
     defaultText: 'the password in the URL',
     parse: optionalPath,
   }),
+  row('nodes', {
+    takes: '<number>',
+    description: 'run so many nodes on one port, to use more cores; needs --store and Linux',
+    default: '1',
+    parse: integer(1, 64),
+  }),
 ];
+
+/** Returns why the settings cannot run several nodes on one port. */
+export function nodesProblems({ nodes, store, adminListen }: Settings): readonly string[] {
+  if (!(nodes > 1)) return [];
+  return [
+    store === null &&
+      'nodes needs store, because only one server can use SQLite: docs/operate/several-nodes.md',
+    process.platform !== 'linux' && 'nodes needs Linux: elsewhere, start each node on a port of its own',
+    (adminListen?.port ?? 0) + nodes > 65_536 &&
+      'admin-listen needs one port for each node: choose a lower one',
+  ].filter((problem) => problem !== false);
+}
 
 /** Returns what is wrong with these settings together. */
 export function storeProblems(settings: Settings): readonly string[] {

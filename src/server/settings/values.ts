@@ -10,6 +10,8 @@ export interface Settings extends ServiceSettings {
   /** The URL of a PostgreSQL database, which may contain a password; null for SQLite. */
   readonly store: string | null;
   readonly storePasswordFile: string | null;
+  /** The number of nodes that this `lockholm serve` runs. */
+  readonly nodes: number;
   readonly listen: ListenAddress;
   /** The address of metrics and probes; null if they are off. */
   readonly adminListen: ListenAddress | null;
