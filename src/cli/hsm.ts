@@ -8,18 +8,23 @@ import { registerList as registerAuditList } from './hsm/audit/list.ts';
 import { registerSave } from './hsm/audit/save.ts';
 import { registerVerify as registerAuditVerify } from './hsm/audit/verify.ts';
 import { registerBackup } from './hsm/backup.ts';
+import { applyCloudHsmVariables } from './hsm/cloudhsm-variables.ts';
 import { registerZeroize as registerClusterZeroize } from './hsm/cluster/zeroize.ts';
 import { registerDecrypt } from './hsm/crypto/decrypt.ts';
 import { registerEncrypt } from './hsm/crypto/encrypt.ts';
+import { registerSignatures } from './hsm/crypto/signatures.ts';
 import { registerDeviceCheck } from './hsm/device/check.ts';
 import { registerDeviceLogin } from './hsm/device/login.ts';
 import { registerInfo } from './hsm/info.ts';
 import { registerDelete as registerKeyDelete } from './hsm/key/delete.ts';
 import { registerExportToKms } from './hsm/key/export-to-kms.ts';
+import { registerGenerateAsymmetricPair } from './hsm/key/generate-asymmetric-pair.ts';
+import { registerGenerateFile } from './hsm/key/generate-file.ts';
 import { registerGenerateSymmetric } from './hsm/key/generate-symmetric.ts';
 import { registerImport } from './hsm/key/import.ts';
 import { registerList as registerKeyList } from './hsm/key/list.ts';
 import { registerReceipts } from './hsm/key/receipts.ts';
+import { registerSetAttribute } from './hsm/key/set-attribute.ts';
 import { registerSharing } from './hsm/key/sharing.ts';
 import { registerUnwrap } from './hsm/key/unwrap.ts';
 import { registerWrap } from './hsm/key/wrap.ts';
@@ -42,7 +47,10 @@ export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
     .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/use/hsm.md')
-    .hook('preAction', (_, command) => applyClusterProfile(command));
+    .hook('preAction', (_, command) => {
+      applyCloudHsmVariables(command);
+      return applyClusterProfile(command);
+    });
   registerInfo(hsm);
   registerActivate(hsm);
   registerUnlock(hsm);
@@ -60,17 +68,20 @@ export function registerHsm(program: Command): void {
   registerUsers(hsm.command('user').description('administrators and crypto users'));
   registerMembers(hsm.command('member').description('list and approve the HSMs of a cluster'));
   registerKeys(hsm.command('key').description('the keys of a crypto user'));
-  const crypto = hsm.command('crypto').description('encrypt and decrypt inside an HSM');
+  const crypto = hsm.command('crypto').description('encrypt, decrypt, sign and verify inside an HSM');
   registerEncrypt(crypto);
   registerDecrypt(crypto);
   registerPkcs11(hsm);
+  registerSignatures(crypto);
   registerReceiptVerify(hsm.command('receipt').description('read and verify receipts, which HSMs sign'));
   const audit = hsm.command('audit').description('read the signed audit log of an HSM');
   registerAuditList(audit);
   registerSave(audit);
   registerAuditVerify(audit);
   registerZeroize(hsm);
-  registerClusterZeroize(hsm.command('cluster').description('all HSMs of a cluster at once'));
+  const cluster = hsm.command('cluster').description('all HSMs of a cluster at once');
+  registerActivate(cluster);
+  registerClusterZeroize(cluster);
 }
 
 function registerUsers(user: Command): void {
@@ -87,6 +98,9 @@ function registerMembers(member: Command): void {
 
 function registerKeys(key: Command): void {
   registerGenerateSymmetric(key);
+  registerGenerateAsymmetricPair(key);
+  registerGenerateFile(key);
+  registerSetAttribute(key);
   registerKeyList(key);
   registerKeyDelete(key);
   registerImport(key);

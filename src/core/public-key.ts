@@ -1,7 +1,7 @@
 /**
  * Reads and writes public keys in files. Outside engine/ and hsm/, only this module exports keys, and only public ones.
  */
-import { createPublicKey, type KeyObject } from 'node:crypto';
+import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 
 /**
  * Returns the SubjectPublicKeyInfo in DER (RFC 5280, section 4.1) of the public key or certificate in a PEM text.
@@ -10,6 +10,15 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 export function spkiOfPem(pem: Buffer): Buffer {
   if (pem.includes('PRIVATE KEY-----')) throw new Error('it is a private key');
   return createPublicKey({ key: pem, format: 'pem' }).export({ type: 'spki', format: 'der' });
+}
+
+/** Returns a public key as a JSON Web Key, or undefined if it has no such form. */
+export function jwkOfSpki(spki: Buffer): webcrypto.JsonWebKey | undefined {
+  try {
+    return createPublicKey({ key: spki, format: 'der', type: 'spki' }).export({ format: 'jwk' });
+  } catch {
+    return undefined;
+  }
 }
 
 const RECIPIENT_SIZES: readonly (number | undefined)[] = [2048, 3072, 4096];

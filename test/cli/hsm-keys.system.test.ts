@@ -70,7 +70,10 @@ test('a new key is not extractable unless requested', async () => {
   );
   const other = ['key', 'generate-symmetric', 'aes', '--label', 'x', ...ALICE];
   for (const wrong of [
-    ['--key-length-bytes', '16'],
+    ['--key-length-bytes', 'many'],
+    ['--attributes', 'token=false'],
+    ['--attributes', 'sign=yes'],
+    ['--attributes', 'sign=true', '--usage', 'kms'],
     ['--usage', 'sign'],
   ])
     assert.equal((await commands.run([...other, ...wrong])).code, 2);
@@ -100,7 +103,7 @@ test('keys are listed, and found by label or reference', async () => {
   );
   assert.match(one, /label +leaves\n[\s\S]*leaves +may\n/);
   assert.match(await commands.alice('key', 'list'), /stays +data +alice +- +never +0/);
-  for (const wrong of ['attr.class=secret-key', 'key-reference=0x12', 'stays'])
+  for (const wrong of ['attr.class=secret', 'attr.colour=red', 'key-reference=0x12', 'stays'])
     assert.equal((await commands.run(['key', 'list', '--filter', wrong, ...ALICE])).code, 2);
   await commands.fails(
     1,

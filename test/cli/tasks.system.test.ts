@@ -12,6 +12,7 @@ import { ApiClient } from '../../src/cli/api-client.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { awaitCluster } from '../../src/cli/key-store/cluster.ts';
 import { requireStore } from '../../src/cli/key-store/store.ts';
+import { pemOfSpki } from '../../src/core/public-key.ts';
 import * as cloudhsm from '../../src/core/shapes/cloudhsmv2.ts';
 import * as kms from '../../src/core/shapes/kms.ts';
 import { clientEnvironment } from '../clients/environment.ts';
@@ -176,6 +177,25 @@ test('an export to KMS warns first, needs consent, and leaves the HSM once even 
   await encrypt('alias/second');
   const receipts = await run(`${ALICE}lockholm hsm key receipts --filter attr.label=archive`);
   assert.equal(receipts.match(/RSA_AES_KEY_WRAP_SHA_256/g)?.length, 2, receipts);
+});
+
+test('RSA and EC keys are exported to KMS, with receipts', async () => {
+  for (const [name, kind, usage] of [
+    ['signer', 'rsa', 'SIGN_VERIFY'],
+    ['agreer', 'ec --curve secp384r1', 'KEY_AGREEMENT'],
+  ]) {
+    const shown =
+      await run(`${ALICE}lockholm hsm key generate-asymmetric-pair ${kind} --public-label ${name} --private-label ${name} --private-attributes extractable=true
+lockholm hsm key export-to-kms ${name} --filter attr.label=${name} --key-usage ${usage} --yes
+lockholm hsm key receipts --filter attr.label=${name} attr.class=private-key
+lockholm hsm key generate-file --filter attr.label=${name} --path -`);
+    const { PublicKey = Buffer.alloc(0), KeyUsage } = await api.call(kms, 'GetPublicKey', {
+      KeyId: `alias/${name}`,
+    });
+    assert.equal(KeyUsage, usage);
+    assert.ok(shown.includes(pemOfSpki(PublicKey)), shown);
+    assert.match(shown, /HSM key exported to KMS[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
+  }
 });
 
 test('wrapping a key prints the same warning', async () => {

@@ -24,6 +24,7 @@ import type { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { modes } from '../../src/hsm/protocol/values.ts';
 import { connectByIdentity, HsmUser } from '../support/cloudhsm.ts';
+import { AES, ObjectClient, READABLE } from '../support/hsm-objects.ts';
 import { assertCounted, commandOnly, type RunningServer, reportedCells, startRunning } from './running.ts';
 import { alone, both, needs, onlyThrough } from './verdicts.ts';
 
@@ -237,4 +238,18 @@ test('a key imported into HSMs is judged separately, with an unknown holder', as
     [both(onlyThrough('operator', 'tenant'))],
     'what was made there',
   );
+
+  const objects = new ObjectClient(alice);
+  const inClear = await objects.create({ ...AES, TOKEN: true, VALUE: Buffer.alloc(32, 1) });
+  const read = await objects.secret({ ...READABLE, TOKEN: true });
+  await objects.get(read, 'VALUE');
+  const later = (await server.report(id)).subjects;
+  for (const [each, note] of [
+    [inClear, /imported into the HSMs in clear/],
+    [read, /not sensitive.*gave the key to its owner in clear/],
+  ] as const) {
+    const subject = later.find(({ name }) => name === `${id}/0x${each}`);
+    assert.match(reportedCells(subject, ['staff'])[0]?.material ?? '', /not known/);
+    assert.match(subject?.notes.join() ?? '', note);
+  }
 });

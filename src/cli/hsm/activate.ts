@@ -3,13 +3,14 @@ import type { Command } from 'commander';
 import type { HsmConnection } from '../../hsm/client/connection.ts';
 import { type Mode, modes } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
+import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 import { updateClusterProfile } from './cluster-profile.ts';
 import { withAnyHsm } from './connect.ts';
 import { writeNewFile } from './files.ts';
 import { modeDescription } from './mode.ts';
-import { readSecret } from './secrets.ts';
+import { passwordOption, readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection } from './selection.ts';
 import { KEEP_CODE } from './unlock-code/keep.ts';
 import { recordSavedCode } from './unlock-code/record-saved.ts';
@@ -18,6 +19,7 @@ import { HSM_PASSWORD } from './variables.ts';
 interface Options extends Selection {
   readonly user: string;
   readonly passwordFile?: string;
+  readonly password?: string;
   readonly unlockCodeFile?: string;
   readonly unattended?: boolean;
 }
@@ -36,7 +38,10 @@ export function registerActivate(hsm: Command): void {
       'write the unlock code into a new file instead of showing it',
       parsePath,
     )
+    .addOption(passwordOption('passwordFile'))
     .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt');
+  // `cluster activate` is the name in cloudhsm-cli, whose scripts parse JSON.
+  if (hsm.name() === 'cluster') command.setOptionValue('json', true);
   setAnswerAction(addHsmOptions(command), activate);
 }
 
@@ -46,6 +51,7 @@ async function activate(options: Options): Promise<Answer> {
     name: 'password',
     option: '--password-file',
     file,
+    argument: options.password,
     variable: HSM_PASSWORD,
     question: `Password for ${user} (7 to 32 characters)`,
     twice: true,
@@ -59,6 +65,9 @@ async function activate(options: Options): Promise<Answer> {
     });
   if (unlockCodeFile === undefined) {
     const { unlockCode, mode } = await run();
+    // cloudhsm-cli has no unlock code, so its scripts may discard the output.
+    if (options.password !== undefined)
+      printNotice('The output has the unlock code, which no HSM shows again. Keep it.');
     return answer(user, mode, { 'unlock-code': unlockCode });
   }
   const { mode, clusterId } = await writeNewFile(unlockCodeFile, async (write) => {

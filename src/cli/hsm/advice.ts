@@ -15,7 +15,9 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
   'members-down':
     'Nothing was changed. Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
     'Bring it back (lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM',
-  'not-extractable': 'A key created without --extractable cannot be exported.',
+  'not-extractable':
+    'A key created without --extractable cannot be exported. Unlike in cloudhsm-cli, that is the default.',
+  'not-wrappable': 'To see its attributes: lockholm hsm key list --verbose --json',
   'key-usage': 'To see what each key is for: lockholm hsm key list --verbose',
   untrusted:
     'Nothing was sent to it. Check --trust-anchor (the customerCA.crt of this cluster), --cluster-id and the address. ' +

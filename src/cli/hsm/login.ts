@@ -15,6 +15,8 @@ export interface LoginOptions extends Selection {
   readonly user?: string;
   readonly passwordFile?: string;
   readonly withUnlockCode?: string;
+  /** From the variables of cloudhsm-cli. */
+  readonly pin?: Pick<Credentials, 'password' | 'role'>;
 }
 
 export interface HsmSession extends ConnectedHsm {
@@ -52,21 +54,25 @@ export interface Credentials {
   readonly user: string;
   readonly password: string;
   readonly unlockCode?: string;
+  /** The role that the user is expected to have. */
+  readonly role?: string;
 }
 
 /** Reads the user name, the password and the optional unlock code. Prompts for the password if it was not supplied. */
 export async function credentials(options: LoginOptions): Promise<Credentials> {
   const { user, passwordFile, withUnlockCode: codeFile } = options;
   if (user === undefined) throw new Failure(`Specify a user: --user NAME (or ${HSM_USER}).`, EXIT_USAGE);
-  const password = await readSecret({
-    name: 'password',
-    option: '--password-file',
-    file: passwordFile,
-    variable: HSM_PASSWORD,
-    question: `Password of ${user}`,
-    twice: false,
-  });
-  if (codeFile === undefined) return { user, password };
+  const given = (passwordFile === undefined && options.pin) || {
+    password: await readSecret({
+      name: 'password',
+      option: '--password-file',
+      file: passwordFile,
+      variable: HSM_PASSWORD,
+      question: `Password of ${user}`,
+      twice: false,
+    }),
+  };
+  if (codeFile === undefined) return { user, ...given };
   const unlockCode = await readSecret({
     name: 'unlock code',
     option: '--with-unlock-code',
@@ -75,7 +81,7 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
     question: 'Unlock code',
     twice: false,
   });
-  return { user, password, unlockCode };
+  return { user, ...given, unlockCode };
 }
 
 /**
@@ -83,11 +89,13 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
  */
 export async function login(
   hsm: ConnectedHsm,
-  { user, password, unlockCode }: Credentials,
+  { user, password, unlockCode, role: expected }: Credentials,
 ): Promise<HsmSession> {
   if (unlockCode !== undefined) await proveUnlockCode(hsm.connection, unlockCode);
   try {
     const { role } = await hsm.connection.call('login', { user, password, alone: false });
+    if (expected !== undefined && expected !== userRoles[role])
+      throw new Failure(`CLOUDHSM_ROLE is ${expected}, but ${user} has the role ${userRoles[role]}.`);
     await rememberGeneration(hsm.connection);
     return { ...hsm, user, role: userRoles[role] ?? 'appliance' };
   } catch (error) {

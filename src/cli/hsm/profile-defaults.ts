@@ -53,7 +53,11 @@ async function savedOptions(command: Command, given: Given) {
   );
   // The local server also has the addresses of HSMs that were replaced since the profile was saved.
   const isLookedUp = host === undefined && local.some(({ ClusterId }) => ClusterId === clusterId);
-  const usesPassword = isForAdmin(command) && (given.user ?? ADMIN) === ADMIN && !process.env[HSM_PASSWORD];
+  const usesPassword =
+    isForAdmin(command) &&
+    (given.user ?? ADMIN) === ADMIN &&
+    !process.env[HSM_PASSWORD] &&
+    given.pin === undefined;
   const usesCode = command.name() === 'unlock' && !process.env[HSM_UNLOCK_CODE];
   return {
     clusterId,

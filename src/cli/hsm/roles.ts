@@ -1,5 +1,8 @@
 /** Roles in the words of cloudhsm-cli. */
+import { Option } from 'commander';
+import type { HsmConnection } from '../../hsm/client/connection.ts';
 import { type UserRole, userRoles } from '../../hsm/protocol/values.ts';
+import { Failure } from '../failure.ts';
 
 const shown: Readonly<Record<UserRole, string>> = {
   admin: 'admin',
@@ -12,3 +15,19 @@ export const roleText = (index: number): string => shown[userRoles[index] ?? 'ap
 
 /** The roles that users can be given. */
 export const assignableRoles = userRoles.filter((role) => role !== 'appliance');
+
+/** Returns the `--role` by which cloudhsm-cli qualifies the name of an existing user. */
+export const roleOption = (): Option =>
+  new Option('--role <role>', 'do nothing unless the user has this role').choices([...assignableRoles]);
+
+/** Rejects with a Failure if a role is given and the user has another. */
+export async function requireRole(
+  connection: HsmConnection,
+  username: string,
+  role: UserRole | undefined,
+): Promise<void> {
+  if (role === undefined) return;
+  const found = (await connection.call('listUsers', {})).users.find(({ user }) => user === username);
+  if (found !== undefined && userRoles[found.role] !== role)
+    throw new Failure(`${username} has the role ${roleText(found.role)}, not ${role}. Nothing was changed.`);
+}

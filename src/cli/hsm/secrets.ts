@@ -1,10 +1,12 @@
 /**
- * Reads passwords and unlock codes from a file, standard input, the environment or the terminal. They are never
- * arguments, because every user of the machine can read the command lines of processes.
+ * Reads passwords and unlock codes from a file, standard input, the environment or the terminal. Only scripts
+ * for cloudhsm-cli give them as arguments, which every user of the machine can read.
  */
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
+import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { printNotice } from '../output.ts';
 import { askHidden } from './prompt.ts';
 
 export interface Secret {
@@ -13,6 +15,8 @@ export interface Secret {
   /** `--password-file`. */
   readonly option: string;
   readonly file: string | undefined;
+  /** The value of `passwordOption`. */
+  readonly argument?: string | undefined;
   readonly variable: string;
   readonly question: string;
   /** Asks twice, because the input is not shown. */
@@ -21,11 +25,21 @@ export interface Secret {
 
 export const STDIN = '-';
 
+/** Returns cloudhsm-cli's `--password`. `instead` is the name of the option for a file. */
+export const passwordOption = (instead: string): Option =>
+  new Option('--password <password>', 'as in cloudhsm-cli; other users of this machine can see it').conflicts(
+    instead,
+  );
+
 /**
  * Reads a secret from its file if one is named, else from the environment, else from a prompt. Rejects with a Failure.
  */
 export async function readSecret(secret: Secret): Promise<string> {
   const { file, variable, name, option } = secret;
+  if (secret.argument !== undefined) {
+    printNotice(`Other users of this machine can see --password. Prefer ${option} FILE.`);
+    return secret.argument;
+  }
   const inEnvironment = process.env[variable];
   if (file === undefined && (inEnvironment ?? '') === '') return promptForSecret(secret);
   const found = file === undefined ? inEnvironment : await fromFile(file, secret);

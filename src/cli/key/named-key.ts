@@ -11,7 +11,10 @@ export type Key = kms.KeyMetadata;
 
 export interface KeyPlan {
   readonly alias: string;
-  readonly request: Pick<kms.CreateKeyRequest, 'Origin' | 'CustomKeyStoreId' | 'XksKeyId' | 'Description'>;
+  readonly request: Pick<
+    kms.CreateKeyRequest,
+    'Origin' | 'CustomKeyStoreId' | 'XksKeyId' | 'Description' | 'KeySpec' | 'KeyUsage'
+  >;
   /** Completes the key, and MUST be repeatable. Unless `isNew`, the key had the alias before and may be in use. */
   complete(key: Key, isNew: boolean): Promise<void>;
 }
@@ -27,12 +30,20 @@ export const aliasTaken = (alias: string, difference: string): Failure =>
 /** Returns why the key is not what was requested, or undefined if it is. */
 function differenceOf(
   key: Key,
-  { Origin, CustomKeyStoreId, XksKeyId, Description }: KeyPlan['request'],
+  {
+    Origin,
+    CustomKeyStoreId,
+    XksKeyId,
+    Description,
+    KeySpec = 'SYMMETRIC_DEFAULT',
+    KeyUsage = 'ENCRYPT_DECRYPT',
+  }: KeyPlan['request'],
 ): string | undefined {
   if (key.Origin !== Origin) return `its origin is ${key.Origin}`;
   if (key.CustomKeyStoreId !== CustomKeyStoreId) return 'it is in another key store';
   if (key.XksKeyConfiguration?.Id !== XksKeyId) return 'it has another external key';
-  if (key.KeySpec !== 'SYMMETRIC_DEFAULT') return `its spec is ${key.KeySpec}`;
+  if (key.KeySpec !== KeySpec) return `its spec is ${key.KeySpec}`;
+  if (key.KeyUsage !== KeyUsage) return `its usage is ${key.KeyUsage}`;
   if (Description !== undefined && key.Description !== Description)
     return `its description is not "${Description}"`;
   return key.KeyState === 'PendingDeletion' ? 'it is pending deletion' : undefined;

@@ -4,7 +4,7 @@ import { MAX_PLAINTEXT } from '../../../hsm/protocol/messages.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { readInput } from '../files.ts';
-import { FILTER, type KeyFilter, parseFilter } from '../key/key-filter.ts';
+import { filterOption, type KeyFilter } from '../key/key-filter.ts';
 import type { LoginOptions } from '../login.ts';
 import { STDIN } from '../secrets.ts';
 
@@ -19,7 +19,7 @@ export interface TextOptions extends LoginOptions {
 /** Adds the options for the key, the input, the output and the additional authenticated data (AAD). */
 export const addTextOptions = (command: Command): Command =>
   command
-    .requiredOption('--filter <filter>', FILTER, parseFilter)
+    .addOption(filterOption().makeOptionMandatory())
     .option('--in <file>', 'the input file; - is standard input', parsePath, STDIN)
     .option('--out <file>', 'the output file; - is standard output', parsePath, STDIN)
     .option('--aad <text>', 'additional authenticated data: not secret, and required again to decrypt')

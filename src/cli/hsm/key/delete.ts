@@ -4,7 +4,7 @@ import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { writeReceipt } from '../receipt/file.ts';
 import { keyReference } from './describe.ts';
-import { FILTER, findOne, type KeyFilter, parseFilter } from './key-filter.ts';
+import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
 
 interface Options extends LoginOptions {
   readonly filter: KeyFilter;
@@ -15,7 +15,7 @@ export function registerDelete(key: Command): void {
   const command = key
     .command('delete')
     .description('erase a key that you own on every HSM; earlier backups still contain it')
-    .requiredOption('--filter <filter>', FILTER, parseFilter)
+    .addOption(filterOption().makeOptionMandatory())
     .option('--receipt <file>', 'write the signed receipt of the deletion into a new file', parsePath);
   setAnswerAction(addLoginOptions(command), (options: Options) =>
     writeReceipt(options.receipt, async (write) => {

@@ -1,25 +1,33 @@
 /** Shows a key as cloudhsm-cli does, and in addition its lineage, origin, exports and uses. */
 import type { FieldType } from '../../../engine/protocol/codec.ts';
+import type { HsmConnection } from '../../../hsm/client/connection.ts';
 import type { messages } from '../../../hsm/protocol/messages.ts';
 import { type KeyUsage, keyOrigins, keyUsages } from '../../../hsm/protocol/values.ts';
 import { printFacts, printTable } from '../../output.ts';
 import type { Answer } from '../answer.ts';
+import { showAttributes } from './attributes.ts';
 
-export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'];
+export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'] & {
+  readonly attributes: ReturnType<typeof showAttributes>;
+};
 
 /** Formats a key handle as cloudhsm-cli does. */
 export const keyReference = (handle: string): string => `0x${handle}`;
 
-const KEY_LENGTH = 32;
-const encrypts: readonly KeyUsage[] = ['data', 'kms'];
-const wraps: readonly KeyUsage[] = ['wrap', 'public'];
+/** Reads the description and the attributes of a key. */
+export async function describeKey(connection: HsmConnection, handle: string): Promise<KeyInfo> {
+  const [{ key }, { attributes }] = await Promise.all([
+    connection.call('describeKey', { handle }),
+    connection.call('getAttributes', { handle, types: [] }),
+  ]);
+  return { ...key, checkValue: Buffer.from(key.checkValue), attributes: showAttributes(attributes) };
+}
+
 const usageOf = ({ usage }: KeyInfo): KeyUsage => keyUsages[usage] ?? 'data';
 const originOf = ({ origin }: KeyInfo) => keyOrigins[origin] ?? 'imported';
 
 /** Returns the description of a key for `--json`. */
 export function keyData(key: KeyInfo) {
-  const usage = usageOf(key);
-  const isPublic = usage === 'public';
   return {
     'key-reference': keyReference(key.handle),
     'key-info': {
@@ -27,20 +35,9 @@ export function keyData(key: KeyInfo) {
       'shared-users': key.sharedWith.map((username) => ({ username })),
     },
     attributes: {
-      'key-type': isPublic ? 'rsa' : 'aes',
-      label: key.label,
       'check-value': `0x${Buffer.from(key.checkValue).toString('hex')}`,
-      class: isPublic ? 'public-key' : 'secret-key',
-      usage,
-      encrypt: encrypts.includes(usage),
-      decrypt: encrypts.includes(usage),
-      wrap: wraps.includes(usage),
-      unwrap: usage === 'wrap',
-      extractable: key.extractable,
-      'never-extractable': key.neverExtractable,
-      sensitive: !isPublic,
-      local: originOf(key) === 'generated',
-      ...(!isPublic && { 'key-length-bytes': KEY_LENGTH }),
+      ...key.attributes,
+      usage: usageOf(key),
     },
     origin: originOf(key),
     created: new Date(key.created).toISOString(),
@@ -50,17 +47,28 @@ export function keyData(key: KeyInfo) {
   };
 }
 
+/** Returns a text such as `rsa 2048 private-key`. */
+const typeOf = ({ attributes: each }: KeyInfo): string =>
+  [
+    each.curve ?? each['key-type'],
+    each['modulus-size-bits'] ?? 8 * Number(each['key-length-bytes']),
+    each.class,
+  ]
+    .filter(Boolean)
+    .join(' ');
+
 /** Describes in a word whether the key can leave the HSMs. */
 function exportStatus(key: KeyInfo): string {
   if (usageOf(key) === 'public') return '-';
-  if (!key.extractable) return key.neverExtractable ? 'never' : 'no';
-  return key.exports === 0 ? 'may' : `exported ${key.exports} times`;
+  if (key.exports > 0) return `exported ${key.exports} times`;
+  if (key.extractable) return 'may';
+  return key.neverExtractable ? 'never' : 'no';
 }
 
 /** Prints a table with one row per key. */
 export const printKeys = (keys: readonly KeyInfo[]): void =>
   printTable(
-    ['KEY', 'LABEL', 'FOR', 'OWNER', 'SHARED WITH', 'LEAVES', 'USES'],
+    ['KEY', 'LABEL', 'FOR', 'OWNER', 'SHARED WITH', 'LEAVES', 'USES', 'TYPE'],
     keys.map((key) => [
       keyReference(key.handle),
       key.label,
@@ -69,6 +77,7 @@ export const printKeys = (keys: readonly KeyInfo[]): void =>
       key.sharedWith.join(',') || '-',
       exportStatus(key),
       String(key.uses),
+      typeOf(key),
     ]),
   );
 
@@ -77,6 +86,7 @@ export function printKey(key: KeyInfo): void {
   printFacts([
     ['key', keyReference(key.handle)],
     ['label', key.label],
+    ['type', typeOf(key)],
     ['for', usageOf(key)],
     ['owner', key.owner],
     ...(key.sharedWith.length === 0 ? [] : [['shared with', key.sharedWith.join(', ')] as const]),

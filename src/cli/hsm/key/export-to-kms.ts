@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { addProfileOptions } from '../../api-profile.ts';
 import { Failure } from '../../failure.ts';
 import { parseAlias } from '../../key/alias.ts';
@@ -17,6 +17,12 @@ export function registerExportToKms(key: Command): void {
       'copy an extractable key into KMS, where the HSMs no longer protect it: docs/use/hsm-to-kms.md',
     )
     .requiredOption('--filter <filter>', `the key to export: ${FILTER}`, parseFilter)
+    .addOption(
+      new Option(
+        '--key-usage <usage>',
+        'the usage of a key pair in KMS (default: SIGN_VERIFY if it may sign)',
+      ).choices(['SIGN_VERIFY', 'ENCRYPT_DECRYPT', 'KEY_AGREEMENT']),
+    )
     .option('--yes', 'export it without being asked');
   addProfileOptions(addLoginOptions(command)).action(
     async (alias: string, options: ExportOptions & { yes?: true }) => {

@@ -1,26 +1,48 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
+import type { HsmConnection } from '../../../hsm/client/connection.ts';
+import { CKM } from '../../../pkcs11/constants.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
-import { keyAnswer } from './describe.ts';
-import { addNewKeyOptions, type NewKeyOptions, newKeyFields } from './new-key.ts';
+import { parseCount } from '../number.ts';
+import { describeKey, keyAnswer } from './describe.ts';
+import { addNewKeyOptions, type NewKeyOptions, newKeyFields, newKeyTemplate } from './new-key.ts';
 
-interface Options extends LoginOptions, NewKeyOptions {}
+interface Options extends LoginOptions, NewKeyOptions {
+  readonly keyLengthBytes: number;
+}
+
+const DEFAULT_LENGTH = 32;
+const kinds = [
+  { name: 'aes', mechanism: CKM.AES_KEY_GEN, what: 'an AES key', lengths: '16, 24 or 32' },
+  {
+    name: 'generic-secret',
+    mechanism: CKM.GENERIC_SECRET_KEY_GEN,
+    what: 'a key for HMAC',
+    lengths: '16 to 1024',
+  },
+] as const;
 
 export function registerGenerateSymmetric(key: Command): void {
   const group = key.command('generate-symmetric').description('generate a secret key inside the HSMs');
-  const command = group
-    .command('aes')
-    .description('generate an AES-256 key inside the HSMs; succeeds once every HSM of the cluster has it')
-    .option('--key-length-bytes <bytes>', 'the key length; only 32 is supported', onlyLength, 32);
-  setAnswerAction(addLoginOptions(addNewKeyOptions(command)), async (options: Options) => {
-    const made = await withUserSession(options, ({ connection }) =>
-      connection.call('generateKey', newKeyFields(options)),
+  for (const { name, mechanism, what, lengths } of kinds) {
+    const command = group
+      .command(name)
+      .description(`generate ${what} inside the HSMs; succeeds once every HSM of the cluster has it`)
+      .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH);
+    setAnswerAction(addLoginOptions(addNewKeyOptions(command)), (options: Options) =>
+      withUserSession(options, async ({ connection }) =>
+        keyAnswer(await describeKey(connection, await generate(connection, mechanism, options))),
+      ),
     );
-    return keyAnswer(made.key);
-  });
+  }
 }
 
-function onlyLength(given: string): number {
-  if (given !== '32') throw new InvalidArgumentError('Only 32-byte AES keys are supported.');
-  return 32;
+/** Only `generateKey` creates keys for key stores, and keys in a device. */
+async function generate(connection: HsmConnection, mechanism: number, options: Options): Promise<string> {
+  const { keyLengthBytes: VALUE_LEN, attributes } = options;
+  if (mechanism === CKM.AES_KEY_GEN && VALUE_LEN === DEFAULT_LENGTH && attributes === undefined)
+    return (await connection.call('generateKey', newKeyFields(options))).key.handle;
+  return (
+    await connection.call('generateSecret', { mechanism, template: newKeyTemplate(options, { VALUE_LEN }) })
+  ).handle;
 }

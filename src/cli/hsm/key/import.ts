@@ -1,32 +1,48 @@
-import type { Command } from 'commander';
-import { spkiOfPem } from '../../../core/public-key.ts';
+import { type Command, Option } from 'commander';
+import { jwkOfSpki, spkiOfPem } from '../../../core/public-key.ts';
+import type { AttributeValues } from '../../../hsm/protocol/attributes.ts';
+import { CKK, CKO } from '../../../pkcs11/constants.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { quoteForShell } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { readInput } from '../files.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
-import { keyAnswer } from './describe.ts';
+import { attributesOption, curveNames } from './attributes.ts';
+import { describeKey, keyAnswer } from './describe.ts';
+import { storedTemplate } from './new-key.ts';
 
 interface Options extends LoginOptions {
   readonly label: string;
   readonly path: string;
+  readonly keyTypeClass?: string;
+  readonly attributes?: AttributeValues;
 }
 
 export function registerImport(key: Command): void {
   const group = key.command('import').description('import a public key');
   const command = group
     .command('pem')
-    .description('import an RSA public key, to wrap keys under it')
-    .requiredOption('--label <label>', 'the key’s label: 1 to 126 printable ASCII characters')
-    .requiredOption('--path <file>', 'the public key, PEM', parsePath);
+    .description('import a public key, to verify signatures or to wrap keys under it')
+    .requiredOption('--label <label>', 'the key’s label')
+    .requiredOption('--path <file>', 'the public key, PEM', parsePath)
+    .addOption(
+      new Option('--key-type-class <type>', 'the expected type').choices(['rsa-public', 'ec-public']),
+    )
+    .addOption(attributesOption('--attributes', 'the key'));
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
     const { label, path } = options;
-    const publicKey = spkiOf(await readInput(path), path);
-    const made = await withUserSession(options, ({ connection }) =>
-      connection.call('importPublicKey', { label, publicKey }),
-    );
-    return keyAnswer(made.key, 'Successfully imported key');
+    const components = componentsOf(spkiOf(await readInput(path), path));
+    if (
+      options.keyTypeClass !== undefined &&
+      (options.keyTypeClass === 'rsa-public') !== (components.KEY_TYPE === CKK.RSA)
+    )
+      throw new Failure(`${path} does not have a key of the type ${options.keyTypeClass}.`, EXIT_USAGE);
+    const template = storedTemplate(label, { ...options.attributes, CLASS: CKO.PUBLIC_KEY, ...components });
+    return withUserSession(options, async ({ connection }) => {
+      const { handle } = await connection.call('createObject', { template });
+      return keyAnswer(await describeKey(connection, handle), 'Successfully imported key');
+    });
   });
 }
 
@@ -41,4 +57,25 @@ function spkiOf(pem: Buffer, path: string): Buffer {
       error,
     );
   }
+}
+
+const jwkCurves: Readonly<Record<string, Buffer>> = {
+  'P-256': curveNames.secp256r1,
+  'P-384': curveNames.secp384r1,
+  'P-521': curveNames.secp521r1,
+  secp256k1: curveNames.secp256k1,
+  Ed25519: curveNames.ed25519,
+};
+const UNCOMPRESSED = Buffer.of(4);
+
+function componentsOf(spki: Buffer): AttributeValues {
+  const { n, e, crv = '', x, y } = jwkOfSpki(spki) ?? {};
+  const bytes = (text = ''): Buffer => Buffer.from(text, 'base64url');
+  if (n !== undefined) return { KEY_TYPE: CKK.RSA, MODULUS: bytes(n), PUBLIC_EXPONENT: bytes(e) };
+  const EC_PARAMS = jwkCurves[crv];
+  if (EC_PARAMS === undefined)
+    throw new Failure('The key must be RSA, or on P-256, P-384, P-521, secp256k1 or Ed25519.', EXIT_USAGE);
+  return y === undefined
+    ? { KEY_TYPE: CKK.EC_EDWARDS, EC_PARAMS, EC_POINT: bytes(x) }
+    : { KEY_TYPE: CKK.EC, EC_PARAMS, EC_POINT: Buffer.concat([UNCOMPRESSED, bytes(x), bytes(y)]) };
 }

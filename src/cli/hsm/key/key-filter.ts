@@ -1,60 +1,79 @@
-/** Selects keys by the filters of cloudhsm-cli, for the attributes that exist here. */
-import { InvalidArgumentError } from 'commander';
+/** Selects keys by the filters of cloudhsm-cli. */
+import { InvalidArgumentError, Option } from 'commander';
 import type { HsmConnection } from '../../../hsm/client/connection.ts';
-import { HANDLE, LABEL } from '../../../hsm/protocol/values.ts';
+import { type AttributeValues, templateOf } from '../../../hsm/protocol/attributes.ts';
+import { HsmError } from '../../../hsm/protocol/errors.ts';
+import { HANDLE } from '../../../hsm/protocol/values.ts';
 import { Failure } from '../../failure.ts';
-import { type KeyInfo, keyReference } from './describe.ts';
+import { parseAttribute } from './attributes.ts';
+import { describeKey, type KeyInfo, keyReference } from './describe.ts';
 
 export interface KeyFilter {
   readonly handle?: string;
-  readonly label?: string;
+  readonly attributes?: AttributeValues;
 }
 
-export const FILTER = 'key-reference=0x... or attr.label=...';
+export const FILTER = 'key-reference=0x... or attr.NAME=VALUE, such as attr.label=payroll';
 
-/** Parses `key-reference=0x...` or `attr.label=...`. Throws InvalidArgumentError. */
-export function parseFilter(given: string): KeyFilter {
-  const [, name, value = ''] = /^(key-reference|attr\.label)=(.*)$/s.exec(given) ?? [];
-  const handle = value.replace(/^0x/i, '').toLowerCase();
-  if (name === 'key-reference' && HANDLE.test(handle)) return { handle };
-  if (name === 'attr.label' && LABEL.test(value)) return { label: value };
+/** Parses one condition, and adds it to the earlier ones. Throws InvalidArgumentError. */
+export function parseFilter(given: string, before: KeyFilter = {}): KeyFilter {
+  if (given.startsWith('attr.'))
+    return { ...before, attributes: parseAttribute(given.slice('attr.'.length), before.attributes) };
+  const handle = /^key-reference=(?:0x)?(.*)$/is.exec(given)?.[1]?.toLowerCase() ?? '';
+  if (HANDLE.test(handle)) return { ...before, handle };
   throw new InvalidArgumentError(`It must be ${FILTER}`);
 }
 
-const PAGE = 500;
+/** Returns an option that takes conditions, all of which a key must meet. */
+export const filterOption = (flag = '--filter', what = 'the key'): Option =>
+  new Option(`${flag} <filter...>`, `${what}: ${FILTER}`).argParser(parseFilter);
 
-/** Returns the matching keys that the user owns or that are shared with it. */
+/** Returns the matching keys and certificates that the user may use. */
 export async function findKeys(
   connection: HsmConnection,
-  { handle, label = '' }: KeyFilter = {},
+  { handle, attributes }: KeyFilter = {},
 ): Promise<readonly KeyInfo[]> {
-  if (handle !== undefined) return [(await connection.call('describeKey', { handle })).key];
+  if (handle !== undefined && attributes === undefined) return [await describeKey(connection, handle)];
+  const { handles } = await connection.call('findObjects', { template: templateOf(attributes ?? {}) });
   const found: KeyInfo[] = [];
-  for (;;) {
-    const { keys } = await connection.call('findKeys', {
-      label,
-      after: found.at(-1)?.handle ?? '',
-      limit: PAGE,
-    });
-    found.push(...keys.map(copied));
-    if (keys.length < PAGE) return found;
+  for (const each of handles.filter((each) => each === (handle ?? each))) {
+    try {
+      found.push(await describeKey(connection, each));
+    } catch (error) {
+      // The key may have been deleted since the search.
+      if (!(error instanceof HsmError && error.code === 'not-found')) throw error;
+    }
   }
+  return found;
 }
 
-/** A reply is a view of a buffer that is reused, so copy it. */
-const copied = (key: KeyInfo): KeyInfo => ({ ...key, checkValue: Buffer.from(key.checkValue) });
-
-/** Returns the only matching key, and rejects if there is none or several. `what` names the key in error messages. */
-export async function findOne(connection: HsmConnection, filter: KeyFilter, what = 'key'): Promise<KeyInfo> {
-  const [first, ...more] = await findKeys(connection, filter);
+/**
+ * Returns the only matching key, and rejects if there is none or several. `what` names the key in error messages. The
+ * halves of a pair often have one label, so only keys that are `suitable` count, if there are any.
+ */
+export async function findOne(
+  connection: HsmConnection,
+  filter: KeyFilter,
+  what = 'key',
+  suitable = (_: KeyInfo) => true,
+): Promise<KeyInfo> {
+  const all = await findKeys(connection, filter);
+  const [first, ...more] = all.some(suitable) ? all.filter(suitable) : all;
+  const { LABEL: label, ...others } = filter.attributes ?? {};
+  const wanted =
+    label === undefined || Object.keys(others).length > 0 ? 'attributes of the filter' : `label ${label}`;
   if (first === undefined)
-    throw new Failure(
-      `There is no ${what} with label ${filter.label} that this user may use: lockholm hsm key list`,
-    );
+    throw new Failure(`There is no ${what} with ${wanted} that this user may use: lockholm hsm key list`);
   if (more.length > 0)
     throw new Failure(
-      `${more.length + 1} keys have the label ${filter.label}. Specify which ${what}: ` +
+      `${more.length + 1} keys have the ${wanted}. Specify which ${what}: ` +
         [first, ...more].map(({ handle }) => `key-reference=${keyReference(handle)}`).join(', '),
     );
   return first;
 }
+
+/** Whether a key has this attribute, whatever its value. Only private and secret keys have `sign`, for example. */
+export const hasAttribute =
+  (name: string) =>
+  (key: KeyInfo): boolean =>
+    name in key.attributes;

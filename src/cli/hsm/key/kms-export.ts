@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { messageOf } from '../../../core/errors.ts';
+import type { KeySpec, KeyUsageType } from '../../../core/shapes/kms.ts';
 import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
 import { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
@@ -13,11 +14,12 @@ import { finishTask, showStep, type TaskOptions } from '../../task.ts';
 import { readState, statePath, writeState } from '../../user-state.ts';
 import { localClusters } from '../cluster-profile.ts';
 import { type HsmSession, type LoginOptions, withUserSession } from '../login.ts';
-import { keyReference } from './describe.ts';
-import { findOne, type KeyFilter } from './key-filter.ts';
+import { type KeyInfo, keyReference } from './describe.ts';
+import { findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
 
 export interface ExportOptions extends LoginOptions, TaskOptions {
   readonly filter: KeyFilter;
+  readonly keyUsage?: KeyUsageType;
 }
 
 /** Bytes are in base64, and `validTo` is the token's expiry in ms since the epoch. */
@@ -32,17 +34,67 @@ export async function exportToKms(alias: string, options: ExportOptions): Promis
   const api = await ApiClient.open(options);
   requireAuthenticServer(api);
   const result = await withUserSession(options, async (hsm) => {
-    const { handle, extractable, owner } = await findOne(hsm.connection, options.filter);
+    const found = await findOne(hsm.connection, options.filter, 'key', hasAttribute('extractable'));
+    const { handle, extractable, owner } = found;
+    const kind = kmsKindOf(found, options.keyUsage);
     if (!extractable) throw new Failure('A key created without --extractable cannot be exported.');
+    if (found.attributes['wrap-with-trusted'])
+      throw new Failure('This key leaves only under a trusted key, so it cannot be exported in one step.');
     if (owner !== hsm.user) throw new Failure(`Only ${owner}, the owner of the key, can export it.`);
     const created = await createNamedKey(api, {
       alias,
-      request: { Origin: 'EXTERNAL', Description: `Exported from the HSM key ${keyReference(handle)}` },
+      request: {
+        Origin: 'EXTERNAL',
+        ...kind,
+        Description: `Exported from the HSM key ${keyReference(handle)}`,
+      },
       complete: (key) => transfer(api, hsm, handle, key, options.data),
     });
     return { ...created, clusterId: hsm.connection.peer.clusterId };
   });
   await finishTask(options, result);
+}
+
+/** By the curve, or by the type and size of the key. */
+const keySpecs: Readonly<Record<string, KeySpec>> = {
+  'aes 32': 'SYMMETRIC_DEFAULT',
+  'generic-secret 28': 'HMAC_224',
+  'generic-secret 32': 'HMAC_256',
+  'generic-secret 48': 'HMAC_384',
+  'generic-secret 64': 'HMAC_512',
+  'rsa 2048': 'RSA_2048',
+  'rsa 3072': 'RSA_3072',
+  'rsa 4096': 'RSA_4096',
+  secp256r1: 'ECC_NIST_P256',
+  secp384r1: 'ECC_NIST_P384',
+  secp521r1: 'ECC_NIST_P521',
+  secp256k1: 'ECC_SECG_P256K1',
+  ed25519: 'ECC_NIST_EDWARDS25519',
+};
+
+/** Throws a Failure if KMS has no such keys. */
+function kmsKindOf(
+  { attributes }: KeyInfo,
+  chosen: KeyUsageType | undefined,
+): { KeySpec: KeySpec; KeyUsage: KeyUsageType } {
+  const type = attributes['key-type'];
+  const KeySpec =
+    keySpecs[
+      String(
+        attributes.curve ?? `${type} ${attributes['modulus-size-bits'] ?? attributes['key-length-bytes']}`,
+      )
+    ];
+  if (KeySpec === undefined || attributes.class === 'public-key')
+    throw new Failure(
+      `KMS imports only secret and private keys of these specs: ${Object.values(keySpecs).join(', ')}`,
+    );
+  if (type === 'aes') return { KeySpec, KeyUsage: chosen ?? 'ENCRYPT_DECRYPT' };
+  if (type === 'generic-secret') return { KeySpec, KeyUsage: chosen ?? 'GENERATE_VERIFY_MAC' };
+  return {
+    KeySpec,
+    KeyUsage:
+      chosen ?? (attributes.sign ? 'SIGN_VERIFY' : type === 'rsa' ? 'ENCRYPT_DECRYPT' : 'KEY_AGREEMENT'),
+  };
 }
 
 /** An export without an import counts as a copy in unknown hands, so a retry imports the same bytes. */

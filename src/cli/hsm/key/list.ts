@@ -2,22 +2,31 @@ import type { Command } from 'commander';
 import { print } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { parseCount } from '../number.ts';
 import { keyData, keyReference, printKey, printKeys } from './describe.ts';
-import { FILTER, findKeys, type KeyFilter, parseFilter } from './key-filter.ts';
+import { filterOption, findKeys, type KeyFilter } from './key-filter.ts';
 
 interface Options extends LoginOptions {
   readonly filter?: KeyFilter;
   readonly verbose?: boolean;
+  readonly maxItems?: number;
+  readonly startingToken?: number;
 }
 
 export function registerList(key: Command): void {
   const command = key
     .command('list')
-    .description('list the keys that you own or that are shared with you, and all public keys')
-    .option('--filter <filter>', FILTER, parseFilter)
+    .description(
+      'list the keys that you own or that are shared with you, and all public keys and certificates',
+    )
+    .addOption(filterOption('--filter', 'only these keys'))
+    .option('--max-items <count>', 'list at most so many (default: all)', parseCount)
+    .option('--starting-token <token>', 'the next_token of the previous page', parseCount)
     .option('--verbose', 'show all attributes of each key');
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
-    const keys = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
+    const all = await withUserSession(options, ({ connection }) => findKeys(connection, options.filter));
+    const { startingToken: start = 0, maxItems = all.length } = options;
+    const keys = all.slice(start, start + maxItems);
     const short = keys.map(({ handle, label }) => ({
       'key-reference': keyReference(handle),
       attributes: { label },
@@ -25,8 +34,9 @@ export function registerList(key: Command): void {
     return {
       data: {
         matched_keys: options.verbose ? keys.map(keyData) : short,
-        total_key_count: keys.length,
+        total_key_count: all.length,
         returned_key_count: keys.length,
+        ...(start + maxItems < all.length && { next_token: String(start + maxItems) }),
       },
       text() {
         if (!options.verbose) printKeys(keys);

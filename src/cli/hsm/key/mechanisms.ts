@@ -1,29 +1,56 @@
-/** Key wrapping mechanisms, named as in cloudhsm-cli. */
-import type { WrapMechanism } from '../../../hsm/protocol/values.ts';
+/** Mechanisms and their parameters, named as in cloudhsm-cli. */
+import { type Command, Option } from 'commander';
+import { type Hash, hashes, type Mechanism } from '../../../hsm/protocol/mechanisms.ts';
+import { CKM } from '../../../pkcs11/constants.ts';
 
-export interface MechanismName {
-  readonly name: string;
-  readonly alias?: string;
-  readonly mechanism: WrapMechanism;
-  readonly description: string;
+export interface HashOptions {
+  readonly hashFunction?: Hash;
+  readonly mgf?: `mgf1-${Hash}`;
 }
 
-export const mechanismNames: readonly MechanismName[] = [
-  {
-    name: 'rsa-oaep',
-    mechanism: 'RSAES_OAEP_SHA_256',
-    description: 'under an RSA public key, by OAEP with SHA-256',
-  },
+export const addHashOption = (command: Command): Command =>
+  command.addOption(
+    new Option('--hash-function <hash>', 'the hash').choices(Object.keys(hashes)).default('sha256'),
+  );
+
+export const addMgfOption = (command: Command): Command =>
+  command.addOption(
+    new Option('--mgf <function>', 'the mask generation function (default: MGF1 with the same hash)').choices(
+      Object.keys(hashes).map((hash) => `mgf1-${hash}`),
+    ),
+  );
+
+/** Returns the hash parameters of OAEP or PSS. */
+export const hashParameters = ({ hashFunction = 'sha256', mgf = `mgf1-${hashFunction}` }: HashOptions) => ({
+  hash: hashes[hashFunction].type,
+  mgf: hashes[mgf.slice('mgf1-'.length) as Hash].mgf,
+});
+
+const wrappings = [
+  { name: 'rsa-oaep', type: CKM.RSA_PKCS_OAEP, description: 'under an RSA key, by OAEP' },
   {
     name: 'rsa-aes',
-    mechanism: 'RSA_AES_KEY_WRAP_SHA_256',
-    description: 'under a temporary AES key, which is wrapped under an RSA public key',
+    type: CKM.RSA_AES_KEY_WRAP,
+    description: 'under a temporary AES key, which is wrapped under an RSA key',
   },
-  { name: 'aes-no-pad', alias: 'aes-kw', mechanism: 'AES_KW', description: 'under an AES key (RFC 3394)' },
+  { name: 'aes-no-pad', alias: 'aes-kw', type: CKM.AES_KEY_WRAP, description: 'under an AES key (RFC 3394)' },
   {
     name: 'aes-zero-pad',
     alias: 'aes-kwp',
-    mechanism: 'AES_KWP',
+    type: CKM.AES_KEY_WRAP_KWP,
     description: 'under an AES key (RFC 5649)',
   },
 ];
+
+/** Adds a subcommand for each wrapping mechanism. `complete` adds its other options and its action. */
+export function registerWrappings(
+  group: Command,
+  complete: (command: Command, mechanismOf: (options: HashOptions) => Mechanism) => void,
+): void {
+  for (const { name, alias, type, description } of wrappings) {
+    const command = group.command(name).description(description);
+    if (alias === undefined)
+      complete(addMgfOption(addHashOption(command)), (options) => ({ type, ...hashParameters(options) }));
+    else complete(command.alias(alias), () => ({ type }));
+  }
+}

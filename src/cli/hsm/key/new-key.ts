@@ -1,33 +1,62 @@
 /** Options of commands that create a key. */
 import { type Command, Option } from 'commander';
+import { type AttributeValues, type Template, templateOf } from '../../../hsm/protocol/attributes.ts';
 import { type KeyUsage, keyUsages } from '../../../hsm/protocol/values.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { attributesOption } from './attributes.ts';
 
 export interface NewKeyOptions {
   readonly label: string;
   readonly usage: KeyUsage;
   readonly extractable: boolean;
+  readonly attributes?: AttributeValues;
 }
 
 const usages = keyUsages.filter((usage) => usage !== 'public');
 
-/** Adds the options for a key's label, usage and extractability. Keys are not extractable by default. */
+/** Adds the options for a key's label, usage and attributes. Keys are not extractable by default. */
 export const addNewKeyOptions = (command: Command): Command =>
   command
-    .requiredOption('--label <label>', 'the key’s label: 1 to 126 printable ASCII characters')
+    .requiredOption('--label <label>', 'the key’s label')
     .addOption(
       new Option(
         '--usage <usage>',
-        'its one use: data for encryption, wrap for other keys, kms for a key store',
+        'its one use: data to encrypt or sign, wrap for other keys, kms for a key store',
       )
         .choices([...usages])
         .default('data'),
     )
     .option('--extractable', 'allow exporting the key, wrapped under another key', false)
-    .option('--no-extractable', 'it never leaves the cluster’s HSMs (the default)');
+    .option('--no-extractable', 'it never leaves the cluster’s HSMs (the default)')
+    .addOption(attributesOption('--attributes', 'the key'));
 
-/** Converts the options to the fields of an HSM request. */
+/** Converts the options to the fields of a request for an AES-256 key with default attributes. */
 export const newKeyFields = ({ label, usage, extractable }: NewKeyOptions) => ({
   label,
   usage: keyUsages.indexOf(usage),
   extractable,
 });
+
+/** Returns the template of a stored key. Throws a Failure for a session key, which would end with the command. */
+export function storedTemplate(label: string, values: AttributeValues = {}): Template {
+  if (values.TOKEN === false)
+    throw new Failure('A session key (token=false) would be erased when this command ends.', EXIT_USAGE);
+  return templateOf({ TOKEN: true, LABEL: label, ...values });
+}
+
+/** Converts the options to a template. `fixed` describes the material. Throws a Failure for a key of a key store. */
+export function newKeyTemplate(
+  { label, usage, extractable, attributes }: NewKeyOptions,
+  fixed: AttributeValues,
+  isSecret = true,
+): Template {
+  if (usage === 'kms')
+    throw new Failure('A key for a key store is an AES-256 key without --attributes.', EXIT_USAGE);
+  const wraps = usage === 'wrap' && { UNWRAP: true, ...(isSecret && { WRAP: true }) };
+  return storedTemplate(label, {
+    ...(extractable && { EXTRACTABLE: true }),
+    ...wraps,
+    ...attributes,
+    ...fixed,
+  });
+}

@@ -8,7 +8,7 @@ import { writeOutput } from '../files.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
 import { readExport } from '../receipt/read.ts';
 import { readAnchor } from '../selection.ts';
-import { FILTER, findOne, type KeyFilter, parseFilter } from './key-filter.ts';
+import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
 
 interface Options extends LoginOptions {
   readonly filter: KeyFilter;
@@ -19,7 +19,7 @@ export function registerReceipts(key: Command): void {
   const command = key
     .command('receipts')
     .description('list the exports of a key, from the receipts that the HSM keeps')
-    .requiredOption('--filter <filter>', FILTER, parseFilter)
+    .addOption(filterOption().makeOptionMandatory())
     .option('--folder <folder>', 'write each receipt into this folder, named by its hash', parsePath);
   setAnswerAction(addLoginOptions(command), async (options: Options) => {
     const receipts = await withUserSession(options, async ({ connection }) => {
@@ -42,7 +42,7 @@ export function registerReceipts(key: Command): void {
             user,
             mechanism,
             wrapped,
-            wrappingKey ?? `key 0x${wrappingHandle}`,
+            wrappingKey ?? (wrappingHandle === '' ? '-' : `key 0x${wrappingHandle}`),
           ]),
         ),
     };

@@ -1,46 +1,90 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import type { HsmConnection } from '../../../hsm/client/connection.ts';
+import { type Mechanism, wrapMechanismsByName } from '../../../hsm/protocol/mechanisms.ts';
 import { wrapMechanisms } from '../../../hsm/protocol/values.ts';
+import { CKK, CKO } from '../../../pkcs11/constants.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
-import { readInput } from '../files.ts';
+import { addDataOptions, readData } from '../data.ts';
 import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
-import { keyAnswer } from './describe.ts';
-import { FILTER, findOne, type KeyFilter, parseFilter } from './key-filter.ts';
-import { type MechanismName, mechanismNames } from './mechanisms.ts';
-import { addNewKeyOptions, type NewKeyOptions, newKeyFields } from './new-key.ts';
+import { describeKey, keyAnswer } from './describe.ts';
+import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
+import { type HashOptions, registerWrappings } from './mechanisms.ts';
+import { addNewKeyOptions, type NewKeyOptions, newKeyFields, newKeyTemplate } from './new-key.ts';
 
-interface Options extends LoginOptions, NewKeyOptions {
-  readonly wrappingFilter: KeyFilter;
-  readonly path: string;
+interface Options extends LoginOptions, NewKeyOptions, HashOptions {
+  readonly filter?: KeyFilter;
+  readonly wrappingFilter?: KeyFilter;
+  readonly path?: string;
+  readonly dataPath?: string;
+  readonly inlineData?: string;
+  readonly keyTypeClass: keyof typeof typeClasses;
 }
+
+const typeClasses = {
+  aes: { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES },
+  'generic-secret': { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.GENERIC_SECRET },
+  'rsa-private': { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.RSA },
+  'ec-private': { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.EC },
+  'ed25519-private': { CLASS: CKO.PRIVATE_KEY, KEY_TYPE: CKK.EC_EDWARDS },
+} as const;
 
 export function registerUnwrap(key: Command): void {
   const group = key
     .command('unwrap')
-    .description('import a wrapped AES-256 key; it is recorded as having existed outside the HSMs');
-  // HSMs hold no RSA private keys.
-  for (const mechanism of mechanismNames.filter(({ name }) => name.startsWith('aes-')))
-    registerMechanism(group, mechanism);
+    .description('import a wrapped key; it is recorded as having existed outside the HSMs');
+  registerWrappings(group, (command, mechanismOf) => {
+    command
+      .addOption(filterOption('--filter', 'the key that unwraps it'))
+      .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
+      .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
+      .addOption(
+        new Option('--key-type-class <type>', 'what was wrapped')
+          .choices(Object.keys(typeClasses))
+          .default('aes'),
+      );
+    setAnswerAction(
+      addDataOptions(addLoginOptions(addNewKeyOptions(command)), 'the wrapped key'),
+      async (options: Options) => {
+        const filter = options.filter ?? options.wrappingFilter;
+        if (filter === undefined)
+          throw new Failure('Name the key that unwraps it: --filter attr.label=LABEL', EXIT_USAGE);
+        const wrapped = await readData('--data', options.inlineData, options.dataPath ?? options.path);
+        return withUserSession(options, async ({ connection }) => {
+          const { handle: wrappingHandle } = await findOne(
+            connection,
+            filter,
+            'wrapping key',
+            hasAttribute('unwrap'),
+          );
+          const handle = await unwrap(
+            connection,
+            { wrapped, wrappingHandle, mechanism: mechanismOf(options) },
+            options,
+          );
+          return keyAnswer(await describeKey(connection, handle));
+        });
+      },
+    );
+  });
 }
 
-function registerMechanism(group: Command, { name, alias, mechanism, description }: MechanismName): void {
-  const command = group
-    .command(name)
-    .description(description)
-    .requiredOption('--wrapping-filter <filter>', `the key it is wrapped under: ${FILTER}`, parseFilter)
-    .requiredOption('--path <file>', 'the wrapped key', parsePath);
-  if (alias !== undefined) command.alias(alias);
-  setAnswerAction(addLoginOptions(addNewKeyOptions(command)), async (options: Options) => {
-    const wrapped = await readInput(options.path);
-    const { key } = await withUserSession(options, async ({ connection }) => {
-      const under = await findOne(connection, options.wrappingFilter, 'wrapping key');
-      return connection.call('unwrapKey', {
-        wrapped,
-        wrappingHandle: under.handle,
-        mechanism: wrapMechanisms.indexOf(mechanism),
-        ...newKeyFields(options),
-      });
-    });
-    return keyAnswer(key);
-  });
+/** Only `unwrapKey` creates keys for key stores. */
+async function unwrap(
+  connection: HsmConnection,
+  request: { wrapped: Buffer; wrappingHandle: string; mechanism: Mechanism },
+  options: Options,
+): Promise<string> {
+  const { usage, attributes, keyTypeClass } = options;
+  if (usage === 'kms' && attributes === undefined && keyTypeClass === 'aes') {
+    const mechanism = wrapMechanisms.findIndex(
+      (name) => wrapMechanismsByName[name].type === request.mechanism.type,
+    );
+    return (await connection.call('unwrapKey', { ...request, mechanism, ...newKeyFields(options) })).key
+      .handle;
+  }
+  const fixed = typeClasses[keyTypeClass];
+  const template = newKeyTemplate(options, fixed, fixed.CLASS === CKO.SECRET_KEY);
+  return (await connection.call('unwrapObject', { ...request, template })).handle;
 }

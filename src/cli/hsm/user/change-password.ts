@@ -1,11 +1,14 @@
 import type { Command } from 'commander';
+import type { UserRole } from '../../../hsm/protocol/values.ts';
 import { setAnswerAction } from '../answer.ts';
 import { ADMIN, updateClusterProfile } from '../cluster-profile.ts';
 import { addLoginOptions, credentials, type LoginOptions, withSession } from '../login.ts';
 import { addNewPasswordOptions, type NewPasswordOptions, newPassword } from '../new-password.ts';
+import { requireRole, roleOption } from '../roles.ts';
 
 interface Options extends LoginOptions, NewPasswordOptions {
   readonly username?: string;
+  readonly role?: UserRole;
 }
 
 export function registerChangePassword(user: Command): void {
@@ -14,12 +17,14 @@ export function registerChangePassword(user: Command): void {
     .description(
       'set a password: your own, or any user’s if you are an administrator, which also unlocks the user',
     )
-    .option('--username <name>', 'the user to change (default: the one that logs in)');
+    .option('--username <name>', 'the user to change (default: the one that logs in)')
+    .addOption(roleOption());
   setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options: Options) => {
     const who = await credentials(options);
     const username = options.username ?? who.user;
     const password = await newPassword(options, username);
     await withSession(options, who, async ({ connection }) => {
+      await requireRole(connection, username, options.role);
       await connection.call('changePassword', { user: username, password });
       if (username === ADMIN)
         await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });

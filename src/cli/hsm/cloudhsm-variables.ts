@@ -1,0 +1,16 @@
+/** The login of scripts for cloudhsm-cli: CLOUDHSM_PIN is `user:password`, and CLOUDHSM_ROLE the role of that user. */
+import type { Command } from 'commander';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+
+/** Fills in the login unless a user is named in another way. Such scripts parse JSON, so it becomes the default. */
+export function applyCloudHsmVariables(command: Command): void {
+  const { CLOUDHSM_PIN: pin, CLOUDHSM_ROLE: role } = process.env;
+  const has = (flag: string): boolean => command.options.some(({ long }) => long === flag);
+  if (!pin || !has('--with-unlock-code') || command.getOptionValue('user') !== undefined) return;
+  const colon = pin.indexOf(':');
+  if (colon < 1) throw new Failure('CLOUDHSM_PIN must be USER:PASSWORD.', EXIT_USAGE);
+  command.setOptionValue('user', pin.slice(0, colon));
+  command.setOptionValue('pin', { password: pin.slice(colon + 1), ...(role && { role }) });
+  // Commands with --out may write their result to standard output.
+  if (!has('--out')) command.setOptionValue('json', true);
+}

@@ -1,0 +1,98 @@
+/** `crypto sign` and `crypto verify`, which take the same options. */
+import { hash as digestOf } from 'node:crypto';
+import { type Command, Option } from 'commander';
+import { HsmError } from '../../../hsm/protocol/errors.ts';
+import { hashes, mechanisms, type Scheme } from '../../../hsm/protocol/mechanisms.ts';
+import { Failure } from '../../failure.ts';
+import { parsePath } from '../../path-argument.ts';
+import { type Answer, setAnswerAction } from '../answer.ts';
+import { addDataOptions, readData } from '../data.ts';
+import { keyReference } from '../key/describe.ts';
+import { filterOption, findOne, hasAttribute, type KeyFilter } from '../key/key-filter.ts';
+import { addHashOption, addMgfOption, type HashOptions, hashParameters } from '../key/mechanisms.ts';
+import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { parseCount } from '../number.ts';
+
+interface Options extends LoginOptions, HashOptions {
+  readonly keyFilter: KeyFilter;
+  readonly inlineData?: string;
+  readonly dataPath?: string;
+  readonly dataType?: 'raw' | 'digest';
+  readonly saltLength?: number;
+  readonly signature?: string;
+  readonly signaturePath?: string;
+}
+
+const commands = [
+  { name: 'ecdsa', scheme: 'ecdsa', description: 'ECDSA; a signature is r || s' },
+  { name: 'rsa-pkcs', scheme: 'pkcs1', description: 'RSASSA-PKCS1-v1_5' },
+  { name: 'rsa-pkcs-pss', scheme: 'pss', description: 'RSASSA-PSS' },
+  { name: 'ed25519', scheme: 'eddsa', description: 'Ed25519, of a message of up to 512 KiB' },
+] as const;
+
+export function registerSignatures(crypto: Command): void {
+  const signing = crypto.command('sign').description('sign inside an HSM, and print the signature in base64');
+  const verifying = crypto.command('verify').description('verify a signature inside an HSM');
+  for (const each of commands) {
+    setAnswerAction(addCommand(signing, each), (options: Options) => sign(each.scheme, options));
+    const command = addCommand(verifying, each)
+      .option('--signature <base64>', 'the signature, in base64')
+      .option('--signature-path <file>', 'the signature, in a file', parsePath);
+    setAnswerAction(command, (options: Options) => verify(each.scheme, options));
+  }
+}
+
+function addCommand(group: Command, { name, scheme, description }: (typeof commands)[number]): Command {
+  const command = group
+    .command(name)
+    .description(description)
+    .addOption(filterOption('--key-filter').makeOptionMandatory());
+  if (scheme !== 'eddsa')
+    addHashOption(command).addOption(
+      new Option('--data-type <type>', 'whether the data are hashed already')
+        .choices(['raw', 'digest'])
+        .default('raw'),
+    );
+  if (scheme === 'pss')
+    addMgfOption(command).option('--salt-length <bytes>', 'default: the length of the hash', parseCount);
+  return addDataOptions(addLoginOptions(command), 'the data');
+}
+
+/** Hashes the data here, so that they can have any length. */
+async function requestOf(scheme: Scheme, options: Options) {
+  const { hashFunction: hash, dataType, saltLength } = options;
+  const given = await readData('--data', options.inlineData, options.dataPath);
+  const [type = 0] = [...mechanisms].find(([, row]) => row.scheme === scheme && row.hash === hash) ?? [];
+  if (hash === undefined) return { mechanism: { type }, data: given, isDigest: false };
+  const pss = scheme === 'pss' && { ...hashParameters(options), saltLength: saltLength ?? hashes[hash].size };
+  return {
+    mechanism: { type, ...pss },
+    data: dataType === 'digest' ? given : digestOf(hash, given, 'buffer'),
+    isDigest: true,
+  };
+}
+
+async function sign(scheme: Scheme, options: Options): Promise<Answer> {
+  const request = await requestOf(scheme, options);
+  return withUserSession(options, async ({ connection }) => {
+    const { handle } = await findOne(connection, options.keyFilter, 'key', hasAttribute('sign'));
+    const signature = Buffer.from((await connection.call('sign', { handle, ...request })).signature).toString(
+      'base64',
+    );
+    return { data: { 'key-reference': keyReference(handle), signature }, text: signature };
+  });
+}
+
+async function verify(scheme: Scheme, options: Options): Promise<Answer> {
+  const request = await requestOf(scheme, options);
+  const signature = await readData('--signature', options.signature, options.signaturePath);
+  await withUserSession(options, async ({ connection }) => {
+    const { handle } = await findOne(connection, options.keyFilter, 'key', hasAttribute('verify'));
+    await connection.call('verify', { handle, signature, ...request }).catch((error: unknown) => {
+      throw error instanceof HsmError && error.code === 'invalid-signature'
+        ? new Failure('Signature verification failed')
+        : error;
+    });
+  });
+  return { data: { message: 'Signature verified successfully' }, text: 'The signature is valid.' };
+}

@@ -1,0 +1,75 @@
+import { type Command, Option } from 'commander';
+import type { AttributeValues } from '../../../hsm/protocol/attributes.ts';
+import { CKM } from '../../../pkcs11/constants.ts';
+import { print } from '../../output.ts';
+import { type Answer, setAnswerAction } from '../answer.ts';
+import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { parseCount } from '../number.ts';
+import { attributesOption, curveNames } from './attributes.ts';
+import { describeKey, keyData, printKey } from './describe.ts';
+import { storedTemplate } from './new-key.ts';
+
+interface Options extends LoginOptions {
+  readonly publicLabel: string;
+  readonly privateLabel: string;
+  readonly publicAttributes?: AttributeValues;
+  readonly privateAttributes?: AttributeValues;
+}
+
+export function registerGenerateAsymmetricPair(key: Command): void {
+  const group = key.command('generate-asymmetric-pair').description('generate a key pair inside the HSMs');
+  const rsa = group
+    .command('rsa')
+    .description('generate an RSA key pair')
+    .option('--modulus-size-bits <bits>', '2048 to 4096, in steps of 256', parseCount, 2048)
+    .option('--public-exponent <number>', 'an odd number, at least 65537', parseCount, 65_537);
+  setAnswerAction(
+    addPairOptions(rsa),
+    (options: Options & { modulusSizeBits: number; publicExponent: number }) =>
+      generate(options, CKM.RSA_PKCS_KEY_PAIR_GEN, {
+        MODULUS_BITS: options.modulusSizeBits,
+        PUBLIC_EXPONENT: options.publicExponent,
+      }),
+  );
+  const ec = group
+    .command('ec')
+    .description('generate a key pair on an elliptic curve')
+    .addOption(
+      new Option('--curve <name>', 'the curve').choices(Object.keys(curveNames)).makeOptionMandatory(),
+    );
+  setAnswerAction(addPairOptions(ec), (options: Options & { curve: keyof typeof curveNames }) =>
+    generate(options, options.curve === 'ed25519' ? CKM.EC_EDWARDS_KEY_PAIR_GEN : CKM.EC_KEY_PAIR_GEN, {
+      EC_PARAMS: curveNames[options.curve],
+    }),
+  );
+}
+
+const addPairOptions = (command: Command): Command =>
+  addLoginOptions(
+    command
+      .requiredOption('--public-label <label>', 'the label of the public key, which every user can see')
+      .requiredOption(
+        '--private-label <label>',
+        'the label of the private key, which never leaves unless it has extractable=true',
+      )
+      .addOption(attributesOption('--public-attributes', 'the public key'))
+      .addOption(attributesOption('--private-attributes', 'the private key')),
+  );
+
+function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
+  const publicTemplate = storedTemplate(options.publicLabel, { ...options.publicAttributes, ...parameters });
+  const privateTemplate = storedTemplate(options.privateLabel, options.privateAttributes);
+  return withUserSession(options, async ({ connection }) => {
+    const made = await connection.call('generateKeyPair', { mechanism, publicTemplate, privateTemplate });
+    const publicKey = await describeKey(connection, made.publicHandle);
+    const privateKey = await describeKey(connection, made.privateHandle);
+    return {
+      data: { public_key: keyData(publicKey), private_key: keyData(privateKey) },
+      text() {
+        printKey(publicKey);
+        print('');
+        printKey(privateKey);
+      },
+    };
+  });
+}

@@ -1,0 +1,38 @@
+import { type Command, InvalidArgumentError } from 'commander';
+import { pemOfSpki } from '../../../core/public-key.ts';
+import { Failure } from '../../failure.ts';
+import { parsePath } from '../../path-argument.ts';
+import { setAnswerAction } from '../answer.ts';
+import { writeOutput } from '../files.ts';
+import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { filterOption, findOne, hasAttribute, type KeyFilter } from './key-filter.ts';
+
+interface Options extends LoginOptions {
+  readonly filter: KeyFilter;
+  readonly path: string;
+}
+
+export function registerGenerateFile(key: Command): void {
+  const command = key
+    .command('generate-file')
+    .description('write the public key of a pair into a file')
+    .addOption(filterOption().makeOptionMandatory())
+    .requiredOption('--path <file>', 'the file', parsePath)
+    .option('--encoding <encoding>', 'only pem', requirePem);
+  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    const { attributes } = await withUserSession(options, ({ connection }) =>
+      findOne(connection, options.filter, 'key', hasAttribute('verify-recover')),
+    );
+    const spki = 'key-type' in attributes && attributes['public-key-info'];
+    if (typeof spki !== 'string') throw new Failure('This is not a public or private key.');
+    await writeOutput(options.path, Buffer.from(pemOfSpki(Buffer.from(spki.slice(2), 'hex'))));
+    return { data: { message: 'Successfully generated key file' }, text: () => undefined };
+  });
+}
+
+function requirePem(given: string): string {
+  if (given === 'pem') return given;
+  throw new InvalidArgumentError(
+    'Only pem is supported. Instead of a reference-pem file, give OpenSSL a pkcs11: URI: lockholm hsm pkcs11 --help',
+  );
+}

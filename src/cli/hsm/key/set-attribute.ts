@@ -1,0 +1,50 @@
+import { type Command, InvalidArgumentError } from 'commander';
+import { type AttributeValues, templateOf } from '../../../hsm/protocol/attributes.ts';
+import { EXIT_USAGE, Failure } from '../../failure.ts';
+import { setAnswerAction } from '../answer.ts';
+import { addLoginOptions, type LoginOptions, withUserSession } from '../login.ts';
+import { parseAttribute } from './attributes.ts';
+import { keyReference } from './describe.ts';
+import { filterOption, findOne, type KeyFilter } from './key-filter.ts';
+
+interface Options extends LoginOptions {
+  readonly filter: KeyFilter;
+  readonly name: string;
+  readonly value: string;
+}
+
+export function registerSetAttribute(key: Command): void {
+  const command = key
+    .command('set-attribute')
+    .description('change an attribute of a key that you own; only an administrator sets `trusted`')
+    .addOption(filterOption().makeOptionMandatory())
+    .requiredOption('--name <name>', 'the attribute, such as label or extractable')
+    .requiredOption('--value <value>', 'its new value');
+  setAnswerAction(addLoginOptions(command), async (options: Options) => {
+    const { filter, name, value } = options;
+    const values = parse(options);
+    const handle = await withUserSession(options, async ({ connection }) => {
+      if (name === 'trusted') {
+        const selected = { handle: filter.handle ?? '', template: templateOf(filter.attributes ?? {}) };
+        return (await connection.call('trustKey', { ...selected, trusted: values.TRUSTED === true })).handle;
+      }
+      const found = await findOne(connection, filter);
+      await connection.call('setAttributes', { handle: found.handle, template: templateOf(values) });
+      return found.handle;
+    });
+    return {
+      data: { message: 'Attribute set successfully' },
+      text: `${keyReference(handle)} now has ${name}=${value}.`,
+    };
+  });
+}
+
+function parse({ name, value }: Options): AttributeValues {
+  try {
+    return parseAttribute(`${name}=${value}`);
+  } catch (error) {
+    throw error instanceof InvalidArgumentError
+      ? new Failure(`${name}=${value}: ${error.message}`, EXIT_USAGE)
+      : error;
+  }
+}
