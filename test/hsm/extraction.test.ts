@@ -231,6 +231,9 @@ test('the private half of a trusted public key must only unwrap, and imposes the
   const decrypts = await alice.create(componentsOf(outsider.privateKey));
   await refused(trust(await alice.create({ ...componentsOf(outsider.publicKey), ...STORED })), 'key-usage');
   await destroy(decrypts);
+  const left = await alice.pair('prime256v1', { EXTRACTABLE: true }, STORED);
+  await destroy(left.privateHandle);
+  await refused(trust(left.publicHandle), 'key-usage');
   const { publicHandle, privateHandle } = await alice.pair('rsa', { ...STORED, UNWRAP: true }, STORED);
   await trust(publicHandle);
   assert.equal(await alice.flag(await alice.copy(publicHandle), 'TRUSTED'), false);

@@ -56,7 +56,9 @@ test('session objects are bounded, private to their login, and end with it', asy
   await own.connection.call('logout', {});
   await own.connection.call('login', { ...BOB, alone: false });
   assert.deepEqual(await own.find({ TOKEN: false }), []);
-  await refused(own.create({ ...CERTIFICATE, VALUE: Buffer.alloc(13 * 1024) }), 'attribute-value');
+  await refused(own.create({ ...CERTIFICATE, VALUE: Buffer.alloc(9 * 1024) }), 'attribute-value');
+  const large = await own.create({ CLASS: CKO.DATA, ...STORED, VALUE: Buffer.alloc(5000) });
+  await refused(own.set(large, { VALUE: Buffer.alloc(5000, 1) }), 'attribute-value');
   await refused(own.secret({ LABEL: '\u001b[2J' }), 'attribute-value');
   await refused(own.secret({ ...STORED, MODIFIABLE: false, DESTROYABLE: false }), 'template-inconsistent');
 });

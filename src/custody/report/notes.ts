@@ -21,7 +21,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...collected.readNotes,
   ...(found.kind === 'hsm-cluster'
     ? [
-        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately.',
+        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
         'It is not about session keys that applications import, unwrap, derive or create as readable: the HSMs keep no record of those.',
       ]
     : []),

@@ -50,7 +50,7 @@ export function requireSize(template: Template): void {
     template.length > MAX_ATTRIBUTES ||
     template.reduce((size, { value }) => size + value.length, 0) > MAX_OBJECT_SIZE
   )
-    throw new HsmError('attribute-value', 'the attributes of an object have at most 12 KiB');
+    throw new HsmError('attribute-value', 'the attributes of an object have at most 8 KiB');
 }
 
 function isWellFormed(name: AttributeName, value: Uint8Array, isNested: boolean): boolean {

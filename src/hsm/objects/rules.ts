@@ -3,7 +3,13 @@ import type { KeyObject } from 'node:crypto';
 import { CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';
 import { inSoftware, keyOf } from '../keys/keys.ts';
-import { type AttributeName, decodeNumber, type FlagName, NUMBER_SIZE } from '../protocol/attributes.ts';
+import {
+  type AttributeName,
+  decodeNumber,
+  type FlagName,
+  NUMBER_SIZE,
+  valueIn,
+} from '../protocol/attributes.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { type Mechanism, type MechanismRow, mechanisms, schemes } from '../protocol/mechanisms.ts';
 import { type KeyOrigin, type KeyUsage, keyUsages } from '../protocol/values.ts';
@@ -117,7 +123,13 @@ export function changesTo(object: HsmObject, given: Attributes, isCopy = false):
     if (!isAllowed) throw readOnly(name);
     changes.set(name, Uint8Array.from(value));
   }
-  requireSize(toTemplate(new Map([...attributes, ...changes])));
+  // The record keeps the first value of a changed attribute, so both count.
+  const first = object.extension?.attributes ?? [];
+  const later = [...new Map([...attributes, ...changes])].filter(
+    ([name, value]) => !isSame(valueIn(first, name), value),
+  );
+  if ([...changes.values()].some(({ length }) => length > 1))
+    requireSize([...first, ...toTemplate(new Map(later))]);
   return changes;
 }
 

@@ -176,6 +176,9 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
           'key-usage',
           'a trusted key, or its private half, must be generated, stored, never extractable, and for wrapping only',
         );
+      // The private half may have been exported before it was deleted.
+      if (trusted && unwrapping.length === 0 && isSet(object.attributes, 'LOCAL'))
+        throw new HsmError('key-usage', 'the private half of this key is no longer in the HSMs');
       const marked = [...unwrapping.filter((each) => each.handle !== object.handle), object];
       await storeChanges(
         user,

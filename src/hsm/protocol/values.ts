@@ -107,7 +107,7 @@ export const MAX_KEYS = 3300;
 export const MAX_OBJECTS_OF_SESSION = 1024;
 export const MAX_SESSION_OBJECTS = 8192;
 /** The bytes of all attributes of an object. With MAX_KEYS and MAX_EXPORTS, a cluster must fit into a backup. */
-export const MAX_OBJECT_SIZE = 12 * 1024;
+export const MAX_OBJECT_SIZE = 8 * 1024;
 export const MAX_LABEL_SIZE = 1024;
 export const MAX_EXPORTS = 10_000;
 export const MAX_EXPORTS_OF_KEY = 100;
