@@ -5,8 +5,9 @@
 import { HsmError } from './protocol/errors.ts';
 
 const SLICE_MS = 1;
-/** A key store counts as busy for this long after a call. */
-const BUSY_MS = 20;
+/** A key store is busy if it made a whole batch of calls within this time. Fewer calls do not slow applications down. */
+const BUSY_MS = 250;
+const BATCH = 32;
 const SHARE = 1 / 5;
 /** The shortest delay of a timer. */
 const TIMER_MS = 1;
@@ -20,15 +21,20 @@ export class Scheduler {
   readonly #queues = new Map<object, (() => void)[]>();
   #queuedBytes = 0;
   #isScheduled = false;
-  #lastKeyStoreCall = Number.NEGATIVE_INFINITY;
+  #keyStoreCalls = 0;
+  #batchBegan = Number.NEGATIVE_INFINITY;
+  #previousBatchBegan = Number.NEGATIVE_INFINITY;
   #notBefore = 0;
 
   get isKeyStoreBusy(): boolean {
-    return performance.now() - this.#lastKeyStoreCall < BUSY_MS;
+    return performance.now() - this.#previousBatchBegan < BUSY_MS;
   }
 
   noteKeyStoreCall(): void {
-    this.#lastKeyStoreCall = performance.now();
+    this.#keyStoreCalls = (this.#keyStoreCalls + 1) % BATCH;
+    if (this.#keyStoreCalls !== 0) return;
+    this.#previousBatchBegan = this.#batchBegan;
+    this.#batchBegan = performance.now();
   }
 
   /** Calls `work` in the session's turn with a copy of the request, which is erased when it has settled. Rejects with `busy`. */

@@ -24,9 +24,10 @@ test('while a key store is busy, it gets four times as long as an application to
     now += 10;
   };
   const twoJobs = () => Promise.all([scheduler.run({}, {}, work), scheduler.run({}, {}, work)]);
+  scheduler.noteKeyStoreCall();
   await twoJobs();
   assert.equal(timers.mock.callCount(), 0);
-  scheduler.noteKeyStoreCall();
+  for (let i = 0; i < 64; i += 1) scheduler.noteKeyStoreCall();
   await twoJobs();
   assert.deepEqual(
     timers.mock.calls.map((call) => call.arguments[1]),
