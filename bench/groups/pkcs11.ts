@@ -24,6 +24,8 @@ const keySpecs = Object.keys(besideSigning) as SigningPlan['keySpec'][];
 const USER = { user: 'signer', password: 'bench-password-1' };
 /** How much longer the application signs than the key store is measured, whose load process must start first. */
 const OVERLAP_SECONDS = 2;
+/** Each turn starts a new bridge, whose code V8 optimizes only after thousands of calls. */
+const WARM_UP_MS = 4000;
 
 async function signerOf(pin: string, env: Record<string, string>, measured: Measured) {
   const missing = skipWithout('p11-kit');
@@ -32,7 +34,7 @@ async function signerOf(pin: string, env: Record<string, string>, measured: Meas
   return (keySpec: SigningPlan['keySpec'], seconds: number, measuring?: () => void) =>
     measureTurn<SigningPlan>(
       'pkcs11-load.ts',
-      { ...spanOf(seconds), ...common, keySpec },
+      { ...spanOf(seconds), warmUpMs: WARM_UP_MS, ...common, keySpec },
       measured,
       env,
       measuring,
