@@ -133,7 +133,7 @@ test('a receipt under a forged cluster key is refused, even if the CA certified 
 });
 
 test('a receipt that cannot prove the origin of an import is refused', async () => {
-  await assert.rejects(add(made.broughtIn), { message: /was unwrapped: it was elsewhere before/ });
+  await assert.rejects(add(made.broughtIn), { message: /was unwrapped: it may have been outside/ });
   await assert.rejects(add(made.byAes), { message: /so it cannot be imported/ });
   await assert.rejects(add(made.deletion), { message: /another kind \(deletion\)/ });
   await assert.rejects(add(made.wrapped, '999900000000'), { message: /no account 999900000000/ });
