@@ -3,7 +3,7 @@ import { createDecipheriv, createSecretKey } from 'node:crypto';
 import { test } from 'node:test';
 import { canonicalContext } from '../../src/core/encryption-context.ts';
 import { openMessage } from '../../src/engine/algorithms/symmetric/message.ts';
-import { NAME_SIZE, parseHeader } from '../../src/engine/protocol/ciphertext.ts';
+import { HEADER_SIZE, NAME_SIZE, parseHeader } from '../../src/engine/protocol/ciphertext.ts';
 import { isPublicAddress } from '../../src/services/kms/key-stores/external/addresses.ts';
 import {
   associatedData,
@@ -19,19 +19,19 @@ test('the vectors of scheme 3 parse, decrypt and encode again', () => {
   assert.equal(file.vectors.length, 2);
   for (const vector of file.vectors) {
     const blob = hex(vector.ciphertext);
-    const name = blob.subarray(0, NAME_SIZE);
+    const [name, header] = [blob.subarray(0, NAME_SIZE), blob.subarray(0, HEADER_SIZE)];
     const context = canonicalContext(vector.context as Record<string, string>);
     const outer = parseCiphertext(name, blob) ?? assert.fail(vector.description);
     assert.equal(parseHeader(blob)?.scheme, 3);
     assert.deepEqual(
-      [outer.metadata, outer.iv, associatedData(name, context)],
+      [outer.metadata, outer.iv, associatedData(header, context)],
       [vector.metadata, vector.iv, vector.aad].map(hex),
     );
     const decipher = createDecipheriv('aes-256-gcm', hex(vector.externalKey), outer.iv);
     decipher.setAAD(gcmAad(hex(vector.aad), outer.metadata)).setAuthTag(outer.tag);
     const inner = Buffer.concat([
       Buffer.of(1),
-      name.subarray(1),
+      header.subarray(1),
       decipher.update(outer.ciphertext),
       decipher.final(),
     ]);
@@ -39,7 +39,7 @@ test('the vectors of scheme 3 parse, decrypt and encode again', () => {
       openMessage(createSecretKey(hex(vector.material)), inner, context),
       hex(vector.plaintext),
     );
-    assert.deepEqual(encodeCiphertext(name, outer), blob);
+    assert.deepEqual(encodeCiphertext(header, outer), blob);
     for (let length = 0; length < blob.length - hex(vector.plaintext).length + 1; length++)
       assert.equal(parseCiphertext(name, blob.subarray(0, length)), undefined);
   }

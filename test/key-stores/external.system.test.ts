@@ -4,8 +4,10 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CreateKeyCommand, DecryptCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
+import { until } from '../backup/site.ts';
 import { commandOnly, type RunningServer, startRunning } from '../custody/running.ts';
 import { temporaryFolder } from '../operator/node.ts';
+import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
@@ -114,6 +116,41 @@ test('the metrics show a failing proxy', async () => {
   assert.match(metrics, /^lockholm_xks_client_calls_total\{outcome="malformed"\} 1$/m);
   assert.match(metrics, /^lockholm_problem\{kind="ExternalKeyStoreFailing"\} 1$/m);
   assert.match((await server.command('status')).stdout, /cks-\w+ \(home\) of \d+, us-east-1: CONNECTED/);
+});
+
+test('a volume works under the key, and its copy outlasts a failure of the proxy but not a refusal', async () => {
+  const api = anyCaller(server);
+  const ec2 = async (name: string, input: object) => succeeded(await api(`ec2:${name}`, input));
+  const key = { Encrypted: true, KmsKeyId: arn };
+  const VolumeId = element(
+    await ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, ...key }),
+    'volumeId',
+  );
+  await ec2('AttachVolume', { VolumeId, InstanceId: 'i-0123456789abcdef0', Device: '/dev/sdf' });
+  const SourceSnapshotId = element(await ec2('CreateSnapshot', { VolumeId }), 'snapshotId');
+  async function settled(id: string): Promise<string> {
+    const state = async () => element(await ec2('DescribeSnapshots', { SnapshotIds: [id] }), 'status');
+    await until(async () => (await state()) !== 'pending');
+    return state();
+  }
+  await settled(SourceSnapshotId);
+  const KmsKeyId = (await server.kms.send(new CreateKeyCommand())).KeyMetadata?.Arn;
+  for (const [errorName, state] of [
+    ['DependencyTimeoutException', 'completed'],
+    ['InvalidStateException', 'error'],
+  ]) {
+    proxy.fault = (reply, response) => {
+      const isJob = proxy.requests.at(-1)?.body.requestMetadata.awsPrincipalArn.startsWith('ec2.');
+      if (isJob) proxy.fault = undefined;
+      response.writeHead(isJob ? 503 : 200).end(JSON.stringify(isJob ? { errorName } : reply));
+    };
+    const copy = { SourceRegion: 'us-east-1', SourceSnapshotId, Encrypted: true, KmsKeyId };
+    assert.equal(await settled(element(await ec2('CopySnapshot', copy), 'snapshotId')), state);
+    assert.equal(proxy.fault, undefined);
+  }
+  const [subject] = (await server.report(VolumeId)).subjects;
+  assert.match(subject?.notes.join(' ') ?? '', /my-external-key behind/);
+  await ec2('DetachVolume', { VolumeId });
 });
 
 test('the store works after a rotation of the domain key and a restore, but not during a drill', async () => {

@@ -110,8 +110,16 @@ test('a key encrypts twice, and the proxy learns who asks but no plaintext', asy
 test('the inner ciphertext, which the proxy sees, does not decrypt without the external key', async () => {
   const blob = await encrypt();
   const inner = Buffer.from(proxy.requests.at(-1)?.body.plaintext, 'base64');
-  const CiphertextBlob = Buffer.concat([Buffer.of(1), blob.subarray(1, 56), inner]);
+  const CiphertextBlob = Buffer.concat([Buffer.of(1), blob.subarray(1, 72), inner]);
   assert.equal(await codeOf('Decrypt', { CiphertextBlob }), 'InvalidCiphertextException');
+});
+
+test('a proxy cannot make one ciphertext decrypt to the plaintext of another', async () => {
+  await kms.call('Encrypt', { KeyId, Plaintext: Buffer.alloc(Plaintext.length, 'x') });
+  const { plaintext } = proxy.requests.at(-1)?.body ?? assert.fail();
+  const CiphertextBlob = await encrypt();
+  proxy.fault = answer({ plaintext });
+  await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
 });
 
 test('data keys and ReEncrypt work, and what AWS does not support is refused', async () => {
@@ -297,7 +305,7 @@ test('a proxy that closes, sends too much, redirects or lies gives an error, and
   const plain = await encrypt((await kms.call('CreateKey')).KeyMetadata.Arn);
   await assertFails('ReEncrypt', { CiphertextBlob: plain, DestinationKeyId: KeyId }, /cannot interpret/);
   assert.equal((await kms.events()).at(-1)?.envelope.uses.length, 2);
-  proxy.fault = answer({ plaintext: randomBytes(Plaintext.length + 32).toString('base64') });
+  proxy.fault = answer({ plaintext: randomBytes(Plaintext.length + 16).toString('base64') });
   await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
   proxy.fault = (_reply, response) => void response.socket?.destroy();
   await assertFails('Decrypt', { CiphertextBlob }, /cannot communicate/);

@@ -36,9 +36,11 @@ test('a flood of failed requests becomes one small event after a minute, without
     '192.0.2.1',
     'Expired',
   );
+  const ofProxy = ['Authorization', 'AWS4-HMAC-SHA256 Credential=XKSAIOSFODNN7EXAMPLE/'];
+  failures.add(new HttpHead('POST', '/', ofProxy, ''), '192.0.2.2', 'Expired');
   assert.equal(failures.problem, undefined);
   const head = new HttpHead('POST', '/', ['Authorization', 'AWS4-HMAC-SHA256 Credential=misplaced/'], '');
-  for (let i = 0; i < 999; i += 1) failures.add(head, `fe80::${i}%${'z'.repeat(500)}`, 'Unknown');
+  for (let i = 0; i < 998; i += 1) failures.add(head, `fe80::${i}%${'z'.repeat(500)}`, 'Unknown');
   t.mock.timers.tick(60_000);
   t.mock.timers.reset();
   await journal.close();
@@ -47,8 +49,8 @@ test('a flood of failed requests becomes one small event after a minute, without
   assert.partialDeepStrictEqual(records[0], {
     additionalEventData: {
       requests: 1000,
-      errorCodes: { Expired: 1, Unknown: 999 },
-      groups: [{ accessKeyId: 'AKIAIOSFODNN7EXAMPLE' }],
+      errorCodes: { Expired: 2, Unknown: 998 },
+      groups: [{ accessKeyId: 'AKIAIOSFODNN7EXAMPLE' }, { accessKeyId: 'XKSAIOSFODNN7EXAMPLE' }],
     },
   });
   assert.ok(JSON.stringify(records).length < 6000);

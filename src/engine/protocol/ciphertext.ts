@@ -12,7 +12,7 @@
  *   16  tag
  *
  * In scheme 2 the bytes before the nonce are associated data, and the rest is the HSM's output. Scheme 3 shares
- * only the bytes before the nonce.
+ * only the header.
  */
 export const SCHEME_ENGINE = 1;
 export const SCHEME_HSM = 2;

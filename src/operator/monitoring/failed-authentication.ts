@@ -10,7 +10,7 @@ const MAX_GROUPS = 32;
 const BURST = 50;
 const BURST_MS = 5 * PERIOD_MS;
 /** Only a well-formed id is recorded, because users sometimes configure their secret in its place. */
-const ACCESS_KEY_ID = /\bA[KS]IA[A-Z0-9]{16}\b/;
+const ACCESS_KEY_ID = /\b(?:AKIA|ASIA|XKSA)[A-Z0-9]{16}\b/;
 /** A proxy may forward an IPv6 address with a zone of any length. */
 const MAX_ADDRESS = 45;
 

@@ -3,6 +3,7 @@ import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { handlersOf } from '../../platform/service/jobs.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
+import { isProxyOutage } from '../kms/index.ts';
 import { holdingsOf, type Named, release, scheduleFor, sourceImageOf, type VolumeJobs } from './cleanup.ts';
 import type { Ec2 } from './ec2.ts';
 import { openKey, retireGrants } from './keys.ts';
@@ -96,7 +97,7 @@ async function copySlice(
 function failUnlessTransient(error: unknown): Outcome {
   const isFinal =
     error instanceof ServiceError
-      ? error.fault === 'client' && error.code !== 'ThrottlingException'
+      ? error.fault === 'client' && error.code !== 'ThrottlingException' && !isProxyOutage(error)
       : error instanceof VolumeError && (error.code === 'full' || error.code === 'not-found');
   if (!isFinal) throw error;
   return { state: 'error', stateMessage: messageOf(error) };

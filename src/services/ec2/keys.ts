@@ -48,7 +48,7 @@ async function callKms<N extends NameIn<typeof kms>>(
   } catch (error) {
     const { code, message } = error as ServiceError;
     const own = codes.get(code);
-    throw own === undefined ? error : new ServiceError(own, message);
+    throw own === undefined ? error : new ServiceError(own, message, 'client', error);
   }
 }
 

@@ -103,6 +103,7 @@ export {
   keyStoreRowId,
   keyStoreTable,
 } from './key-store.ts';
+export { isProxyOutage } from './key-stores/external/failures.ts';
 export { KeyStores } from './key-stores.ts';
 export { parseKeyName } from './keys.ts';
 export type { Kms, StoredKey } from './kms.ts';

@@ -48,13 +48,17 @@ export function allowedAddresses(
   );
 }
 
-const resolver = new Resolver({ timeout: 1000, tries: 1 });
+const direct = new Resolver({ timeout: 1000, tries: 1 });
 
 /**
  * Resolves a host name. The system's resolver blocks one of a few shared threads, so only the names that the operator
  * listed may use it. Others are sent to the name servers directly.
  */
-export async function resolveHost(host: string, isListed: boolean): Promise<readonly string[]> {
+export async function resolveHost(
+  host: string,
+  isListed: boolean,
+  resolver = direct,
+): Promise<readonly string[]> {
   if (isListed) return (await lookup(host, { all: true, order: 'ipv4first' })).map(({ address }) => address);
   const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));

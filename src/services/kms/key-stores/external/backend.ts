@@ -3,7 +3,7 @@
  * encrypts the result, so neither can decrypt alone.
  */
 
-import { NAME_SIZE, SCHEME_ENGINE } from '../../../../engine/protocol/ciphertext.ts';
+import { HEADER_SIZE, NAME_SIZE, SCHEME_ENGINE } from '../../../../engine/protocol/ciphertext.ts';
 import { EngineError } from '../../../../engine/protocol/messages.ts';
 import type { ExternalMaterial, KeyBackend, TokenMaterial, UseCause, UseRequest } from '../../backend.ts';
 import { reEncryptAcrossBackends } from '../../backends/re-encrypt-across.ts';
@@ -35,9 +35,11 @@ export function externalBackend(
     const key = await externalKey(material, call);
     const { reply, use } = await engine.use<'encrypt' | 'generateDataKey'>(material.inner, request);
     try {
-      const inner = reply.ciphertext.subarray(NAME_SIZE);
-      const outer = await proxies.encrypt(key, inner, associatedData(name, request.context));
-      return { reply: { ...reply, ciphertext: encodeCiphertext(name, outer) }, use };
+      // The nonce stays in the header, so that a proxy cannot answer with the inner layer of another ciphertext.
+      const header = Buffer.concat([name, reply.ciphertext.subarray(NAME_SIZE, HEADER_SIZE)]);
+      const inner = reply.ciphertext.subarray(HEADER_SIZE);
+      const outer = await proxies.encrypt(key, inner, associatedData(header, request.context));
+      return { reply: { ...reply, ciphertext: encodeCiphertext(header, outer) }, use };
     } catch (error) {
       // The engine has counted the use, so the journal would otherwise show a gap.
       call.record.uses.push(use);
@@ -51,8 +53,9 @@ export function externalBackend(
     const outer = parseCiphertext(name, request.ciphertext);
     if (outer === undefined) throw invalidCiphertext();
     const key = await externalKey(material, call);
-    const inner = await proxies.decrypt(key, outer, associatedData(name, request.context));
-    const ciphertext = Buffer.concat([Buffer.of(SCHEME_ENGINE), name.subarray(1), inner]);
+    const header = request.ciphertext.subarray(0, HEADER_SIZE);
+    const inner = await proxies.decrypt(key, outer, associatedData(header, request.context));
+    const ciphertext = Buffer.concat([Buffer.of(SCHEME_ENGINE), header.subarray(1), inner]);
     try {
       return await engine.use<'decrypt'>(material.inner, { ...request, ciphertext });
     } catch (error) {

@@ -1,7 +1,7 @@
 /** Ciphertexts of keys in external key stores (docs/formats/ciphertext.md, scheme 3). */
 import { hash } from 'node:crypto';
 import { GCM_TAG_SIZE } from '../../../../core/gcm.ts';
-import { NAME_SIZE } from '../../../../engine/protocol/ciphertext.ts';
+import { HEADER_SIZE, NAME_SIZE } from '../../../../engine/protocol/ciphertext.ts';
 
 /** What a proxy returns for an encryption, and needs for the decryption. */
 export interface OuterLayer {
@@ -13,8 +13,8 @@ export interface OuterLayer {
 
 const MAX_METADATA = 20;
 const IV_SIZES = [12, 16];
-/** The engine's nonce and tag, and a plaintext of 1 to 4,096 bytes. */
-const [MIN_INNER, MAX_INNER] = [16 + 1 + GCM_TAG_SIZE, 16 + 4096 + GCM_TAG_SIZE];
+/** The engine's tag, and a plaintext of 1 to 4,096 bytes. */
+const [MIN_INNER, MAX_INNER] = [1 + GCM_TAG_SIZE, 4096 + GCM_TAG_SIZE];
 
 /** Returns whether all sizes are ones that the format allows. */
 export const hasValidSizes = ({ metadata, iv, ciphertext, tag }: OuterLayer): boolean =>
@@ -25,19 +25,20 @@ export const hasValidSizes = ({ metadata, iv, ciphertext, tag }: OuterLayer): bo
   tag.length === GCM_TAG_SIZE;
 
 /** The context is hashed, because it can be longer than the 8,192 bytes that a proxy must accept. */
-export const associatedData = (name: Uint8Array, context: Uint8Array): Buffer =>
-  Buffer.concat([name, hash('sha256', context, 'buffer')]);
+export const associatedData = (header: Uint8Array, context: Uint8Array): Buffer =>
+  Buffer.concat([header, hash('sha256', context, 'buffer')]);
 
-export const encodeCiphertext = (name: Uint8Array, { metadata, iv, ciphertext, tag }: OuterLayer): Buffer =>
-  Buffer.concat([name, Buffer.of(metadata.length, iv.length), metadata, iv, ciphertext, tag]);
+/** `header` is the key's name and the engine's nonce. */
+export const encodeCiphertext = (header: Uint8Array, { metadata, iv, ciphertext, tag }: OuterLayer): Buffer =>
+  Buffer.concat([header, Buffer.of(metadata.length, iv.length), metadata, iv, ciphertext, tag]);
 
 /** Returns undefined if the blob is malformed or does not begin with `name`. */
 export function parseCiphertext(name: Uint8Array, bytes: Uint8Array): OuterLayer | undefined {
   const blob = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (!blob.subarray(0, NAME_SIZE).equals(name)) return undefined;
-  const metadataAt = NAME_SIZE + 2;
-  const ivAt = metadataAt + (blob[NAME_SIZE] ?? 0);
-  const ciphertextAt = ivAt + (blob[NAME_SIZE + 1] ?? 0);
+  const metadataAt = HEADER_SIZE + 2;
+  const ivAt = metadataAt + (blob[HEADER_SIZE] ?? 0);
+  const ciphertextAt = ivAt + (blob[HEADER_SIZE + 1] ?? 0);
   const layer = {
     metadata: blob.subarray(metadataAt, ivAt),
     iv: blob.subarray(ivAt, ciphertextAt),

@@ -137,7 +137,7 @@ export class ProxyFailure extends Error {
       store = 'XksProxyInvalidResponseException',
       key = 'CustomKeyStoreInvalidStateException',
     } = this.#row;
-    return new ServiceError({ store, key, use: 'KMSInvalidStateException' }[during], message);
+    return new ServiceError({ store, key, use: 'KMSInvalidStateException' }[during], message, 'client', this);
   }
 }
 
@@ -147,3 +147,7 @@ export const rethrowFor =
   (error: unknown): never => {
     throw error instanceof ProxyFailure ? error.toServiceError(during) : error;
   };
+
+/** Returns whether an error was caused by a proxy that failed rather than refused, so that a retry can succeed. */
+export const isProxyOutage = (error: unknown): boolean =>
+  error instanceof ProxyFailure ? !error.isRefusal : error instanceof Error && isProxyOutage(error.cause);

@@ -1,5 +1,5 @@
 /** HTTPS requests to proxies that may stall or lie. Each has one deadline and a bounded reply, and follows no redirect. */
-import { hash } from 'node:crypto';
+import { constants, hash } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { Agent, type RequestOptions, request } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
@@ -44,13 +44,28 @@ type Options = RequestOptions & { readonly pool: string; readonly secureContext:
 
 /** It never queues a request, so a slow proxy or key delays no other. */
 class Pools extends Agent {
+  readonly #maxIdle: number;
+
+  constructor(maxIdle: number) {
+    // A resumed TLS session would skip the check of the certificate.
+    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 });
+    this.#maxIdle = maxIdle;
+  }
+
   override getName({ pool }: Options): string {
     return pool;
   }
 
+  /** At the limit the largest pool gives way, so that one tenant cannot force a handshake on each call of the others. */
   override keepSocketAlive(socket: Duplex) {
-    const idle = Object.values(this.freeSockets).reduce((sum, each) => sum + (each?.length ?? 0), 0);
-    return idle < MAX_IDLE_CONNECTIONS && super.keepSocketAlive(socket);
+    const pools = Object.values(this.freeSockets).map((each) => each ?? []);
+    if (pools.reduce((sum, { length }) => sum + length, 0) >= this.#maxIdle) {
+      const largest = pools.reduce((a, b) => (b.length > a.length ? b : a));
+      const oldest = largest.find(({ destroyed }) => !destroyed);
+      if (oldest === undefined) return false;
+      oldest.destroy();
+    }
+    return super.keepSocketAlive(socket);
   }
 }
 
@@ -61,12 +76,12 @@ const UNLISTED = {};
 
 export class ProxyTransport {
   readonly #network: Network;
-  // A resumed TLS session would skip the check of the certificate.
-  readonly #pools = new Pools({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 });
+  readonly #pools: Pools;
   readonly #trust = new WeakMap<object, { readonly id: string; readonly secureContext: SecureContext }>();
 
-  constructor(network: Network) {
+  constructor(network: Network, maxIdle = MAX_IDLE_CONNECTIONS) {
     this.#network = network;
+    this.#pools = new Pools(maxIdle);
   }
 
   /** Returns the reply, whatever its status. Rejects with ProxyFailure, at the latest at the deadline. */
@@ -125,7 +140,12 @@ export class ProxyTransport {
   #trustOf(entry: AllowedProxy | undefined) {
     const trust = this.#trust.get(entry ?? UNLISTED) ?? {
       id: hash('sha256', JSON.stringify(entry ?? UNLISTED)),
-      secureContext: createSecureContext({ minVersion: 'TLSv1.2', ca: entry?.ca }),
+      secureContext: createSecureContext({
+        minVersion: 'TLSv1.2',
+        ca: entry?.ca,
+        // Node limits renegotiation only for servers, so a proxy could demand handshakes without end.
+        secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+      }),
     };
     this.#trust.set(entry ?? UNLISTED, trust);
     return trust;
