@@ -114,14 +114,6 @@ test('the inner ciphertext, which the proxy sees, does not decrypt without the e
   assert.equal(await codeOf('Decrypt', { CiphertextBlob }), 'InvalidCiphertextException');
 });
 
-test('a proxy cannot make one ciphertext decrypt to the plaintext of another', async () => {
-  await kms.call('Encrypt', { KeyId, Plaintext: Buffer.alloc(Plaintext.length, 'x') });
-  const { plaintext } = proxy.requests.at(-1)?.body ?? assert.fail();
-  const CiphertextBlob = await encrypt();
-  proxy.fault = answer({ plaintext });
-  await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
-});
-
 test('data keys and ReEncrypt work, and what AWS does not support is refused', async () => {
   const made = await kms.call('GenerateDataKey', { KeyId, KeySpec: 'AES_256' });
   const plain = (await kms.call('CreateKey')).KeyMetadata.Arn;
@@ -305,7 +297,8 @@ test('a proxy that closes, sends too much, redirects or lies gives an error, and
   const plain = await encrypt((await kms.call('CreateKey')).KeyMetadata.Arn);
   await assertFails('ReEncrypt', { CiphertextBlob: plain, DestinationKeyId: KeyId }, /cannot interpret/);
   assert.equal((await kms.events()).at(-1)?.envelope.uses.length, 2);
-  proxy.fault = answer({ plaintext: randomBytes(Plaintext.length + 16).toString('base64') });
+  // This is the valid inner layer of another ciphertext, with the same key, context and length.
+  proxy.fault = answer({ plaintext: proxy.requests.at(-1)?.body.plaintext ?? assert.fail() });
   await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
   proxy.fault = (_reply, response) => void response.socket?.destroy();
   await assertFails('Decrypt', { CiphertextBlob }, /cannot communicate/);
