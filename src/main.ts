@@ -104,6 +104,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
       (await import('./cli/backup.ts')).registerBackup(program, {
         flags,
         seal: (given) => settingsFor(given).seal,
+        store: settingsFor,
         bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
         key: async (given, findShares) =>
           (await import('./server/seal/backup-key.ts')).openBackupKey(settingsFor(given), findShares),
@@ -118,6 +119,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
         return settings.seal;
       }),
   ],
+  ['upgrade', async (program) => (await import('./cli/upgrade.ts')).registerUpgrade(program, settingsFor)],
   ['unseal', async (program) => (await import('./cli/unseal.ts')).registerUnseal(program)],
   ['domain', async (program) => (await import('./cli/domain.ts')).registerDomain(program)],
   ['storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],

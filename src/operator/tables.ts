@@ -18,6 +18,7 @@ import { recipientTable } from '../platform/service/custodians/recipients.ts';
 import { rulesTable } from '../platform/service/custodians/rules.ts';
 import { backedUpPoolTable } from '../services/ec2/index.ts';
 import { services } from '../services/index.ts';
+import { progressTable, segmentTable, unsavedKeyTable } from './backup/nodes/records.ts';
 import { backupTable } from './backup/record.ts';
 import { captureTable } from './backup/volumes/capture.ts';
 import { itemTable, orderTable } from './orders/records.ts';
@@ -50,6 +51,9 @@ export const serverTables: readonly Table<object>[] = [
   endedSealTable,
   nodeHostTable,
   sharedSettingsTable,
+  progressTable,
+  unsavedKeyTable,
+  segmentTable,
 ];
 
 export const allTables: readonly Table<object>[] = [

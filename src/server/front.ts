@@ -8,7 +8,7 @@ import { DomainError } from '../operator/domain-keys/errors.ts';
 import { InitError } from '../operator/init/error.ts';
 import { JournalError } from '../platform/audit/contract.ts';
 import { BucketError } from '../platform/bucket/errors.ts';
-import { StoreError } from '../platform/database/contract.ts';
+import { DATABASE_WAIT_MS, StoreError } from '../platform/database/contract.ts';
 import { DataFolderError } from '../platform/database/data-folder.ts';
 import { diskFull, isDiskFull } from '../platform/database/disk-space.ts';
 import { RowError } from '../platform/database/rows-contract.ts';
@@ -72,6 +72,8 @@ function hasLocalHosts(): boolean {
 async function halt({ message }: Error): Promise<void> {
   log.error('the node stops', { reason: message });
   await supervisor.refused(message);
+  // Calls in progress get 503, which clients retry on another node.
+  await front?.drain(2 * DATABASE_WAIT_MS);
   process.exit(FATAL_EXIT);
 }
 

@@ -13,7 +13,7 @@ import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { PointWriter } from '../../src/operator/backup/write/point-writer.ts';
 import { Pruner } from '../../src/operator/backup/write/prune.ts';
 import { readHead } from '../../src/operator/backup/write/session.ts';
-import type { BackupSource } from '../../src/operator/backup/write/source.ts';
+import { type BackupSource, cutFiles } from '../../src/operator/backup/write/source.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../src/platform/database/table.ts';
@@ -38,6 +38,7 @@ export async function setUp(t: TestContext) {
     data,
     store,
     journal,
+    cut: () => cutFiles(data, journal, store),
     node: NODE,
     lockholm: '0',
     clock: { now: () => clock.time },

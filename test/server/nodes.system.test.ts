@@ -84,9 +84,7 @@ test('calls that would need the disk of a node name the missing setting', async 
   );
 });
 
-test('a node refuses to write a backup, and to rotate the seal while others run', async () => {
-  const backup = await lockholm(['backup', 'create', join(folder, 'backup'), '--data', a.data]);
-  assert.match(backup.stderr, /cannot back up PostgreSQL/);
+test('a node refuses to rotate the seal while others run', async () => {
   const rotation = await lockholm(['seal', 'rotate', '--yes', '--data', a.data]);
   assert.match(rotation.stderr, /Other nodes are running/);
 });

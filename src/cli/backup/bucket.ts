@@ -5,6 +5,7 @@ import type { BackupKey, SealState } from '../../operator/seal/state.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import { readText } from '../custodians/files.ts';
+import type { StoreSettings } from '../database.ts';
 import { quoteForShell } from '../output.ts';
 import { type Flags, givenFlags } from '../program.ts';
 import type { ServeFlag } from '../serve.ts';
@@ -14,11 +15,13 @@ import { decryptShares } from '../unseal.ts';
 export interface BackupSettings {
   readonly flags: readonly ServeFlag[];
   seal(flags: Flags): string;
+  readonly store: StoreSettings;
   bucket(flags: Flags, url: string): BucketSettings;
   key(flags: Flags, findShares: (state: SealState) => Promise<readonly string[]>): Promise<BackupKey>;
 }
 
 const BUCKET_FLAGS = ['backup-endpoint', 'backup-region', 'backup-ca', 'backup-credentials'];
+const STORE_FLAGS = ['store-password-file'];
 const SEAL_FLAGS = ['seal', 'seal-command', 'seal-pkcs11'];
 
 function addFlags(command: Command, { flags }: BackupSettings, keys: readonly string[]): Command {
@@ -49,7 +52,9 @@ export function repeatedFlags(command: Command): string {
   const given = givenFlags(command);
   return command.options
     .filter(
-      (option) => [...SEAL_FLAGS, ...BUCKET_FLAGS].includes(option.name()) && option.attributeName() in given,
+      (option) =>
+        [...STORE_FLAGS, ...SEAL_FLAGS, ...BUCKET_FLAGS].includes(option.name()) &&
+        option.attributeName() in given,
     )
     .map((option) => ` ${option.long} ${quoteForShell(given[option.attributeName()] ?? '')}`)
     .join('');

@@ -7,7 +7,8 @@ import { bucketRepository } from '../../operator/backup/repository/bucket.ts';
 import type { RestoreMark } from '../../operator/backup/restore/mark.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
-import { EXIT_INCOMPLETE } from '../failure.ts';
+import { addStoreOptions, connectToStore } from '../database.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { progressLine, readableSize } from '../progress.ts';
@@ -26,6 +27,8 @@ interface Options extends ObjectOptions {
   readonly data: string;
   readonly config?: string;
   readonly at?: number;
+  readonly inPlace?: boolean;
+  readonly store?: string;
   readonly json?: boolean;
 }
 
@@ -36,19 +39,37 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       'a folder with a repository or a lone snapshot, or s3://BUCKET/PREFIX',
       parsePath,
     )
-    .requiredOption('--data <folder>', 'the data folder to restore into: new or empty')
+    .requiredOption(
+      '--data <folder>',
+      'the data folder to restore into, new or empty; with --store, that of the first node',
+    )
     .option(
       '--at <time>',
       'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
       parseInstant,
     );
-  addObjectOptions(command)
+  addStoreOptions(addObjectOptions(command))
+    .option(
+      '--in-place',
+      'PostgreSQL has put the database back to the time of --at: only mark it as restored',
+    )
     .option('--json', 'print JSON')
-    .description('restore a backup into a new data folder, with all accounts suspended')
+    .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
     .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
     .action(async (folder: string, options: Options, self: Command) => {
-      const { data, at, objects, json } = options;
+      const { data, at, objects, inPlace, json } = options;
       const objectBucket = objectBucketOf(options);
+      const { store, storePasswordFile } = settings.store(settingFlags(self));
+      if (inPlace && (store === null || at === undefined || objects !== undefined))
+        throw new Failure(
+          'Give --in-place with --store, with --at set to the time that the database is of, and without --objects.',
+          EXIT_USAGE,
+        );
+      await using closing = new AsyncDisposableStack();
+      const postgres =
+        store === null
+          ? undefined
+          : closing.adopt(await connect(store, storePasswordFile), (open) => open.close());
       const seal = settings.seal(settingFlags(self));
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
       const repository = client && bucketRepository(client, await openCipher(self, settings));
@@ -74,6 +95,8 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         at,
         objects: objectBucket ? undefined : objects,
         objectBucket,
+        database: postgres?.database,
+        inPlace,
         progress: (bytes) => line.show(`${readableSize(bytes)} read`),
         chosen(time, known) {
           line.end();
@@ -104,6 +127,11 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     });
 }
 
+const connect = (url: string, passwordFile: string | null) =>
+  connectToStore(url, passwordFile, async (address) =>
+    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address),
+  );
+
 function parseInstant(given: string): number {
   const time = Date.parse(given);
   if (/^\d{4}-\d\d-\d\dT[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d)$/.test(given) && Number.isFinite(time)) return time;
@@ -111,21 +139,23 @@ function parseInstant(given: string): number {
 }
 
 function nextSteps(
-  { newestPoint, path, time, seal: generation }: RestoreMark,
+  { newestPoint, path, time, seal: generation, store }: RestoreMark,
   seal: string,
   options: Options,
   flags: string,
 ): readonly string[] {
   const { data, config } = options;
   const where = `--data ${quoteForShell(data)}`;
-  const serve = `  lockholm serve ${where}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
+  const serve = `  lockholm serve ${where}${options.store === undefined ? '' : ' --store URL'}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   return [
-    `Restored into ${data}.`,
+    store === undefined
+      ? `Restored into ${data}.`
+      : `The database is restored. Start the first node with ${where}, and the others once it is ready.`,
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',
-    `For a drill, or to copy data out, start it beside the old server, and erase the folder${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
+    `For a drill, or to copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
     `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
     '',
     ...(newestPoint === null

@@ -36,6 +36,8 @@ export interface BackupRecord {
   readonly provider?: string;
   readonly deleted?: Deletion;
   readonly failure?: string;
+  /** The node of several that writes a lone snapshot, and its host. */
+  readonly writer?: Readonly<Record<'node' | 'host', string>>;
   /** What a complete lone snapshot lacks. */
   readonly losses?: readonly string[];
 }

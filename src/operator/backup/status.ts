@@ -6,7 +6,7 @@ import { count, flag, isoTime, listOf, structure, text } from '../../platform/se
 import { staleClusterText } from './repository/point.ts';
 import type { Suspension } from './restore/suspension.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
-import type { ContinuousBackup } from './write/continuous.ts';
+import type { Backup } from './write/backup.ts';
 import type { LoneSnapshots } from './write/lone-snapshots.ts';
 
 /** What the operator's operations on backups use. */
@@ -14,7 +14,7 @@ export interface BackupParts {
   readonly rows: Rows;
   /** The path of the repository in the settings, and its writer. */
   readonly path: string | null;
-  readonly continuous: ContinuousBackup | undefined;
+  readonly continuous: Backup | undefined;
   readonly lone: LoneSnapshots;
   readonly suspension: Suspension;
   /** Starts what a drill must not do. */
@@ -50,16 +50,14 @@ export async function backupStatus({
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
   const oldest = oldestVolumeCapture(disks);
-  const writer = continuous?.session?.writer;
-  const point = writer?.head?.summary;
-  const problem = continuous?.problem;
+  const { newest: point, problem, incomplete = 0 } = continuous?.state ?? {};
   const since = point === undefined ? 'everything' : `changes since ${isoTime(point.time)}`;
   return {
     ...(path !== null && { Repository: path }),
     ...(problem !== undefined && { Problem: problem }),
     ...(point && { NewestPoint: isoTime(point.time) }),
     ...(Number.isFinite(oldest) && { VolumesAsOf: isoTime(oldest) }),
-    IncompletePoints: writer?.incomplete ?? 0,
+    IncompletePoints: incomplete,
     NotBackedUp: [
       ...(problem === undefined ? [] : [since]),
       ...(point?.staleClusters ?? []).map(staleClusterText),

@@ -43,7 +43,7 @@ export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts
       if (
         stored.value.kind === 'repository' &&
         stored.value.path === path &&
-        BackupId === (continuous?.session?.id ?? BackupId)
+        BackupId === (continuous?.state.id ?? BackupId)
       )
         throw validationError(
           'The server writes to this repository. To erase its past: lockholm backup prune --now',

@@ -60,7 +60,7 @@ export const promoteServer = (parts: BackupParts): OperatorOperation =>
       // This point stops the old server, so it must be durable before any account is resumed.
       if ((await continuous?.save()) === false)
         throw validationError(
-          `The repository cannot be written: ${continuous?.problem}. Repair that, and run this command again.`,
+          `The repository cannot be written: ${continuous?.state.problem}. Repair that, and run this command again.`,
         );
       if (UpToDate) {
         await retryConflicts(async () => {

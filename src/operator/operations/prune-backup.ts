@@ -24,9 +24,9 @@ export const pruneBackup = ({ continuous, suspension }: BackupParts): OperatorOp
       if (continuous === undefined || suspension.isDrill())
         throw validationError('This server writes to no repository.');
       if (call.approved !== undefined) await call.commit({});
-      await continuous.maintain(true).catch((error: unknown) => {
+      const oldest = await continuous.prune().catch((error: unknown) => {
         throw validationError(`The repository was not pruned: ${messageOf(error)}`);
       });
-      return { OldestPoint: isoTime(continuous.session?.snapshots().at(-1)?.time ?? call.time) };
+      return { OldestPoint: isoTime(oldest) };
     },
   });

@@ -5,11 +5,18 @@ import { lockholmVersion } from '../../cli/version.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
 import { dropRemovedFolder } from '../../operator/backup/legacy/removed-folder.ts';
+import { JournalSegments } from '../../operator/backup/nodes/journal-segments.ts';
+import { PROGRESS_ROW, progressTable } from '../../operator/backup/nodes/records.ts';
+import { SharedBackup } from '../../operator/backup/nodes/shared-backup.ts';
+import { listBackups } from '../../operator/backup/record.ts';
 import type { Suspension } from '../../operator/backup/restore/suspension.ts';
 import { Captures } from '../../operator/backup/volumes/captures.ts';
+import { noCaptures } from '../../operator/backup/volumes/uncaptured.ts';
+import type { Backup } from '../../operator/backup/write/backup.ts';
+import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { ContinuousBackup } from '../../operator/backup/write/continuous.ts';
 import { LoneSnapshots } from '../../operator/backup/write/lone-snapshots.ts';
-import type { BackupSource } from '../../operator/backup/write/source.ts';
+import { type BackupSource, cutFiles } from '../../operator/backup/write/source.ts';
 import { tableNamed } from '../../operator/tables.ts';
 import type { ClockGuard } from '../../platform/database/clock-guard.ts';
 import { freeSpace } from '../../platform/database/disk-space.ts';
@@ -23,6 +30,8 @@ import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
+/** This allows for the difference between the clocks of two nodes. */
+const RECENT_MS = 150_000;
 
 export interface BackupSiblings {
   readonly host: ServiceHost;
@@ -35,7 +44,7 @@ export interface BackupSiblings {
 /** Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`. */
 export async function bindBackup(
   { settings, live, log, clock, closing, seal }: StartContext,
-  { store, commits, node, fileJournal, events }: StoreAndJournal,
+  { store, postgres, commits, node, leader, audit, fileJournal, events, retention }: StoreAndJournal,
   { domain, rows, authenticator }: Unsealed,
   { host, clusters, volumeHost, guard, suspension }: BackupSiblings,
 ) {
@@ -52,24 +61,28 @@ export async function bindBackup(
     );
   const stopping = new AbortController();
   const objects = contentBucketOf(live.current);
+  const { journal } = audit;
+  const tracker = commits instanceof CommitTracker ? commits : undefined;
+  const segments = postgres && new JournalSegments({ store: postgres, journal, rows, authenticator });
   const source: BackupSource = {
     data,
-    node,
+    node: journal.name,
     clock,
     store,
     rows,
-    get journal() {
-      return assertDefined(fileJournal, 'journal in files');
-    },
+    journal,
+    cut: () => segments?.cut() ?? cutFiles(data, assertDefined(fileJournal, 'journal in files'), store),
     authenticator,
     domain,
-    clusters: { take: (known, renew, save) => clusters.take(known, renew, save, commits.hasUnsavedHsmKeys) },
-    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    clusters: { take: (known, renew, save) => clusters.take(known, renew, save, tracker?.hasUnsavedHsmKeys) },
+    captures: postgres
+      ? noCaptures(rows)
+      : new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     isContinuous: path !== null,
     tableNamed,
     lockholm: lockholmVersion(),
-    passwordChanges: () => commits.passwordChanges,
+    passwordChanges: () => tracker?.passwordChanges ?? 0,
     timeline: () => suspension.restore?.value.id ?? '',
     async listedFiles(table, row) {
       const owner = host.running.find(({ definition }) => definition.tables.includes(table));
@@ -79,52 +92,71 @@ export async function bindBackup(
     },
   };
   const isDiskNearlyFull = (): boolean => {
+    if (postgres !== undefined) return false;
     const { bytes, total } = freeSpace(data);
     return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
   };
-  const lone = closing.adopt(new LoneSnapshots(source, events, log), (open) => open.stop());
+  const lone = closing.adopt(new LoneSnapshots(source, events, log, postgres && node), (open) => open.stop());
   let isStarted = false;
   let refusal: BackupError | undefined;
-  const continuous =
-    path === null
-      ? undefined
-      : new ContinuousBackup({
-          source,
-          path,
-          bucket,
-          guard,
-          log,
-          isDiskNearlyFull,
-          days: () => live.current.backupDays,
-          beforeCut: commits.beforeCut,
-          continues() {
-            const restore = suspension.restore?.value;
-            return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
-          },
-          behind(error) {
-            refusal = error;
-            // The supervisor restarts the front, which then refuses to start and so ends the server.
-            if (isStarted) process.exit(1);
-          },
-        });
-  commits.backup = continuous;
+  const parts = {
+    source,
+    bucket,
+    guard,
+    log,
+    isDiskNearlyFull,
+    days: () => live.current.backupDays,
+    continues() {
+      const restore = suspension.restore?.value;
+      return (restore?.promoted === 'up-to-date' && restore.newestPoint) || undefined;
+    },
+    behind(error: BackupError) {
+      refusal = error;
+      // The supervisor restarts the front, which then refuses to start and so ends the server.
+      if (isStarted) process.exit(1);
+    },
+  };
+  async function track(repository: string): Promise<Backup> {
+    if (commits instanceof CommitTracker) {
+      const own = new ContinuousBackup({ ...parts, path: repository, beforeCut: commits.beforeCut });
+      commits.backup = own;
+      return own;
+    }
+    const shared = new SharedBackup({ ...parts, path: repository, rows, leader, commits });
+    await commits.track({ rows, authenticator, save: () => shared.save(), probe: () => shared.probe() });
+    return shared;
+  }
+  const continuous = path === null ? undefined : await track(path);
+  retention.backupNeeds = () => (continuous ? (continuous.state.newest?.segment ?? 0) : Infinity);
   closing.defer(() => continuous?.stop());
   closing.defer(() => stopping.abort(new Error('the server stopped')));
 
-  await lone.recover();
+  if (postgres === undefined) await lone.recover();
+  else closing.defer(leader.whileLeading(recoverOthers));
 
   async function mayRemove(): Promise<boolean> {
     await lone.copied(isDiskNearlyFull);
+    // Another node may be writing a lone snapshot.
+    if (postgres && (await listBackups(rows)).some(({ value }) => value.status === 'Running')) return false;
     return (await continuous?.mayRemove()) ?? true;
+  }
+
+  function recoverOthers(): () => void {
+    const recover = () =>
+      lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
+    const recovering = setInterval(recover, 60_000).unref();
+    return () => clearInterval(recovering);
   }
 
   async function dropRemoved(): Promise<void> {
     const now = clock.now();
-    const hasSnapshot = continuous?.session?.snapshots().some(({ lost }) => lost === 0) ?? false;
+    const hasSnapshot = continuous?.state.hasCompleteSnapshot ?? false;
     if ((await guard.check(now)) === undefined) await dropRemovedFolder(data, rows, now, hasSnapshot);
   }
   const timer = setInterval(
-    () => dropRemoved().catch((error: unknown) => log.warn('objects/removed was not deleted', { error })),
+    () =>
+      postgres ??
+      dropRemoved().catch((error: unknown) => log.warn('objects/removed was not deleted', { error })),
     60_000,
   ).unref();
   closing.defer(() => clearInterval(timer));
@@ -146,5 +178,10 @@ export async function bindBackup(
         });
     },
     mayRemove,
+    /** Whether the leader writes a repository that this node's calls do not wait for. */
+    async differsFromLeader(): Promise<boolean> {
+      const progress = postgres && (await rows.get(progressTable, PROGRESS_ROW))?.value;
+      return progress !== undefined && progress.path !== path && clock.now() - progress.time < RECENT_MS;
+    },
   };
 }

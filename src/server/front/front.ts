@@ -82,9 +82,14 @@ export class Front {
     return new Front(addresses, listeners, closing.move());
   }
 
-  /** Answers pending requests for at most `graceMs`, then closes everything. */
-  async stop(graceMs: number): Promise<void> {
+  /** Stops listening, and answers pending requests for at most `graceMs`. */
+  async drain(graceMs: number): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener.drain(graceMs)));
+  }
+
+  /** Drains, then closes everything. */
+  async stop(graceMs: number): Promise<void> {
+    await this.drain(graceMs);
     await this.#closing.disposeAsync();
   }
 }

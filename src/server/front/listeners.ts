@@ -45,7 +45,6 @@ import { bindCustody, type CustodyParts } from './custody.ts';
 import { devProtocol } from './dev.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { type Monitoring, startMonitoring } from './monitoring.ts';
-import { forSeveralNodes } from './postgres.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
@@ -266,8 +265,5 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     ...bindCustody(bound, server),
     ...(storage.shared ? [storage.shared.operation] : []),
   ];
-  return operatorService(
-    { ...parts, engines: () => watch.states() },
-    storage.postgres === undefined ? operations : operations.map(forSeveralNodes),
-  );
+  return operatorService({ ...parts, engines: () => watch.states() }, operations);
 }

@@ -38,6 +38,7 @@ export interface StoredState extends HsmInventory {
   readonly backedUp: number;
   readonly overdueReviews: number;
   readonly isReplicationAsynchronous: boolean;
+  readonly hasOtherBackup: boolean;
   readonly seal: SealState;
   readonly volumes: readonly CapturedDisk[];
   /** Undefined if no volume has needed the host yet. */
@@ -144,18 +145,19 @@ function detectorsOf(
       idsWhere(stored?.clusters, ({ expires }) => expires - clock.now() < CLUSTER_NOTICE_MS),
     AuthenticationFailures: () => failures.problem,
     CallsThrottled: () => services.budget.problem,
-    BackupFailing: () => backups.continuous?.problem,
+    BackupFailing: () => backups.continuous?.state.problem,
     BackupIncomplete: () =>
-      listed(
-        backups.continuous?.session?.writer.head?.summary.staleClusters.map(({ clusterId }) => clusterId) ??
-          [],
-      ),
+      listed(backups.continuous?.state.newest?.staleClusters.map(({ clusterId }) => clusterId) ?? []),
     ReplicationAsynchronous: (stored) =>
       stored?.isReplicationAsynchronous ? storage.postgres?.database.name : undefined,
     NotPromoted: () => (backups.suspension.isDrill() ? settings.data : undefined),
     AccountsSuspended: () => listed(backups.suspension.accounts.map(({ id }) => id)),
     NoLeader: () => services.joined?.election.leaderProblem,
-    SettingsDiffer: () => listed(unsealed.sharedSettings?.differing() ?? []),
+    SettingsDiffer: (stored) =>
+      listed([
+        ...(unsealed.sharedSettings?.differing() ?? []),
+        ...(stored?.hasOtherBackup ? ['backup'] : []),
+      ]),
     ErasureFailed: services.erasureProblem,
     JobFailing: () => listed(runner.status().failing ?? []),
     SettingsNotApproved: () => listed(unsealed.custodians.heldBack()),
@@ -177,12 +179,10 @@ async function readState({ seal, clock, storage, unsealed, services }: Monitored
     overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
       .length,
     isReplicationAsynchronous: (await storage.postgres?.isReplicationAsynchronous()) ?? false,
+    hasOtherBackup: await services.backups.differsFromLeader(),
     volumes: await capturedTimes(unsealed.rows),
     volumeHost: await volumeHostStatus(services),
-    backedUp: Math.max(
-      newest?.value.created ?? 0,
-      services.backups.continuous?.session?.writer.head?.summary.time ?? 0,
-    ),
+    backedUp: Math.max(newest?.value.created ?? 0, services.backups.continuous?.state.newest?.time ?? 0),
   };
 }
 

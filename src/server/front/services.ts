@@ -142,7 +142,7 @@ export async function startServices(
   const kms = await host.use(kmsService);
   const cloudHsm = await host.use(cloudHsmService);
   if (restore !== undefined) {
-    await restoreAuthority(data, rows, authenticator);
+    if (joined === undefined) await restoreAuthority(data, rows, authenticator);
     const domainKeys = domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, {
       ...events,
@@ -236,7 +236,7 @@ export async function startServices(
   if (joined !== undefined) await suspension.load();
   if (isDrill())
     log.warn(
-      'the data folder was restored from a backup: all accounts are suspended until lockholm backup promote',
+      'this server was restored from a backup: all accounts are suspended until lockholm backup promote',
     );
   else await goLive();
   removals.resolve(backup.mayRemove);

@@ -5,6 +5,8 @@ import { mkdir } from 'node:fs/promises';
 import type { Clock } from '../../core/clock.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { NodeCommits } from '../../operator/backup/nodes/node-commits.ts';
+import { requireSameRestore } from '../../operator/backup/restore/target-store.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
 import { endedSeal, fenceSeal } from '../../operator/seal/fence.ts';
@@ -45,10 +47,11 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const { data, journalSegmentSize: segmentBytes, journalRetentionDays: retentionDays } = settings;
   closing.defer(await lockDataFolder(data, 'front-lock', LOCK_WAIT_MS));
   const postgres =
-    settings.store === null ? undefined : await connectToPostgres(settings.store, settings.storePasswordFile);
+    settings.store === null ? undefined : await connectToPostgres(settings.store, settings, log);
   const database = closing.adopt(postgres ?? (await openSqliteStore(storePath(data))), (open) =>
     open.close(),
   );
+  await requireSameRestore(data, postgres);
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
   const identity = { node, home, clock, encodeEvent: createEncoder(node) };
@@ -56,18 +59,18 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const sealFence: { generation?: number } = {};
   const fence = () => endedSeal(sealFence.generation);
   const shared = postgres && (await connectSharedJournal(postgres, { ...identity, fence }, data, closing));
-  const commits = new CommitTracker(
-    shared?.journal.journalCommits(database) ?? database,
-    data,
-    () => live.current.backupOutage === 'refuse',
-  );
+  const refusesInOutage = () => live.current.backupOutage === 'refuse';
+  const commits =
+    shared === undefined
+      ? new CommitTracker(database, data, refusesInOutage)
+      : new NodeCommits(shared.journal.journalCommits(database), refusesInOutage);
   const store =
     postgres === undefined
       ? commits.store
       : fenceCommits(fenceSeal(commits.store, () => sealFence.generation));
   const leader = postgres === undefined ? Leadership.sole() : new Leadership();
   // Whether accounts are suspended is known only once rows can be read.
-  const retention = { isPaused: (): boolean => true };
+  const retention = { isPaused: (): boolean => true, backupNeeds: (): number => 0 };
   const report = (error: Error) => log.warn('the journal needs attention', { error });
   const parts = { ...identity, store, report };
   const inFiles =
@@ -87,6 +90,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
       journal: assertDefined(shared, 'journal').journal,
       leader,
       liveNodes: async (rows) => new Set((await liveNodes(rows)).map(({ id }) => id)),
+      backupNeeds: () => retention.backupNeeds(),
       retentionDays: () =>
         retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined,
     });

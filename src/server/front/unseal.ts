@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../core/log.ts';
 import { readRestoreMark, verifyRestored } from '../../operator/backup/restore/mark.ts';
+import { moveJournal } from '../../operator/backup/restore/target-store.ts';
 import { Domain } from '../../operator/domain-keys/domain.ts';
 import { reloadingEngine } from '../../operator/domain-keys/reloading-engine.ts';
 import { domainRow } from '../../operator/domain-keys/state-row.ts';
@@ -43,6 +44,8 @@ export async function unseal(
   if (postgres !== undefined && !(await seal({ call: 'describe' })).Rotating)
     sealFence.generation = domain.inForce.sealGeneration;
   if (restore !== undefined) await verifyRestored(restore, authenticator);
+  if (postgres !== undefined && restore?.store === 'filled')
+    await moveJournal(settings.data, postgres.database, rows, authenticator);
   closing.defer(() => audit.finish());
   const recovery = await audit.begin(authenticator);
   logTruncation(audit, log);

@@ -60,13 +60,12 @@ export function nodesProblems({ nodes, store, adminListen }: Settings): readonly
 
 /** Returns what is wrong with these settings together. */
 export function storeProblems(settings: Settings): readonly string[] {
-  const { store, storePasswordFile, tls, dev, devOpen, backup, devices = [] } = settings;
+  const { store, storePasswordFile, tls, dev, devOpen, devices = [] } = settings;
   if (store === null) return storePasswordFile ? ['store-password-file needs store'] : [];
   if (store === undefined) return [];
   const refusals: readonly (readonly [isSet: boolean, problem: string])[] = [
     [dev || devOpen, 'dev, which is for tests on one machine'],
     [tls === 'auto', 'tls auto, because each node would have its own authority: set tls-cert and tls-key'],
-    [Boolean(backup), 'backup yet: back the database up with the tools of PostgreSQL'],
     [devices.length > 0, 'devices, because a node runs no HSMs: give them to `lockholm hsm-host`'],
     [
       Boolean(storePasswordFile) && parsePostgresUrl(store).password() !== '',

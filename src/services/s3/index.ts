@@ -67,6 +67,7 @@ export const s3Service = defineService({
 
 // What other folders may use.
 
+export { unusedContentTable } from './content/bucket/bucket-store.ts';
 export { ContentBucket, contentBucketOf, generationOf } from './content/bucket/content-bucket.ts';
 export {
   checkUnused,
@@ -76,7 +77,7 @@ export {
   notEmpty,
   RESTORED_MARKER,
 } from './content/bucket/marker.ts';
-export { contentProviderTable } from './content/bucket/ownership.ts';
+export { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
 export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';

@@ -22,11 +22,19 @@ export interface RepositoryPlace {
 export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProcess =>
   new CallProcess(programFile('operator/backup/repository/main'), { path, bucket });
 
-/** Returns an access whose calls reject once `signal` aborts. */
-export function accessThrough(child: CallProcess, signal: AbortSignal): RepositoryAccess {
+/** A copy is left out, because it only adds content that never changes. */
+const CONFIRMED: ReadonlySet<keyof RepositoryAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
+
+/** Returns an access whose calls reject once `signal` aborts. `confirm` precedes each change, and can reject it. */
+export function accessThrough(
+  child: CallProcess,
+  signal: AbortSignal,
+  confirm?: () => Promise<void>,
+): RepositoryAccess {
   const method =
     (name: keyof RepositoryAccess) =>
     async (...args: readonly unknown[]): Promise<never> => {
+      if (confirm !== undefined && CONFIRMED.has(name)) await confirm();
       signal.throwIfAborted();
       return (await child.call(name, args).catch((error: Error & { code?: string }) => {
         throw error.code === 'damaged' ? new BackupError('damaged', error.message) : error;

@@ -20,6 +20,8 @@ export interface RestoreMark {
   readonly newestPoint: string | null;
   /** See `Point.seal`. */
   readonly seal?: number;
+  /** Set if the rows are in PostgreSQL. A restore in place has read nothing, so it has no proofs. */
+  readonly store?: 'filled' | 'in-place';
   readonly clusters: readonly ClusterImage[];
   /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
@@ -37,7 +39,7 @@ export async function readRestoreMark(data: string): Promise<RestoreMark | undef
   const content = await readFileIfExists(path);
   if (content === undefined) return undefined;
   const mark = await Promise.try(() => JSON.parse(content) as RestoreMark).catch(() => undefined);
-  if (mark?.format === 2 && mark.proofs?.length > 0) return mark;
+  if (mark?.format === 2 && (mark.proofs?.length > 0 || mark.store === 'in-place')) return mark;
   throw new BackupError(
     'damaged',
     `${path} is damaged or from another version: restore the backup again, into a new folder`,
@@ -54,7 +56,7 @@ export async function verifyRestored(
     content: Buffer.from(row.content, 'hex'),
     mac: Buffer.from(row.mac, 'hex'),
   }));
-  if ((await authenticator.verify(rows)).includes(false))
+  if (rows.length > 0 && (await authenticator.verify(rows)).includes(false))
     throw new BackupError(
       'damaged',
       `the backup ${path} that this folder was restored from was changed after it was made: do not use it, and find out ` +

@@ -5,7 +5,10 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { canonicalJson } from '../../../core/canonical-json.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import { HSM_BACKUPS_FOLDER } from '../../../hsm-host/files.ts';
+import { parseEnvelope } from '../../../platform/audit/entry.ts';
+import { openJournal } from '../../../platform/audit/journal/journal.ts';
 import { readJournalFiles } from '../../../platform/audit/journal/read-files.ts';
 import type { RetentionStart } from '../../../platform/audit/journal/retention.ts';
 import { SegmentReader } from '../../../platform/audit/journal/segment-reader.ts';
@@ -14,6 +17,8 @@ import type { OutboxRow } from '../../../platform/database/contract.ts';
 import { openDataFolder } from '../../../platform/database/data-folder.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
 import { ignoreMissing } from '../../../platform/database/missing-files.ts';
+import type { Database } from '../../../platform/database/postgres/database.ts';
+import { requireEmpty } from '../../../platform/database/postgres/loader.ts';
 import type { StoreLoader } from '../../../platform/database/sqlite/loader.ts';
 import { openDiskMap, openStoreLoader } from '../../../platform/database/sqlite/loader.ts';
 import type { Table } from '../../../platform/database/table.ts';
@@ -47,6 +52,7 @@ import type { RestorePlan } from './plan.ts';
 import { lastCompleteTime, planRestore } from './plan.ts';
 import { TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
+import { markInPlace, moveRows, requireNoLocalData, restoreInPlace } from './target-store.ts';
 
 export interface RestoreOptions {
   readonly backup: string;
@@ -61,6 +67,10 @@ export interface RestoreOptions {
   readonly objects?: string | undefined;
   /** An unused prefix that takes the content of objects, instead of the data folder. */
   readonly objectBucket?: BucketSettings | undefined;
+  /** An empty database that takes the rows. The data folder is then that of the first node. */
+  readonly database?: Database | undefined;
+  /** Only marks the database, which PostgreSQL has put back to the time `at`, as restored. */
+  readonly inPlace?: boolean | undefined;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
   readonly chosen?: (time: number, losses: readonly string[]) => void;
   /** Called with the number of bytes read so far. */
@@ -79,7 +89,8 @@ const MAX_NAMED = 1000;
 
 /** The folder gets its name only when it is complete, so if this rejects, nothing was changed. */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
-  const { data, backup } = options;
+  const { data, backup, database, inPlace } = options;
+  if (database && !inPlace) await requireEmpty(database, database.name);
   const found = await stat(data).catch(ignoreMissing);
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
     throw new BackupError(
@@ -97,14 +108,16 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   using bucket = options.objectBucket && new TargetBucket(options.objectBucket, partial);
   try {
     await openDataFolder(partial);
-    const restored = await fill(
-      options,
-      partial,
-      isLegacyBackup(backup) ? restoreLegacy : restorePoint,
-      bucket,
-    );
+    const restored = inPlace
+      ? {
+          mark: await markInPlace(repositoryOf(options), backup, assertDefined(options.at, 'time')),
+          losses: [],
+        }
+      : await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint, bucket);
     await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
     await syncTree(partial);
+    if (database && inPlace) await restoreInPlace(database, restored.mark, options.tables);
+    else if (database) await moveRows(partial, database, restored.mark);
     // This replaces an empty folder, but fails for any other (rename(2)).
     await rename(partial, data);
     await syncFolder(dirname(data));
@@ -117,13 +130,16 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   }
 }
 
+const repositoryOf = ({ repository, backup }: RestoreOptions): Repository =>
+  repository ?? folderRepository(backup);
+
 async function fill(
   options: RestoreOptions,
   folder: string,
   restore: typeof restorePoint,
   bucket: TargetBucket | undefined,
 ): Promise<Restored> {
-  if (bucket && restore !== restorePoint)
+  if ((bucket || options.database) && restore !== restorePoint)
     throw new BackupError('target', 'a backup in the earlier format can only be restored into a folder');
   using files = new TargetFiles(folder);
   using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
@@ -145,13 +161,13 @@ async function restorePoint(
   wanted: WantedContent,
   bucket?: TargetBucket,
 ): Promise<Restored> {
-  const { backup: path, at, tables } = options;
+  const { backup: path, at, tables, database } = options;
   if (options.objects !== undefined)
     throw new BackupError(
       'target',
       'this backup has its content: leave out --objects, or name a bucket to fill',
     );
-  const repository = withProgress(options.repository ?? folderRepository(path), options.progress);
+  const repository = withProgress(repositoryOf(options), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
   const losses = [...plan.damage, ...point.staleClusters.map(staleClusterText)];
@@ -162,11 +178,21 @@ async function restorePoint(
       'newer',
       `Lockholm ${point.lockholm} wrote this backup: restore it with that version or a later one`,
     );
-  await bucket?.claim(files);
-  await applyPlan(repository, plan, files, store);
+  // The first start appends only the outbox of its own node, in SQLite.
+  const events = new Map<string, OutboxRow>();
+  await applyPlan(repository, plan, files, {
+    put: store.put,
+    addEvent: (event) =>
+      database || parseEnvelope(event).node !== point.node
+        ? events.set(event.id, event)
+        : store.addEvent(event),
+  });
+  await appendMissing(files.folder, point.node, events);
   store.finish(point.position);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
   await findWanted(wanted, files.folder, tables);
+  if (database) await requireNoLocalData(point, wanted, files.folder, bucket !== undefined);
+  await bucket?.claim(files);
   await restoreContent(repository, point.number, wanted, files, bucket);
   const volumes = await restoreVolumes(repository, files.folder);
   const clusters: ClusterImage[] = [];
@@ -191,12 +217,27 @@ async function restorePoint(
       newestPoint: isNewest ? plan.target.hash : null,
       clusters,
       proofs,
+      ...(database && { store: 'filled' }),
       ...(point.seal !== undefined && { seal: point.seal }),
     },
     losses: [...losses, ...volumes.losses],
     volumeTimes: volumes.volumeTimes,
     lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
   };
+}
+
+/** Appends the events that the restored journal lacks. */
+async function appendMissing(data: string, node: string, events: Map<string, OutboxRow>): Promise<void> {
+  if (events.size === 0) return;
+  const journal = await openJournal(journalPath(data), { node, segmentBytes: Infinity });
+  try {
+    // An event of another node had no index yet, so the journal cannot have it.
+    if (events.values().some((event) => parseEnvelope(event).node === node))
+      for await (const { id } of journal.read(0)) events.delete(id);
+    await Promise.all(events.values().map((event) => journal.append(event)));
+  } finally {
+    await journal.close();
+  }
 }
 
 /** Throws unless a path from a point belongs to the journal. */

@@ -21,7 +21,7 @@ interface Unsaved {
   readonly isInHsm: boolean;
 }
 
-const notBackedUp = (): ServiceError =>
+export const notBackedUp = (): ServiceError =>
   new ServiceError(
     'KMSInternalException',
     'New key material is refused while it cannot be backed up. Existing keys still work. The operator can find the reason with: lockholm status',
@@ -31,12 +31,28 @@ const notBackedUp = (): ServiceError =>
 const isSync = ({ table }: RowRef): boolean => tableNamed(table).backup === 'sync';
 const writesSync = ({ put = [], delete: deleted = [] }: StoreChange | RowsChange): boolean =>
   put.some(isSync) || deleted.some(isSync);
-const isKeyRow = ({ table }: RowRef): boolean => table === keyTable.name || table === materialTable.name;
+export const isKeyRow = ({ table }: RowRef): boolean =>
+  table === keyTable.name || table === materialTable.name;
 
 function rowIdOfKey(arn: string): string {
   const [, , , region, account, resource = ''] = arn.split(':');
   return `${account}/${region}/${resource.slice('key/'.length)}`;
 }
+
+/** Whether a call has changed a `sync` table. One without a commit of its own may confirm another's change. */
+export const mayHaveChanged = ({ change, bound }: PipelineCall): boolean =>
+  change === undefined ? !bound.operation.readOnly : writesSync(change);
+
+/** Returns the ids of the keys and the key material that a call's response depends on. */
+export const keyRowsOf = ({ record, change, operation }: PipelineCall): readonly string[] => [
+  ...record.uses.flatMap(({ keyArn, materialId }) => [
+    rowIdOfKey(keyArn),
+    `${rowIdOfKey(keyArn)}/${materialId}`,
+  ]),
+  // A public key encrypts without the server.
+  ...(operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : []),
+  ...(change?.put ?? []).filter((row) => isKeyRow(row) && row.read === undefined).map(({ id }) => id),
+];
 
 export class CommitTracker {
   /** All commits of the server MUST go through this store. */
@@ -99,31 +115,19 @@ export class CommitTracker {
 
   /**
    * Waits until what a call changed, and the key material that it used, are in the repository. In an outage it rejects
-   * only for new key material. A call without a commit of its own waits too, because it may confirm another's change.
+   * only for new key material.
    */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.backup === undefined || (this.#saved === this.#commits && this.#unsaved.size === 0))
       return undefined;
-    const mayHaveChanged =
-      call.change === undefined ? !call.bound.operation.readOnly : writesSync(call.change);
-    if (!mayHaveChanged && !this.#needsUnsaved(call)) return undefined;
+    if (!mayHaveChanged(call) && !this.#needsUnsaved(call)) return undefined;
     return this.backup.save().then(() => {
       if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
     });
   };
 
-  #needsUnsaved({ record, change, operation }: PipelineCall): boolean {
-    if (this.#unsaved.size === 0) return false;
-    const ids = [
-      ...record.uses.flatMap(({ keyArn, materialId }) => [
-        rowIdOfKey(keyArn),
-        `${rowIdOfKey(keyArn)}/${materialId}`,
-      ]),
-      // A public key encrypts without the server.
-      ...(operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : []),
-      ...(change?.put ?? []).filter((row) => isKeyRow(row) && row.read === undefined).map(({ id }) => id),
-    ];
-    return ids.some((id) => this.#unsaved.has(id));
+  #needsUnsaved(call: PipelineCall): boolean {
+    return this.#unsaved.size > 0 && keyRowsOf(call).some((id) => this.#unsaved.has(id));
   }
 
   async #commit(store: Store, change: StoreChange): Promise<CommitResult> {

@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
+import { assertDefined } from '../../../core/ids.ts';
 import type { Log } from '../../../core/log.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { coalesceRuns } from '../../../platform/database/coalesce-runs.ts';
@@ -10,6 +11,7 @@ import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
+import type { Backup, BackupState } from './backup.ts';
 import type { BackupSession, SessionParts } from './session.ts';
 import { openSession, readHead } from './session.ts';
 
@@ -27,9 +29,11 @@ export interface ContinuousParts extends SessionParts {
   readonly isDiskNearlyFull: () => boolean;
   /** Called if the server is behind its repository. It MUST stop the server. */
   readonly behind: (error: BackupError) => void;
+  /** On several nodes, see `Term.confirm`. */
+  readonly confirm?: () => Promise<void>;
 }
 
-export class ContinuousBackup {
+export class ContinuousBackup implements Backup {
   readonly #parts: ContinuousParts;
   readonly #child: CallProcess;
   readonly #maintenance = new TaskQueue();
@@ -56,9 +60,23 @@ export class ContinuousBackup {
     this.#child = repositoryProcess(parts);
   }
 
-  /** The last session that was opened. */
-  get session(): BackupSession | undefined {
-    return this.#session;
+  get state(): BackupState {
+    const [session, { problem }] = [this.#session, this];
+    const point = session?.writer.head?.summary;
+    return {
+      ...(problem !== undefined && { problem }),
+      ...(session && { id: session.id }),
+      ...(point && {
+        newest: { time: point.time, staleClusters: point.staleClusters, segment: point.journal.last.first },
+      }),
+      incomplete: session?.writer.incomplete ?? 0,
+      hasCompleteSnapshot: session?.snapshots().some(({ lost }) => lost === 0) ?? false,
+    };
+  }
+
+  /** Whether calls do not wait, because the repository has failed. */
+  get isDown(): boolean {
+    return this.#isDown || this.#isStalled;
   }
 
   get problem(): string | undefined {
@@ -117,6 +135,11 @@ export class ContinuousBackup {
   async mayRemove(): Promise<boolean> {
     await this.#wait(async () => (await this.#open()).writer.copied(), true);
     return !this.#isStopped;
+  }
+
+  async prune(): Promise<number> {
+    await this.maintain(true);
+    return assertDefined(this.#session?.snapshots().at(-1), 'snapshot').time;
   }
 
   /** See `BackupSession.maintain`. */
@@ -204,7 +227,8 @@ export class ContinuousBackup {
     const failed = (error: unknown): void => this.#fail(abort, error);
     this.#opening ??= (async () => {
       try {
-        this.#session = await openSession(this.#parts, accessThrough(this.#child, abort.signal), failed);
+        const access = accessThrough(this.#child, abort.signal, this.#parts.confirm);
+        this.#session = await openSession(this.#parts, access, failed);
         // An idle server writes no point, so only this shows whether an outage is over.
         await this.#session.probe();
         return this.#session;

@@ -1,12 +1,14 @@
 /** Writes lone snapshots, each a repository with one point, one at a time and in the background. */
 
 import { realpath, rename, rm, stat } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
 import { assertDefined } from '../../../core/ids.ts';
 import type { Log } from '../../../core/log.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
+import { liveNodes } from '../../../platform/database/nodes.ts';
 import type { CallProcess } from '../../../platform/processes/call-process.ts';
 import type { EventParts } from '../../server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../server-event.ts';
@@ -34,12 +36,15 @@ export class LoneSnapshots {
   readonly #source: BackupSource;
   readonly #events: EventParts;
   readonly #log: Log;
+  readonly #writer: BackupRecord['writer'];
   readonly #abort = new AbortController();
   #isClaimed = false;
   #running: { readonly id: string; readonly child: CallProcess; readonly ended: Promise<void> } | undefined;
   #files = 0;
 
-  constructor(source: BackupSource, events: EventParts, log: Log) {
+  /** `node` is the name of this node, if it is one of several. */
+  constructor(source: BackupSource, events: EventParts, log: Log, node?: string) {
+    this.#writer = node === undefined ? undefined : { node, host: hostname() };
     this.#source = source;
     this.#events = events;
     this.#log = log;
@@ -65,6 +70,7 @@ export class LoneSnapshots {
         path: await backupTarget(path, id, this.#source.data),
         created,
         status: 'Running',
+        ...(this.#writer && { writer: this.#writer }),
       };
       await commit(record);
       const child = repositoryProcess({ path: partialPath(record) });
@@ -84,8 +90,11 @@ export class LoneSnapshots {
 
   /** Settles the records of snapshots that a kill interrupted. */
   async recover(): Promise<void> {
-    for (const { value } of await listBackups(this.#source.rows))
-      if (value.status === 'Running')
+    const { rows } = this.#source;
+    const records = await listBackups(rows);
+    const live = new Set(this.#writer ? (await liveNodes(rows)).map(({ id }) => id) : []);
+    for (const { value } of records)
+      if (value.status === 'Running' && !live.has(value.writer?.node ?? ''))
         await this.#settle(value, 'the server was stopped while it was written');
     await this.#dropCaptures();
   }
@@ -146,10 +155,15 @@ export class LoneSnapshots {
     const isComplete = (await backupIdAt(path)) === id;
     await rm(partialPath(record), { recursive: true, force: true });
     const stored = assertDefined(await getBackup(rows, id), 'record');
+    const complete = { ...stored.value, status: 'Complete', completed: clock.now() } as const;
+    const { host } = record.writer ?? {};
+    // The files on another machine cannot be removed from here, so the custody report must still count them.
+    const mayRemain = host !== undefined && host !== this.#writer?.host;
+    const loss = `${failure}, so it may be incomplete: remove it on ${host}, then run lockholm backup delete --gone`;
     const change = backupTable.update(
       stored,
-      isComplete
-        ? { ...stored.value, status: 'Complete', completed: clock.now() }
+      isComplete || mayRemain
+        ? { ...complete, ...(!isComplete && { losses: [loss] }) }
         : { id, path, created, status: 'Failed', failure },
     );
     if (!isComplete) this.#log.error('backup-failed', { id, failure });

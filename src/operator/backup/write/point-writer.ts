@@ -4,7 +4,6 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { canonicalJson } from '../../../core/canonical-json.ts';
 import type { Row, StoreCut } from '../../../platform/database/contract.ts';
@@ -34,13 +33,14 @@ import {
 } from '../repository/repository.ts';
 import { ContentWriter } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
-import { closedSegments, cutInstant, writeJournal, writeRows } from './source.ts';
+import { closedSegments, writeJournal, writeRows } from './source.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
 /** If a point has more rows with files, they are read back from the repository instead of being kept in memory. */
 const MAX_KEPT_ROWS = 50_000;
 const IDLE_MS = 60_000;
+const IDLE_CHANGES = 1000;
 const MAX_CUTS = 5;
 
 export interface PointWriterParts {
@@ -155,7 +155,7 @@ export class PointWriter {
     const { source, repository, isLone } = this.#parts;
     const before = this.#headOfThisSeal();
     const { point, ...instant } = await this.#cut(withSnapshot);
-    if (before && !withSnapshot && this.#isRedundant(point, before)) {
+    if (before && !withSnapshot && (await this.#isRedundant(point, before))) {
       await this.#release(instant.cut);
       return before;
     }
@@ -177,7 +177,7 @@ export class PointWriter {
     );
     if (withSnapshot) this.#pending.add(snapshotName(point));
     else await this.#release(instant.cut);
-    await writeJournal(archive, source.data, instant.extent, before.journal.last);
+    await writeJournal(archive, instant, before.journal);
     const name = pointName(point.number);
     const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
     if (content !== null) this.#pending.add(name);
@@ -204,7 +204,7 @@ export class PointWriter {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
       const keys = source.domain.inForce.keys;
-      const instant = await cutInstant(source);
+      const instant = await source.cut();
       this.#cuts.add(instant.cut);
       const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
         const copy = numberedName('clusters', number, image.backupId);
@@ -268,13 +268,24 @@ export class PointWriter {
     };
   }
 
-  #isRedundant(point: Point, before: Point): boolean {
-    const state = ({ position, journal, clusters, staleClusters }: Point) =>
-      canonicalJson({ position, journal, clusters, staleClusters });
+  async #isRedundant(point: Point, before: Point): Promise<boolean> {
+    const state = ({ journal, clusters, staleClusters }: Point) =>
+      canonicalJson({ journal, clusters, staleClusters });
     return (
       state(point) === state(before) &&
       before.pending.length === this.#pending.size &&
-      Math.abs(point.time - before.time) < IDLE_MS
+      Math.abs(point.time - before.time) < IDLE_MS &&
+      (point.position === before.position || (point.hasChanges && (await this.#hasOnlyHeartbeats(before))))
+    );
+  }
+
+  /** Nodes commit every second even when they are idle, but only to tables that are in no backup. */
+  async #hasOnlyHeartbeats({ position }: Point): Promise<boolean> {
+    const { journal, store, tableNamed } = this.#parts.source;
+    if (!journal.isShared) return false;
+    const changes = await store.changes(position, IDLE_CHANGES);
+    return (
+      changes.length < IDLE_CHANGES && changes.every(({ table }) => tableNamed(table).backup === 'never')
     );
   }
 
@@ -287,7 +298,7 @@ export class PointWriter {
     // If this server has been replaced, the copies belong to its successor.
     if ((await listNumbered(repository, 'points')).at(-1) !== this.head?.name)
       throw new BackupError('unavailable', 'another process has changed its points');
-    for (const path of closedSegments({ ...extent, closed })) await repository.remove(copyName(path));
+    for (const { path } of closedSegments({ closed })) await repository.remove(copyName(path));
   }
 
   /** If a promotion were mistaken for an outage, this server would continue to acknowledge changes. */
@@ -314,22 +325,24 @@ export class PointWriter {
       outlineOf(point),
     );
     // No later point names the newest one, so only this file shows its loss.
-    const earlier = (await listNumbered(repository, 'end')).filter((name) => name !== endName(point.number));
+    const earlier = (await listNumbered(repository, 'end')).filter((name) => name < endName(point.number));
     await putFile(repository, endName(point.number), '');
     for (const name of earlier) await repository.remove(name);
     return this.head;
   }
 
-  async #writeSnapshot(point: Point, { cut, extent }: Instant): Promise<Archive<Point>> {
+  async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
+    const { cut, extent } = instant;
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
     await writeRows(archive, source, cut, undefined);
     await this.#release(cut);
-    await writeJournal(archive, source.data, extent, { first: extent.last.first, log: 0, bodies: 0 });
-    const segments = closedSegments(extent);
-    for (const path of segments)
-      if (!(await repository.copy(copyName(path), join(source.data, path))))
+    await writeJournal(archive, instant);
+    const files = closedSegments(extent);
+    const segments = files.map(({ path }) => path);
+    for (const { first, kind, path } of files)
+      if (!(await instant.copySegment(repository, first, kind)))
         throw new BackupError('unavailable', `${path} of the server has expired or cannot be read`);
     const content = numberedName('content', point.number, `${point.id}-all`);
     return archive.publish({ ...point, segments, content }, source.authenticator);

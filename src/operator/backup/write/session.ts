@@ -7,7 +7,7 @@ import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import { BackupError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
 import type { RepositoryAccess, RepositoryPlace } from '../repository/access.ts';
-import { type Archive, openPoint } from '../repository/archive.ts';
+import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
@@ -64,18 +64,58 @@ async function awaitsNewSeal(id: string, { rows, domain }: BackupSource): Promis
 }
 
 /** Whether this server once had the state of the point. */
-async function isOwnPast(head: Archive<Point>, { source, continues }: SessionParts): Promise<boolean> {
+async function isOwnPast(
+  repository: Repository,
+  head: Archive<Point>,
+  { source, continues }: SessionParts,
+): Promise<boolean> {
   const { timeline, position, journal } = head.summary;
   if (timeline !== source.timeline()) return head.hash === continues();
   if (BigInt(position) > BigInt(await source.store.position())) return false;
+  await source.journal.catchUp();
   if (journal.size <= source.journal.first) return true;
-  // An old copy of the data folder may have grown to the same size with other events.
-  for await (const { id } of source.journal.read(journal.size - 1))
-    return journal.lastEvent === '' || id === journal.lastEvent;
+  // An old copy of the store may have grown to the same size with other events.
+  const missing = new Set(source.journal.isShared ? await unnumberedOf(repository, head) : []);
+  for await (const { id, index } of source.journal.read(journal.size - 1)) {
+    if (index === journal.size - 1 && journal.lastEvent !== '' && id !== journal.lastEvent) return false;
+    missing.delete(id);
+    if (missing.size === 0) return true;
+  }
   return false;
 }
 
-/** Rejects with BackupError `behind` if the repository has a point that this server must not follow. */
+async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
+  const ids: string[] = [];
+  if (!isOutline(point))
+    for await (const [head] of readRecords(repository, point)) if (head[0] === 'outbox') ids.push(head[1]);
+  return ids;
+}
+
+const ADVICE_FOR_FOLDER =
+  'or its data folder is an old copy. Restore the repository into a new folder; to keep this state instead, give it a new repository';
+const ADVICE_FOR_DATABASE =
+  'or its database was put back. Restore the repository into a new database; to keep this state instead, run lockholm backup restore --in-place';
+
+/** Like `readHead`, but rejects with BackupError `behind` if this server must not follow that point. */
+export async function readOwnHead(repository: Repository, parts: SessionParts) {
+  const { source, path } = parts;
+  const { id, head } = await readHead(repository, source);
+  if (head?.summary.isLone)
+    throw new BackupError(
+      'target',
+      'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
+    );
+  if (head === undefined || (await isOwnPast(repository, head, parts))) return { id, head };
+  if (isOfEarlierSeal(head.summary, source) && !(await awaitsNewSeal(id, source)))
+    throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
+  throw new BackupError(
+    'behind',
+    `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
+      `Another server has replaced it, ${source.journal.isShared ? ADVICE_FOR_DATABASE : ADVICE_FOR_FOLDER}`,
+  );
+}
+
+/** Rejects like `readOwnHead`. */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -84,22 +124,7 @@ export async function openSession(
   const { source, path, days, guard } = parts;
   const pruner = new Pruner(access);
   const { repository } = pruner;
-  const { id, head } = await readHead(repository, source);
-  if (head?.summary.isLone)
-    throw new BackupError(
-      'target',
-      'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
-    );
-  if (head !== undefined && !(await isOwnPast(head, parts))) {
-    if (isOfEarlierSeal(head.summary, source) && !(await awaitsNewSeal(id, source)))
-      throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
-    throw new BackupError(
-      'behind',
-      `This server is behind its backup repository ${path}, whose point of ${isoTime(head.summary.time)} it never had. ` +
-        'Another server has replaced it, or its data folder is an old copy. Restore the repository into a new folder; ' +
-        'to keep this state instead, give it a new repository',
-    );
-  }
+  const { id, head } = await readOwnHead(repository, parts);
   for (const name of await listUploads(repository)) await repository.remove(name);
   const onDataDisk = await repository.isOnDiskOf(source.data);
   const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };

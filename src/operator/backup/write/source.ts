@@ -4,8 +4,9 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Clock } from '../../../core/clock.ts';
+import type { ServerJournal } from '../../../platform/audit/contract.ts';
 import type { FileJournal, JournalExtent, SegmentExtent } from '../../../platform/audit/journal/journal.ts';
-import { segmentPath } from '../../../platform/audit/journal/segment-file.ts';
+import { type FileKind, segmentPath } from '../../../platform/audit/journal/segment-file.ts';
 import type { Row, Store, StoreCut } from '../../../platform/database/contract.ts';
 import { macText } from '../../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows, Stored } from '../../../platform/database/rows-contract.ts';
@@ -15,9 +16,12 @@ import type { ContentBucket } from '../../../services/s3/index.ts';
 import { JOURNAL_FOLDER } from '../../data-files.ts';
 import type { Domain } from '../../domain-keys/domain.ts';
 import { BackupError } from '../errors.ts';
+import type { RepositoryAccess } from '../repository/access.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import { COPY_CHUNK } from '../repository/copies.ts';
 import { readUpTo } from '../repository/folder.ts';
+import type { Point } from '../repository/point.ts';
+import { copyName } from '../repository/repository.ts';
 import type { Captures } from '../volumes/captures.ts';
 
 export interface BackupSource {
@@ -27,7 +31,8 @@ export interface BackupSource {
   readonly clock: Clock;
   readonly store: Store;
   readonly rows: Rows;
-  readonly journal: FileJournal;
+  readonly journal: ServerJournal;
+  readonly cut: () => Promise<Instant>;
   readonly authenticator: RowAuthenticator;
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take'>;
@@ -45,26 +50,50 @@ export interface BackupSource {
   readonly timeline: () => string;
 }
 
-export interface Instant {
-  readonly cut: StoreCut;
-  readonly extent: JournalExtent;
+/** Bytes of a segment file. The path is relative to a data folder. */
+export interface JournalRange {
+  readonly path: string;
+  readonly at: number;
+  readonly bytes: Buffer;
 }
 
 /**
- * Cuts journal and rows in one turn of the event loop. An entry in the journal then has its change in the rows, and a
- * change in the rows has its event in the journal or in the outbox.
+ * Rows and journal at one instant. An entry in the journal has its change in the rows, and a change in the rows has its
+ * event in the journal or in the outbox. The journal can still be read after the cut is closed.
  */
-export async function cutInstant({ journal, store }: BackupSource): Promise<Instant> {
-  // Between the microtasks that complete an append, the journal's size and its last event disagree.
-  await nextTurn();
-  return { extent: journal.extent, cut: await store.cut() };
+export interface Instant {
+  readonly cut: StoreCut;
+  readonly extent: Point['journal'] & { readonly closed: readonly { readonly first: number }[] };
+  /** Yields the journal's bytes after an earlier extent, or else those of its last segment. */
+  ranges(since?: Point['journal']): AsyncIterable<JournalRange>;
+  /** Copies a file of a closed segment, unless the repository has it. Returns false if neither has it. */
+  copySegment(repository: RepositoryAccess, first: number, kind: FileKind): Promise<boolean>;
 }
 
-const KINDS = ['log', 'bodies'] as const;
+/** Cuts a journal in files and its store in one turn of the event loop. */
+export async function cutFiles(data: string, journal: FileJournal, store: Store): Promise<Instant> {
+  // Between the microtasks that complete an append, the journal's size and its last event disagree.
+  await nextTurn();
+  const { extent } = journal;
+  return {
+    extent,
+    cut: await store.cut(),
+    ranges: (since) =>
+      readRanges(data, extent, since?.last ?? { first: extent.last.first, log: 0, bodies: 0 }),
+    copySegment(repository, first, kind) {
+      const path = segmentPath(JOURNAL_FOLDER, first, kind);
+      return repository.copy(copyName(path), join(data, path));
+    },
+  };
+}
 
-/** Returns the paths of the journal's closed segments. */
-export const closedSegments = ({ closed }: JournalExtent): readonly string[] =>
-  closed.flatMap(({ first }) => KINDS.map((kind) => segmentPath(JOURNAL_FOLDER, first, kind)));
+export const KINDS = ['log', 'bodies'] as const;
+
+/** Returns the files of the journal's closed segments. */
+export const closedSegments = ({ closed }: Pick<Instant['extent'], 'closed'>) =>
+  closed.flatMap(({ first }) =>
+    KINDS.map((kind) => ({ first, kind, path: segmentPath(JOURNAL_FOLDER, first, kind) })),
+  );
 
 /** Writes the outbox and the rows that changed after `since`, or all rows. Reports those that may name files. */
 export async function writeRows(
@@ -88,13 +117,17 @@ export async function writeRows(
     );
 }
 
-/** Writes the journal's bytes after `since`. */
-export async function writeJournal(
-  archive: ArchiveWriter,
+/** See `Instant.ranges`. */
+export async function writeJournal(archive: ArchiveWriter, instant: Instant, since?: Point['journal']) {
+  for await (const { path, at, bytes } of instant.ranges(since))
+    await archive.add(['range', path, at], bytes);
+}
+
+async function* readRanges(
   data: string,
   { closed, last }: JournalExtent,
   since: SegmentExtent,
-): Promise<void> {
+): AsyncGenerator<JournalRange> {
   for (const segment of [...closed, last].filter(({ first }) => first >= since.first))
     for (const kind of KINDS) {
       const path = segmentPath(JOURNAL_FOLDER, segment.first, kind);
@@ -103,7 +136,7 @@ export async function writeJournal(
         const size = Math.min(COPY_CHUNK, segment[kind] - at);
         const bytes = await readUpTo(file, at, size);
         if (bytes.length < size) throw new BackupError('unavailable', `${path} of the server was truncated`);
-        await archive.add(['range', path, at], bytes);
+        yield { path, at, bytes };
       }
     }
 }

@@ -76,6 +76,8 @@ export interface Extension {
   readonly events?: readonly LogRecord[];
   /** Milliseconds since the epoch. */
   readonly now: number;
+  /** Whether the events begin a segment. By default they do after a day. */
+  readonly isNewSegment?: boolean | undefined;
   readonly changes?: Partial<Pick<Head, 'first' | 'writers' | 'horizon' | 'tampered'>>;
   /** Ids of batches to delete, and of those among them that are kept as evidence. */
   readonly taken?: readonly string[];
@@ -86,10 +88,10 @@ export interface Extension {
 export async function extendLog(
   { database, authenticator }: LogParts,
   { head: before, mac: oldMac }: StoredHead,
-  { events = [], now, changes, taken = [], refused = [] }: Extension,
+  { events = [], now, changes, taken = [], refused = [], isNewSegment }: Extension,
 ): Promise<StoredHead | undefined> {
   const blocks = buildBlocks(before, events, now);
-  const head: Head = { ...before, ...changes, ...endOf(before, blocks, events, now) };
+  const head: Head = { ...before, ...changes, ...endOf(before, blocks, events, now, isNewSegment) };
   const content = Buffer.from(JSON.stringify(head));
   const [mac, macs] = await Promise.all([
     macOf(authenticator, headFacts(content)),
@@ -105,10 +107,16 @@ export async function extendLog(
   return result?.done ? { head, mac } : undefined;
 }
 
-function endOf(head: Head, blocks: readonly Block[], events: readonly LogRecord[], now: number) {
+function endOf(
+  head: Head,
+  blocks: readonly Block[],
+  events: readonly LogRecord[],
+  now: number,
+  isDue = Math.abs(now - head.segmentTime) >= DAY_MS,
+) {
   const [block, event] = [blocks.at(-1), events.at(-1)];
   if (block === undefined || event === undefined) return {};
-  const isNewSegment = head.size === head.segment || Math.abs(now - head.segmentTime) >= DAY_MS;
+  const isNewSegment = head.size === head.segment || isDue;
   return {
     size: head.size + events.length,
     last: hash('sha256', block.header),

@@ -16,6 +16,7 @@ export interface LeaderWorkParts {
   readonly recordMissing: (missingEntries: number) => Promise<void>;
   /** Returns undefined while nothing may be removed. */
   readonly retentionDays: () => number | undefined;
+  readonly backupNeeds?: () => number;
   readonly report: (error: Error) => void;
   readonly tickMs: number;
 }
@@ -37,7 +38,11 @@ export const journalWork =
       suspects = orphans.difference(suspects);
     };
     const store = async () => {
-      const needed = Math.min(await writer.write(), await declarations.store());
+      const needed = Math.min(
+        await writer.write(),
+        await declarations.store(),
+        parts.backupNeeds?.() ?? Infinity,
+      );
       const days = parts.retentionDays();
       if (days === undefined) return;
       await confirm();

@@ -18,6 +18,8 @@ export interface LogSnapshot {
   readonly first: number;
   readonly size: number;
   readonly lastTime: number;
+  /** Returns the first index of each partition, in order. */
+  partitions(): Promise<readonly number[]>;
   /** Yields the entries from `index`, or from `first` if that is later. */
   read(index: number): AsyncIterable<JournalEntry>;
   /** Yields the events that have no index yet, each once. The rows of the transaction may depend on them. */
@@ -42,10 +44,20 @@ export async function snapshotLog(parts: LogParts): Promise<LogSnapshot> {
       from = BigInt(taken.at(-1) ?? newest) + 1n;
     }
   }
-  return { name, first, size, lastTime, read: (index) => reader.read(Math.max(index, first)), unnumbered };
+  return {
+    name,
+    first,
+    size,
+    lastTime,
+    partitions: () => reader.segments(),
+    read: (index) => reader.read(Math.max(index, first)),
+    unnumbered,
+  };
 }
 
 export interface RestoredLog extends Pick<LogSnapshot, 'name' | 'first'> {
+  /** The indexes at which partitions begin. By default, one begins with each day. */
+  readonly segments?: readonly number[];
   /** In order from `first` on. An event without an index gets the next one. */
   readonly entries: AsyncIterable<LogRecord & { readonly index?: number }>;
 }
@@ -54,14 +66,22 @@ export interface RestoredLog extends Pick<LogSnapshot, 'name' | 'first'> {
  * Fills a database that has no journal, and returns the journal's size. For a journal from files, `name` is the name of
  * its node. `parts.database` SHOULD be a transaction, so that a failure leaves nothing. Rejects with JournalError.
  */
-export async function restoreLog(parts: LogParts, { name, first, entries }: RestoredLog): Promise<number> {
+export async function restoreLog(
+  parts: LogParts,
+  { name, first, segments, entries }: RestoredLog,
+): Promise<number> {
   if (await hasHead(parts.database)) throw occupied();
   await createHead(parts, name, first);
   let stored: StoredHead = await readHead(parts);
+  const starts = segments && new Set(segments);
   let events: LogRecord[] = [];
   let [bytes, begun, now] = [0, 0, 0];
   const flush = async () => {
-    const extended = await extendLog(parts, stored, { events, now });
+    const extended = await extendLog(parts, stored, {
+      events,
+      now,
+      isNewSegment: starts?.has(stored.head.size),
+    });
     if (extended === undefined) throw occupied();
     [stored, events, bytes] = [extended, [], 0];
   };
@@ -70,7 +90,8 @@ export async function restoreLog(parts: LogParts, { name, first, entries }: Rest
     if ((entry.index ?? expected) !== expected)
       throw new JournalError('corrupt', `Entry ${expected} is missing from the journal that is restored.`);
     // Segments follow the times of the events, so that retention continues where it was.
-    if (bytes >= CHUNK_BYTES || (bytes > 0 && time - begun >= DAY_MS)) await flush();
+    if (bytes >= CHUNK_BYTES || (bytes > 0 && (starts?.has(expected) ?? time - begun >= DAY_MS)))
+      await flush();
     if (bytes === 0) begun = time;
     now = bytes === 0 ? time : Math.max(now, time);
     events.push(entry);

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { programFolder } from '../../../core/program-file.ts';
 import { StoreError } from '../contract.ts';
 import { newestSchema } from '../sqlite/migrate.ts';
-import type { Database, Queryable } from './database.ts';
+import type { PostgresAddress } from './address.ts';
+import { Database, type Queryable } from './database.ts';
 
 const folder = join(programFolder, 'platform', 'database', 'postgres', 'migrations');
 /** The key of the advisory lock: "LkHm". */
@@ -28,11 +29,32 @@ export function migrate(database: Database): Promise<void> {
     await transaction.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
     const current = await readSchema(transaction);
     if (current >= newestSchema()) return;
+    // Each commit takes this lock and then checks the schema, so none of an older node follows the migration.
+    if (current > 0) await transaction.query('SELECT FROM lockholm.head FOR UPDATE');
     for (const name of readdirSync(folder).sort())
       if (Number(name.slice(0, 4)) > current)
         await transaction.query(readFileSync(join(folder, name), 'utf8'));
     await transaction.query('UPDATE lockholm.head SET schema = $1', [newestSchema()]);
   });
+}
+
+/** Migrates an existing database, and returns its schema before and after. Rejects with StoreError. */
+export async function upgrade(address: PostgresAddress): Promise<Readonly<Record<'from' | 'to', number>>> {
+  const database = new Database(address);
+  try {
+    const [from, to] = [await readSchema(database), newestSchema()];
+    if (from === 0)
+      throw new StoreError('unavailable', `database ${database.name} has no tables of Lockholm`);
+    if (from > to)
+      throw new StoreError(
+        'newer-schema',
+        `database ${database.name} has schema ${from}, and this release has ${to}. A schema cannot be put back`,
+      );
+    await migrate(database);
+    return { from, to };
+  } finally {
+    await database.close();
+  }
 }
 
 /** Creates the schema in a new database. An existing one is never migrated here, because older nodes may be using it. */

@@ -19,7 +19,7 @@ import type { PostgresAddress } from './address.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
 import { openCut, type PostgresCut } from './cut.ts';
 import { Database, type Queryable } from './database.ts';
-import { ensureSchema } from './migrate.ts';
+import { ensureSchema, readSchema } from './migrate.ts';
 
 /** Identifies a group of commits. */
 interface Mark {
@@ -42,14 +42,25 @@ const CHANGES = `
     9223372036854775807)
   WHERE ${ON_PRIMARY} AND $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
 
+export interface PostgresOptions {
+  readonly keepChanges?: number;
+  /** If the database has an older schema, this is awaited, and then the schema is read again. */
+  readonly whileOlder?: (schema: number) => Promise<void>;
+}
+
 /** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema` or `unavailable`. */
 export async function openPostgresStore(
   address: PostgresAddress,
-  { keepChanges = KEEP_CHANGES } = {},
+  { keepChanges = KEEP_CHANGES, whileOlder }: PostgresOptions = {},
 ): Promise<PostgresStore> {
   const database = new Database(address);
   try {
     await ensureSchema(database);
+    while (whileOlder !== undefined) {
+      const schema = await readSchema(database);
+      if (schema >= newestSchema()) break;
+      await whileOlder(schema);
+    }
     const store = new PostgresStore(database, keepChanges);
     await store.position();
     return store;

@@ -1,0 +1,26 @@
+import type { Command } from 'commander';
+import { addStoreOptions, connectToStore, type StoreSettings } from './database.ts';
+import { Failure } from './failure.ts';
+import { print } from './output.ts';
+import { givenFlags } from './program.ts';
+
+export function registerUpgrade(program: Command, settings: StoreSettings): void {
+  addStoreOptions(program.command('upgrade'))
+    .option('--config <file>', 'the nodes’ settings file (LOCKHOLM_CONFIG)')
+    .description('give the database of several nodes the schema of this release; older nodes then stop')
+    .action(async (_, self: Command) => {
+      const { store, storePasswordFile } = settings(givenFlags(self));
+      if (store === null)
+        throw new Failure(
+          'Name the database with --store. A single server upgrades its data when it starts.',
+        );
+      const { from, to } = await connectToStore(store, storePasswordFile, async (address) =>
+        (await import('../platform/database/postgres/migrate.ts')).upgrade(address),
+      );
+      print(
+        from === to
+          ? `The database already has schema ${to}.`
+          : `The database now has schema ${to}. Nodes of schema ${from} stop, and those of this release start.`,
+      );
+    });
+}
