@@ -7,9 +7,9 @@ import { dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { connectToStore } from '../../src/cli/database.ts';
 import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openPostgresStore } from '../../src/platform/database/postgres/store.ts';
-import { connectToPostgres } from '../../src/server/front/postgres.ts';
 import {
   POSTGRES_PASSWORD,
   sql,
@@ -211,7 +211,7 @@ test('an asynchronous standby is reported', async (t) => {
 test('the password can come from a file, and no error shows it', async (t) => {
   const url = await postgres.createDatabase();
   const file = postgres.writeFile('store-password', `${POSTGRES_PASSWORD}\n`);
-  await (await connectToPostgres(url.replace(`:${POSTGRES_PASSWORD}`, ''), file)).close();
+  await (await connectToStore(url.replace(`:${POSTGRES_PASSWORD}`, ''), file, openPostgresStore)).close();
   await assert.rejects(open(t, url.replace(POSTGRES_PASSWORD, 'wrong-secret')), (error) => {
     assert.match(inspect(error), /Check the user and the password/);
     return !inspect(error).includes('wrong-secret');

@@ -139,6 +139,7 @@ test('tables have distinct names, and backups exclude those that say so', () => 
     allTables.filter(({ backup }) => backup === 'never').map(({ name }) => name),
     [
       ...['console-key', 'node', 'leader', 'ended-seal', 'shared-settings'],
+      ...['backup-progress', 'unsaved-key', 'journal-segment'],
       ...['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
     ],
   );

@@ -1,0 +1,119 @@
+/** The journal in PostgreSQL as segment files, without a server. */
+import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { JournalSegments } from '../../src/operator/backup/nodes/journal-segments.ts';
+import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
+import { moveJournal } from '../../src/operator/backup/restore/target-store.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import type { PostgresJournal } from '../../src/platform/audit/postgres/journal.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { authenticator, emptyDatabase } from '../audit/postgres.ts';
+import { collect, event, facts, NODE } from '../audit/sample.ts';
+import { startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { setUp } from './fixture.ts';
+
+await requirePrograms('postgres');
+const postgres = await startPostgres();
+after(() => postgres.destroy());
+const url = await postgres.createDatabase();
+
+const idsOf = async (journal: Pick<PostgresJournal, 'read'>) =>
+  (await collect(journal.read(0))).map(({ id, index }) => `${index} ${id}`);
+
+async function onPostgres(t: TestContext) {
+  const [site, database] = [await setUp(t), await emptyDatabase(t, url)];
+  const { store } = database;
+  const rows = await openRows(store, authenticator);
+  const data = join(site.source.data, 'restored');
+  return {
+    ...database,
+    site,
+    rows,
+    data,
+    /** Returns the writer of a new leader. `beforeCut` runs after the numbering. */
+    async lead(journal: PostgresJournal, beforeCut?: () => Promise<void>) {
+      const cut = async () => {
+        await beforeCut?.();
+        return store.cut();
+      };
+      const segments = new JournalSegments({
+        store: { cut },
+        journal,
+        rows,
+        authenticator,
+        segmentBytes: 6000,
+      });
+      Object.assign(site.source, { store, journal, cut: () => segments.cut() });
+      return site.open();
+    },
+    /** Restores into files, whose chain and hashes are checked when they are opened and read. */
+    async assertRestores(journal: PostgresJournal) {
+      assert.deepEqual((await site.restore()).losses, []);
+      const files = await openJournal(join(data, 'journal'), { node: NODE });
+      await journal.catchUp();
+      assert.deepEqual(await idsOf(files).finally(() => files.close()), await idsOf(journal));
+    },
+  };
+}
+
+const append = (journal: Pick<PostgresJournal, 'append'>, count: number) =>
+  Promise.all(Array.from({ length: count }, () => journal.append(event())));
+
+test('points and snapshots of changing leaders form one journal, also after retention', async (t) => {
+  const { open, lead, assertRestores, clock } = await onPostgres(t);
+  const journal = await open();
+  for (let round = 0; round < 6; round++) {
+    const { save } = await lead(journal);
+    for (const count of [1, 9]) {
+      await append(journal, count);
+      await save(round % 3 === 2 && count === 9);
+      await assertRestores(journal);
+    }
+    clock.time += DAY_MS / 2;
+  }
+  const { save } = await lead(journal);
+  await save(false);
+  journal.keepFrom(Infinity);
+  await journal.expire(0, Infinity);
+  assert.ok(journal.first > 0);
+  await append(journal, 1);
+  await save(false);
+  await assertRestores(journal);
+  await (await lead(journal)).save(true);
+  await assertRestores(journal);
+});
+
+test('events that have no index at the cut are restored once', async (t) => {
+  const { open, lead, assertRestores } = await onPostgres(t);
+  const journal = await open();
+  const { save } = await lead(journal, () => journal.append(createEncoder('node-other')(facts())));
+  for (let point = 0; point < 2; point++) {
+    await save(false);
+    await assertRestores(journal);
+  }
+});
+
+test('nodes continue the segments of a server on SQLite, in its repository', async (t) => {
+  const { site, database, rows, data, open, lead, assertRestores } = await onPostgres(t);
+  const { save } = await site.open();
+  for (const withSnapshot of [true, false]) {
+    // One batch makes a segment larger than nodes would.
+    for (const count of [1, 12, 12]) await append(site.source.journal, count);
+    await save(withSnapshot);
+  }
+  await restoreBackup({ backup: site.file(''), data, tables: [] });
+  await moveJournal(data, database, rows, authenticator);
+  await rm(data, { recursive: true });
+  const journal = await open();
+  assert.equal(journal.size, 50);
+  for (const withSnapshot of [false, true, false]) {
+    await append(journal, 9);
+    await (await lead(journal)).save(withSnapshot);
+    await assertRestores(journal);
+  }
+});

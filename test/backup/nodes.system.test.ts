@@ -1,0 +1,205 @@
+/** One repository follows a server from SQLite to nodes on PostgreSQL, through their faults, and back. */
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import { readJournal } from '../../src/cli/audit/journal.ts';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { verifyRepository } from '../../src/operator/backup/verify.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
+import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
+import { lockholm } from '../support/command-line.ts';
+import { createRootKey } from '../support/nodes.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
+import { killProcesses, processesOf } from '../support/processes.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startProcess, type TestServer } from '../support/server.ts';
+import { until } from './site.ts';
+
+await requirePrograms('postgres');
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-nodes-'));
+const path = (name: string): string => join(folder, name);
+const [postgres, store] = await Promise.all([startPostgres(), startLockholmStore()]);
+const url = await postgres.createDatabase();
+const bucket = store.newPrefix();
+const objects = ['--objects', bucket.url, ...bucketFlags('objects', bucket)];
+const servers: TestServer[] = [];
+after(async () => {
+  await Promise.all(servers.map((server) => server.stop()));
+  await Promise.all([postgres.destroy(), store.stop()]);
+  rmSync(folder, { recursive: true });
+});
+await initRepository(path('repo'), 'repo');
+
+async function start(name: string, ...args: readonly string[]): Promise<TestServer> {
+  const common = ['--backup', path('repo'), '--seal', path('seal')];
+  const server = await startProcess({ data: path(name), args: [...common, ...args] });
+  servers.push(server);
+  return server;
+}
+const startNode = (name: string) => start(name, '--store', url, ...objects);
+const restore = (name: string, ...args: readonly string[]) =>
+  lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
+const statusOf = async ({ data }: TestServer) => (await callOperator<Status>(data, 'GetStatus', {})).Backup;
+const logOf = ({ data }: TestServer) =>
+  Array.fromAsync(readJournal(data), ({ envelope, body }) =>
+    Buffer.concat([envelope, body]).toString('latin1'),
+  );
+
+const single = await start('single');
+const credentials = await createRootKey(single.data);
+const settingsOf = ({ endpoint }: TestServer) => ({
+  endpoint,
+  region: 'us-east-1',
+  credentials,
+  maxAttempts: 1,
+});
+const kms = (server: TestServer) => new KMS(settingsOf(server));
+const s3 = (server: TestServer) => new S3({ ...settingsOf(server), forcePathStyle: true });
+const [Bucket, Plaintext] = ['files', Buffer.from('kept')];
+
+/** Everything that was acknowledged, and must be in the backup. */
+const checks: ((server: TestServer) => Promise<void>)[] = [];
+let nodes: readonly TestServer[] = [];
+
+async function addObjects(server: TestServer, name: string): Promise<void> {
+  for (const Body of [name, name.repeat(50_000)]) {
+    const Key = `${name}-${Body.length}`;
+    await s3(server).putObject({ Bucket, Key, Body });
+    checks.push(async (later) =>
+      assert.ok((await (await s3(later).getObject({ Bucket, Key })).Body?.transformToString()) === Body, Key),
+    );
+  }
+}
+
+/** Creates a key that is used and another that is disabled. */
+async function addKeys(server: TestServer): Promise<void> {
+  const client = kms(server);
+  const create = async () => (await client.createKey({})).KeyMetadata?.KeyId;
+  const { CiphertextBlob } = await client.encrypt({ KeyId: await create(), Plaintext });
+  checks.push(async (later) =>
+    assert.deepEqual(Buffer.from((await kms(later).decrypt({ CiphertextBlob })).Plaintext ?? []), Plaintext),
+  );
+  const KeyId = await create();
+  await client.disableKey({ KeyId });
+  checks.push((later) =>
+    assert.rejects(kms(later).encrypt({ KeyId, Plaintext }), { name: 'DisabledException' }),
+  );
+}
+
+/** Returns the leader first. */
+function byRole(): readonly [TestServer, TestServer] {
+  const termOf = (node: TestServer) =>
+    Number([...node.logged().matchAll(/this node leads.*"term":(\d+)/g)].at(-1)?.[1] ?? 0);
+  return nodes.toSorted((a, b) => termOf(b) - termOf(a)) as [TestServer, TestServer];
+}
+
+async function kill(node: TestServer): Promise<void> {
+  process.kill(node.pid, 'SIGSTOP');
+  killProcesses(node.pid, 'server/front');
+  await node.kill();
+}
+
+test('a restore moves a server from SQLite to an empty database', async () => {
+  await s3(single).createBucket({ Bucket });
+  await addObjects(single, 'from-folder');
+  await addKeys(single);
+  await until(async () => (await statusOf(single)).IncompletePoints === 0);
+  const log = await logOf(single);
+  await single.stop();
+
+  assert.match((await restore('a', '--store', url)).stderr, /has objects.*--objects/);
+  const restored = await restore('a', '--store', url, ...objects);
+  assert.equal(restored.code, 0, restored.stderr);
+  assert.match((await restore('again', '--store', url, ...objects)).stderr, /is not empty/);
+  await assert.rejects(startNode('b'), /restore of this database is not complete/);
+  await assert.rejects(start('a', '--store', await postgres.createDatabase()), /another database/);
+  const [a, b] = [await startNode('a'), await startNode('b')];
+  nodes = [a, b];
+  assert.ok(!readdirSync(a.data).some((name) => /^(?:journal|node|lockholm\.db.*)$/.test(name)));
+  await assert.rejects(kms(b).listKeys({}), /suspended/);
+  await callOperator(b.data, 'PromoteServer', { UpToDate: true });
+  for (const check of checks) await check(a);
+  assert.deepEqual((await logOf(b)).slice(0, log.length), log);
+});
+
+test('in an outage every node refuses new key material, and none uses a rotation', async () => {
+  const [leader, other] = byRole();
+  const KeyId = (await kms(other).createKey({})).KeyMetadata?.KeyId;
+  const materialOn = async (node: TestServer) =>
+    (await kms(node).generateDataKey({ KeyId, NumberOfBytes: 16 })).KeyMaterialId;
+  const before = await materialOn(other);
+  renameSync(path('repo'), path('away'));
+  try {
+    await assert.rejects(kms(other).rotateKeyOnDemand({ KeyId }), { name: 'KMSInternalException' });
+    for (const node of [leader, other]) {
+      assert.equal(await materialOn(node), before);
+      await assert.rejects(kms(node).createKey({}), /cannot be backed up/);
+      assert.ok((await statusOf(node)).Problem);
+    }
+    await kms(other).updateKeyDescription({ KeyId, Description: 'other calls work' });
+  } finally {
+    renameSync(path('away'), path('repo'));
+  }
+  await until(async () => (await statusOf(other)).Problem === undefined);
+  await addKeys(other);
+});
+
+test('a node that does not lead prunes, and writes a lone snapshot', async () => {
+  const [, other] = byRole();
+  await addObjects(other, 'from-bucket');
+  assert.match((await lockholm(['backup', 'prune', '--now', '--data', other.data])).stdout, /now begins at/);
+  assert.equal(readdirSync(path('repo/snapshots')).length, 1);
+  const created = await lockholm(['backup', 'create', path('lone'), '--data', other.data]);
+  assert.equal(created.code, 0, created.stderr);
+  assert.deepEqual((await verifyRepository(folderRepository(path('lone')))).damage, []);
+});
+
+test('a frozen leader and a killed one lose nothing, and a restore leads back to SQLite', async (t) => {
+  let isRunning = true;
+  t.after(() => {
+    isRunning = false;
+  });
+  const load = async (node: TestServer) => {
+    while (isRunning) await addKeys(node);
+  };
+  const [first, second] = byRole();
+  const [front = 0] = processesOf(first.pid, 'server/front');
+  const loads = Promise.allSettled([first, second].map(load));
+  await addKeys(second);
+  process.kill(front, 'SIGSTOP');
+  await addKeys(second).finally(() => process.kill(front, 'SIGCONT'));
+  assert.equal(byRole()[0], second);
+  await addKeys(first);
+  await kill(second);
+  await addKeys(first);
+  const log = await logOf(first);
+  await addKeys(first);
+  await kill(first);
+  isRunning = false;
+  await loads;
+  await sql(url, 'DROP SCHEMA lockholm CASCADE');
+
+  assert.deepEqual((await verifyRepository(folderRepository(path('repo')))).damage, []);
+  const restored = await restore('back');
+  assert.equal(restored.code, 0, restored.stderr);
+  const back = await start('back');
+  await callOperator(back.data, 'PromoteServer', { UpToDate: true });
+  for (const check of checks) await check(back);
+  const whole = await logOf(back);
+  assert.deepEqual(whole.slice(0, log.length), log);
+  assert.equal(new Set(whole).size, whole.length);
+  const keys = (await kms(back).listKeys({ Limit: 1000 })).Keys ?? [];
+  const creations = whole.filter((entry) => entry.includes('"name":"CreateKey"'));
+  for (const { KeyId = '' } of keys)
+    assert.ok(
+      creations.some((entry) => entry.includes(KeyId)),
+      KeyId,
+    );
+  t.diagnostic(`${checks.length} acknowledged changes, ${whole.length} entries`);
+});
