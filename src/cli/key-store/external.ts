@@ -1,6 +1,6 @@
 /** External key stores: docs/use/external-key-store.md. */
 import { readFile } from 'node:fs/promises';
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import * as kms from '../../core/shapes/kms.ts';
@@ -26,6 +26,7 @@ export function registerCreateExternal(keyStore: Command): void {
     .requiredOption(
       '--proxy <url>',
       'the endpoint of the proxy, without port and path: https://xks.example.com',
+      parseEndpoint,
     )
     .requiredOption(
       '--proxy-file <file>',
@@ -46,6 +47,13 @@ export function registerCreateExternal(keyStore: Command): void {
     const next = commandLine(options, 'key', 'create', 'my-key', '--key-store', name, '--external-key', 'ID');
     printStore(options, store, `To create a key in it:\n  ${next}`);
   });
+}
+
+function parseEndpoint(given: string): string {
+  if (/^https:\/\/[a-z0-9.-]+$/i.test(given)) return given;
+  throw new InvalidArgumentError(
+    "Give only https:// and the host. The path is in the proxy's file, and a port other than 443 in the server's xks-allow-list.",
+  );
 }
 
 function explainUnreachable(error: unknown): never {

@@ -7,8 +7,9 @@ import * as xks from '../../core/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
-import { print, printJson, quoteForShell } from '../output.ts';
-import { addTaskOptions, type TaskOptions } from '../task.ts';
+import { print, printJson } from '../output.ts';
+import { addTaskOptions, ignoreError, type TaskOptions } from '../task.ts';
+import { updateStoreCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
 export interface FileOptions {
@@ -48,9 +49,7 @@ export function registerCredentials(group: Command): void {
     const file = await issueCredential(api, Name, options);
     if (options.json) return printJson({ CredentialFile: file, PreviousAccessKeyId: old?.AccessKeyId });
     print(`The new credential is in ${file}. Give it to AWS, then delete the file:`);
-    print(
-      `  aws kms update-custom-key-store --custom-key-store-id "$store" --cli-input-json ${quoteForShell(`file://${file}`)}`,
-    );
+    for (const line of updateStoreCommands(Name, file)) print(line);
     if (old === undefined) return;
     print(`When "${commandLine(options, 'xks', 'list')}" shows that the old one is no longer used:`);
     print(`  ${commandLine(options, 'xks', 'revoke', Name, old.AccessKeyId)}`);
@@ -61,7 +60,21 @@ export function registerCredentials(group: Command): void {
     .argument('<access-key-id>', 'the id of the credential')
     .description('delete a credential of a proxy');
   addTaskOptions(revoke).action(async (Name: string, AccessKeyId: string, options: TaskOptions) => {
-    await (await ApiClient.open(options)).call(xks, 'DeleteProxyCredential', { Name, AccessKeyId });
-    if (!options.json) print(`The proxy ${Name} no longer accepts ${AccessKeyId}.`);
+    const api = await ApiClient.open(options);
+    await api.call(xks, 'DeleteProxyCredential', { Name, AccessKeyId });
+    if (options.json) return;
+    print(`The proxy ${Name} no longer accepts ${AccessKeyId}.`);
+    const after = await api.call(xks, 'DescribeProxy', { Name }).catch(ignoreError('AccessDeniedException'));
+    if (after === undefined) return;
+    const [other] = after.Proxy.Credentials;
+    if (other === undefined)
+      print(
+        `That was its last credential: AWS cannot use its keys until you give it a new one, from: ${commandLine(options, 'xks', 'rotate', Name)}`,
+      );
+    else if (other.LastUsedDate === undefined)
+      print(
+        `It still accepts ${other.AccessKeyId}, which was never used. Unless AWS has that one, its calls now fail.`,
+      );
+    else print(`It still accepts ${other.AccessKeyId}.`);
   });
 }

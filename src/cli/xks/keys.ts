@@ -9,6 +9,7 @@ import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
 import { print } from '../output.ts';
 import { addTaskOptions, finishTask, showStep, type TaskOptions } from '../task.ts';
+import { createKeyCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
 const usages = { both: xks.usageValues, encrypt: ['ENCRYPT'], decrypt: ['DECRYPT'], none: [] } as const;
@@ -26,9 +27,6 @@ export const addKeyOptions = (command: Command): Command =>
       new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy').conflicts('keyStore'),
     );
 
-export const createKeyCommand = (keyName: string): string =>
-  `aws kms create-key --origin EXTERNAL_KEY_STORE --custom-key-store-id "$store" --xks-key-id ${keyName}`;
-
 export function registerKeys(group: Command): void {
   const add = group
     .command('add-key')
@@ -41,10 +39,17 @@ export function registerKeys(group: Command): void {
   addTaskOptions(addKeyOptions(add)).action(
     async (Name: string, name: string, options: TaskOptions & KeyOptions) => {
       const api = await ApiClient.open(options);
-      const key = await exposeKey(api, (await api.call(xks, 'DescribeProxy', { Name })).Proxy, name, options);
+      const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
+      const key = await exposeKey(api, before, name, options);
       const text = `The proxy ${Name} exposes ${key.KeyArn} as ${name}, with the usage ${usageText(key)}.`;
-      const next = key.Usage.length === 2 ? `\nTo use it on AWS: ${createKeyCommand(name)}` : '';
-      await finishTask(options, { data: key, text: text + next, subject: key.KeyArn });
+      const next =
+        key.Usage.length === 2
+          ? [
+              'If AWS has no key for it yet, run these with your AWS credentials:',
+              ...createKeyCommands(Name, name),
+            ]
+          : [];
+      await finishTask(options, { data: key, text: [text, ...next].join('\n'), subject: key.KeyArn });
     },
   );
   const remove = group

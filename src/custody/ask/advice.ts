@@ -4,7 +4,7 @@ import { type Actor, actorsOf } from '../actors.ts';
 import { type Cuts, isCut, type Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
 import { isPresent } from '../collect/key-history.ts';
-import { ANYBODY, HIDDEN_ACCOUNT, XKS_PROVIDER } from '../collect/names.ts';
+import { ANYBODY, HIDDEN_ACCOUNT, KEPT_BY_PROVIDER, XKS_PROVIDER } from '../collect/names.ts';
 import type { Fact } from '../facts.ts';
 import { type Judged, judge } from '../judge.ts';
 import type { FoundSubject } from '../report/found-subject.ts';
@@ -60,6 +60,8 @@ const ranks: Readonly<Record<Ability, number>> = {
 };
 /** Each cut costs one search of the graph. */
 const MAX_CUTS = 16;
+const MOVE_PROVIDERS_DATA =
+  'The commands do not reach what a provider has encrypted through an XKS proxy. Copy that data here under NEW_KEY, and delete it there. If it stays there under a new external key, the provider can read it again.';
 
 /** Returns undefined if the actor is the owner or cannot read the data, or if no remedy improves the answer. */
 export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
@@ -91,9 +93,12 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
     if ((await rankAfter(request, without)) >= best.rank) needed = without;
   }
   const aim = best.rank === STOPPED ? 'To stop it' : 'It may keep what it has had. To end its access';
+  const isProvidersDataLeft =
+    needed.some((remedy) => !inPlace.includes(remedy)) &&
+    facts.facts.some((fact) => fact.fact === 'unproven' && fact.because === KEPT_BY_PROVIDER);
   return {
     stops: `${aim}, ${joinWords(needed.map(({ what }) => what))}.`,
-    steps: needed.flatMap(({ steps }) => steps),
+    steps: [...needed.flatMap(({ steps }) => steps), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
     changes: () =>
       Array.fromAsync(needed, async (remedy) => ({
         what: remedy.what,

@@ -8,6 +8,7 @@ import {
   SECRETS_COPY,
   SECRETS_FOLDER,
   UNENCRYPTED,
+  XKS_PROVIDER,
 } from '../collect/names.ts';
 import { explain, type Path, type Step } from '../explain.ts';
 import type { FactOf } from '../facts.ts';
@@ -21,7 +22,8 @@ import { doubtAbout } from '../rules/unknown.ts';
 /** Returns why the actor can or cannot read the data, based on the most informative step of the derivation. */
 export function reasonSentence(judged: Judged, actor: Actor, access: ReadAccess): string {
   const doubt = access.ability === 'not known' ? doubtAbout(judged.world, actor.parties) : undefined;
-  if (doubt !== undefined) return `${capitalize(doubt.party)} ${doubt.because}.`;
+  if (doubt !== undefined)
+    return `${capitalize(doubt.party === XKS_PROVIDER ? partyWords(doubt.party) : doubt.party)} ${doubt.because}.`;
   if (actor.kind === 'tenant') return 'The key is yours.';
   if (access.ability === 'no' && needsBackup(actor) && !hasBackup(judged))
     return 'No backup is on record; backups made by other means are not tracked.';

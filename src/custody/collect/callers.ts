@@ -18,6 +18,7 @@ import {
   bucketName,
   credentialName,
   HIDDEN_ACCOUNT,
+  KEPT_BY_PROVIDER,
   outsiderParty,
   sseS3Name,
   XKS_PROVIDER,
@@ -226,7 +227,7 @@ export class Callers {
     return withBasis(
       recorded('journal'),
       ...doubt([...origins], 'has received plaintext or a data key, and may have kept it'),
-      ...doubt(byProxy.provider, 'may have kept data keys that it received through an XKS proxy'),
+      ...doubt(byProxy.provider, KEPT_BY_PROVIDER),
       ...doubt(byProxy.creators, 'has created a credential of an XKS proxy of the key, and may have kept it'),
       ...doubt(formerOwners, 'has owned a snapshot that it was made from'),
       ...doubt(

@@ -37,6 +37,8 @@ export const ANY_ACCOUNT = '*';
 export const HIDDEN_ACCOUNT = 'another account';
 /** Used instead of an account id for the callers of XKS proxies. It is also their kind of party. */
 export const XKS_PROVIDER = 'xks-provider';
+/** Why nothing is proven of a provider that has used a key through a proxy. */
+export const KEPT_BY_PROVIDER = 'may have kept data keys that it received through an XKS proxy';
 /** Returns the placeholder party of an outsider. */
 export const outsiderParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;

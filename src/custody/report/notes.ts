@@ -9,7 +9,7 @@ import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
-import { credentialName, devicePinName, sseS3Name } from '../collect/names.ts';
+import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
 import { declareSole } from './assumptions.ts';
 import { diskNotes } from './disk-subjects.ts';
@@ -109,8 +109,9 @@ function relatedNote(key: KeyRecord): readonly string[] {
 
 function sharedNote(key: KeyRecord, { facts: { facts } }: Collected): readonly string[] {
   const arn = arnOf(key);
+  const noOthers = [key.account, XKS_PROVIDER].map(credentialName);
   const isOthers = ({ credential }: { readonly credential: string }): boolean =>
-    credential.startsWith(credentialName('')) && credential !== credentialName(key.account);
+    credential.startsWith(credentialName('')) && !noOthers.includes(credential);
   if (!factsOfKind(facts, 'accepts').some((accepts) => accepts.key === arn && isOthers(accepts))) return [];
   return [
     `Other accounts can use it too, by its key policy or a grant. To list them: lockholm policy who-can ${reading[key.usage]} ${arn}`,
