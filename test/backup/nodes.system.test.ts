@@ -12,10 +12,11 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
+import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { createRootKey } from '../support/nodes.ts';
-import { sql, startPostgres } from '../support/postgres.ts';
+import { sql, startPostgres, unusedPort } from '../support/postgres.ts';
 import { killProcesses, processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
@@ -42,7 +43,6 @@ async function start(name: string, ...args: readonly string[]): Promise<TestServ
   servers.push(server);
   return server;
 }
-const startNode = (name: string) => start(name, '--store', url, ...objects);
 const restore = (name: string, ...args: readonly string[]) =>
   lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
 const statusOf = async ({ data }: TestServer) => (await callOperator<Status>(data, 'GetStatus', {})).Backup;
@@ -117,10 +117,13 @@ test('a restore moves a server from SQLite to an empty database', async () => {
   const restored = await restore('a', '--store', url, ...objects);
   assert.equal(restored.code, 0, restored.stderr);
   assert.match((await restore('again', '--store', url, ...objects)).stderr, /is not empty/);
-  await assert.rejects(startNode('b'), /restore of this database is not complete/);
+  const admin = `127.0.0.1:${await unusedPort()}`;
+  const waiting = start('b', '--store', url, ...objects, '--admin-listen', admin);
+  await until(async () => (await fetch(`http://${admin}/readyz`).catch(() => undefined))?.status === 503);
   await assert.rejects(start('a', '--store', await postgres.createDatabase()), /another database/);
-  const [a, b] = [await startNode('a'), await startNode('b')];
+  const [a, b] = [await start('a', '--store', url, ...objects), await waiting];
   nodes = [a, b];
+  assert.match(b.logged(), /restore of this database is not complete/);
   assert.ok(!readdirSync(a.data).some((name) => /^(?:journal|node|lockholm\.db.*)$/.test(name)));
   await assert.rejects(kms(b).listKeys({}), /suspended/);
   await callOperator(b.data, 'PromoteServer', { UpToDate: true });
@@ -202,4 +205,12 @@ test('a frozen leader and a killed one lose nothing, and a restore leads back to
       KeyId,
     );
   t.diagnostic(`${checks.length} acknowledged changes, ${whole.length} entries`);
+});
+
+test('a backup with a volume is not restored into a database', async () => {
+  const back = servers.at(-1) as TestServer;
+  const call = anyCaller({ ...back, credentialsFile: single.credentialsFile });
+  succeeded(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }));
+  assert.match((await restore('refused', '--store', url, ...objects)).stderr, /has volumes or snapshots/);
+  assert.deepEqual(await sql(url, 'SELECT FROM lockholm.stored_row'), []);
 });

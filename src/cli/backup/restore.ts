@@ -150,7 +150,7 @@ function nextSteps(
   return [
     store === undefined
       ? `Restored into ${data}.`
-      : `The database is restored. Start the first node with ${where}, and the others once it is ready.`,
+      : `The database is restored. Start one node with ${where}; the others wait for it.`,
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',

@@ -2,33 +2,45 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';
+import { awaitsRestore } from '../../operator/backup/restore/target-store.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { answerProbes } from '../probes.ts';
 import type { Settings } from '../settings/settings.ts';
 
-const UPGRADE_POLL_MS = 500;
+const POLL_MS = 500;
 const AWAITS_UPGRADE = 'the database has the schema of an earlier release: run lockholm upgrade';
+const AWAITS_RESTORE =
+  'the restore of this database is not complete: start a node with the --data that lockholm backup restore was given';
 
-/** Rejects with StoreError. If the database has an older schema, the node is alive but not ready until it is upgraded. */
-export async function connectToPostgres(
-  url: string,
-  { storePasswordFile, adminListen }: Settings,
-  log: Log,
-): Promise<PostgresStore> {
-  const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
-  await using waiting = new AsyncDisposableStack();
-  let isWaiting = false;
-  const whileOlder = async (schema: number): Promise<void> => {
-    if (!isWaiting) {
-      isWaiting = true;
-      if (adminListen !== null) waiting.defer(await answerProbes(adminListen, 'Starting', AWAITS_UPGRADE));
-      log.warn(AWAITS_UPGRADE, { schema });
-    }
-    await delay(UPGRADE_POLL_MS);
+/** From the first `pause` until it is disposed, the node is alive but not ready, and gives the reason. */
+function waitingFor(reason: string, { adminListen }: Settings, log: Log) {
+  let stopProbes: (() => void) | undefined;
+  return {
+    async pause(): Promise<void> {
+      if (stopProbes === undefined) {
+        stopProbes =
+          adminListen === null ? () => undefined : await answerProbes(adminListen, 'Starting', reason);
+        log.warn(reason);
+      }
+      await delay(POLL_MS);
+    },
+    [Symbol.dispose]: () => stopProbes?.(),
   };
-  return await connectToStore(url, storePasswordFile, (address) =>
-    openPostgresStore(address, { whileOlder }),
+}
+
+/** Waits while the database has an older schema. Rejects with StoreError. */
+export async function connectToPostgres(url: string, settings: Settings, log: Log): Promise<PostgresStore> {
+  const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
+  using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
+  return await connectToStore(url, settings.storePasswordFile, (address) =>
+    openPostgresStore(address, { whileOlder: waiting.pause }),
   );
+}
+
+/** Waits while `awaitsRestore`, and rejects like it. */
+export async function waitForRestore(postgres: PostgresStore | undefined, settings: Settings, log: Log) {
+  using waiting = waitingFor(AWAITS_RESTORE, settings, log);
+  while (await awaitsRestore(settings.data, postgres?.database)) await waiting.pause();
 }
 
 /** Returns, by name, the services that would keep data on a node's disk, with the condition under which they are refused. */

@@ -3,7 +3,7 @@
 import { hostname } from 'node:os';
 import type { Call } from '../../core/call.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
-import { finishRestore } from '../../operator/backup/restore/finish.ts';
+import { endRestore, finishRestore } from '../../operator/backup/restore/finish.ts';
 import { restoreTable, Suspension } from '../../operator/backup/restore/suspension.ts';
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
@@ -147,7 +147,6 @@ export async function startServices(
     await finishRestore(restore, {
       ...events,
       rows,
-      data,
       clusters: cloudHsm.images,
       volumeHost,
       domainKeys,
@@ -157,6 +156,7 @@ export async function startServices(
   // If the start fails, the removals that wait must end before their services can close.
   using _ = { [Symbol.dispose]: () => removals.resolve(async () => false) };
   for (const service of services) await host.use(service);
+  if (restore !== undefined) await endRestore(restore, data, storage.postgres?.database);
   const { s3, upkeep: s3Upkeep } = await host.use(s3Service);
   const { questions } = await host.use(lockholmService);
   const backup = await bindBackup(opening, storage, unsealed, {

@@ -6,7 +6,6 @@ import type { Clock } from '../../core/clock.ts';
 import { assertDefined, HOME_REGION } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { NodeCommits } from '../../operator/backup/nodes/node-commits.ts';
-import { requireSameRestore } from '../../operator/backup/restore/target-store.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
 import { endedSeal, fenceSeal } from '../../operator/seal/fence.ts';
@@ -23,7 +22,7 @@ import { openSqliteStore } from '../../platform/database/sqlite/store.ts';
 import { OPERATOR_ACCOUNT } from '../../platform/service/operator/operation.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { LiveSettings } from './live-settings.ts';
-import { connectToPostgres } from './postgres.ts';
+import { connectToPostgres, waitForRestore } from './postgres.ts';
 import { connectSharedJournal } from './shared-journal.ts';
 
 /** The values that every step of a start may use. */
@@ -51,7 +50,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
   const database = closing.adopt(postgres ?? (await openSqliteStore(storePath(data))), (open) =>
     open.close(),
   );
-  await requireSameRestore(data, postgres);
+  await waitForRestore(postgres, settings, log);
   const node = postgres === undefined ? await nodeName(data) : newNodeName();
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
   const identity = { node, home, clock, encodeEvent: createEncoder(node) };

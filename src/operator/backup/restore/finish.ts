@@ -6,6 +6,8 @@ import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
 import { isBucketUrl } from '../../../platform/bucket/settings.ts';
 import { syncFolder } from '../../../platform/database/durable-file.ts';
+import type { Queryable } from '../../../platform/database/postgres/database.ts';
+import { completeRestore } from '../../../platform/database/postgres/loader.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -24,7 +26,6 @@ import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
 export interface FinishParts extends EventParts {
   readonly rows: Rows;
-  readonly data: string;
   readonly clusters: Pick<ClusterImages, 'restore'>;
   readonly volumeHost: VolumeClient;
   readonly domainKeys: readonly number[];
@@ -35,7 +36,7 @@ export const unknownBackupsId = (restore: string): string => `unknown-${restore}
 
 /** Suspends all accounts, recreates the HSMs, and records the restore in the log of each account. */
 export async function finishRestore(mark: RestoreMark, parts: FinishParts): Promise<void> {
-  const { rows, data, clock } = parts;
+  const { rows, clock } = parts;
   const before = await rows.get(restoreTable, RESTORE_ROW);
   // An earlier start may have been killed between the commit and the removal of the mark.
   if (before?.value.id !== mark.id) {
@@ -74,6 +75,11 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
     );
     await commitWithEvent(parts, { ...own, copies }, (event) => rows.commit({ ...change, event }));
   }
+}
+
+/** Removes the mark, and lets the other nodes start. The services MUST have started, and so have claimed the bucket. */
+export async function endRestore({ id }: RestoreMark, data: string, database?: Queryable): Promise<void> {
+  if (database !== undefined) await completeRestore(database, id);
   await rm(restoreMarkPath(data));
   await syncFolder(data);
 }

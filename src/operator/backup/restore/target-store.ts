@@ -15,8 +15,6 @@ import { restoreLog } from '../../../platform/audit/postgres/transfer.ts';
 import { endedSealTable, leaderTable } from '../../../platform/database/nodes.ts';
 import type { Database } from '../../../platform/database/postgres/database.ts';
 import { lastRestore, loadRows, markRestored } from '../../../platform/database/postgres/loader.ts';
-import type { PostgresStore } from '../../../platform/database/postgres/store.ts';
-import { decodeRow } from '../../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows } from '../../../platform/database/rows-contract.ts';
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../../platform/database/sqlite/store.ts';
@@ -30,7 +28,6 @@ import type { Point } from '../repository/point.ts';
 import { type Repository, readIdentity } from '../repository/repository.ts';
 import type { WantedContent } from './content.ts';
 import { type RestoreMark, readRestoreMark } from './mark.ts';
-import { RESTORE_ROW, type RestoreRecord, restoreTable } from './suspension.ts';
 
 /** Rejects with BackupError if the backup has anything that only a data folder can hold. */
 export async function requireNoLocalData(
@@ -95,23 +92,18 @@ export const restoreInPlace = (database: Database, { id }: RestoreMark, tables: 
       .map(({ name }) => name),
   );
 
-/** Rejects with BackupError unless the data folder and the store belong to the same restore, or neither has one. */
-export async function requireSameRestore(data: string, postgres: PostgresStore | undefined): Promise<void> {
-  const mark = await readRestoreMark(data);
-  const wanted = postgres && (await lastRestore(postgres.database));
-  if (mark !== undefined) {
-    if (wanted === mark.id || (postgres === undefined && mark.store === undefined)) return;
-    throw new BackupError(
-      'target',
-      `${data} completes the restore of another database: start it with the --store that it was restored with`,
-    );
-  }
-  const row = wanted === undefined ? undefined : await postgres?.get(restoreTable.name, RESTORE_ROW);
-  if (wanted !== (row && decodeRow<RestoreRecord>(row).value.id))
-    throw new BackupError(
-      'target',
-      'the restore of this database is not complete: start the first node with the --data that lockholm backup restore was given',
-    );
+/**
+ * Returns whether another node has yet to complete a restore of the database. Rejects with BackupError if the data folder
+ * belongs to the restore of another store.
+ */
+export async function awaitsRestore(data: string, database: Database | undefined): Promise<boolean> {
+  const [mark, last] = [await readRestoreMark(data), database && (await lastRestore(database))];
+  if (mark === undefined) return last?.isComplete === false;
+  if (database === undefined ? mark.store === undefined : last?.id === mark.id) return false;
+  throw new BackupError(
+    'target',
+    `${data} completes the restore of another database: start it with the --store that it was restored with`,
+  );
 }
 
 /** Moves a restored folder's journal into the database. The restore's mark MUST have been verified. */

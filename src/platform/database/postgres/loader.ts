@@ -23,13 +23,18 @@ export async function requireEmpty(database: Queryable, name: string): Promise<v
     );
 }
 
-/** Returns the id of the last restore, if there was one. */
-export const lastRestore = async (database: Queryable): Promise<string | undefined> =>
-  (await database.query<{ id: string }>('SELECT id FROM lockholm.restore'))[0]?.id;
+/** Returns the last restore, if there was one. */
+export async function lastRestore(database: Queryable) {
+  const sql = 'SELECT id, is_complete AS "isComplete" FROM lockholm.restore';
+  return (await database.query<{ readonly id: string; readonly isComplete: boolean }>(sql))[0];
+}
+
+export const completeRestore = (database: Queryable, id: string) =>
+  database.query('UPDATE lockholm.restore SET is_complete = true WHERE id = $1', [id]);
 
 const recordRestore = (database: Queryable, id: string) =>
   database.query(
-    'INSERT INTO lockholm.restore VALUES (true, $1) ON CONFLICT (only_row) DO UPDATE SET id = $1',
+    'INSERT INTO lockholm.restore VALUES (true, $1, false) ON CONFLICT (only_row) DO UPDATE SET id = $1, is_complete = false',
     [id],
   );
 

@@ -45,7 +45,7 @@ const CHANGES = `
 export interface PostgresOptions {
   readonly keepChanges?: number;
   /** If the database has an older schema, this is awaited, and then the schema is read again. */
-  readonly whileOlder?: (schema: number) => Promise<void>;
+  readonly whileOlder?: () => Promise<void>;
 }
 
 /** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema` or `unavailable`. */
@@ -56,11 +56,7 @@ export async function openPostgresStore(
   const database = new Database(address);
   try {
     await ensureSchema(database);
-    while (whileOlder !== undefined) {
-      const schema = await readSchema(database);
-      if (schema >= newestSchema()) break;
-      await whileOlder(schema);
-    }
+    while (whileOlder !== undefined && (await readSchema(database)) < newestSchema()) await whileOlder();
     const store = new PostgresStore(database, keepChanges);
     await store.position();
     return store;

@@ -1,10 +1,12 @@
-/** The journal in PostgreSQL as segment files, without a server. */
+/** The parts of the backup of nodes that need no server. */
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { JournalSegments } from '../../src/operator/backup/nodes/journal-segments.ts';
+import { accessThrough, repositoryProcess } from '../../src/operator/backup/repository/access.ts';
+import { putFile } from '../../src/operator/backup/repository/repository.ts';
 import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
 import { moveJournal } from '../../src/operator/backup/restore/target-store.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
@@ -116,4 +118,24 @@ test('nodes continue the segments of a server on SQLite, in its repository', asy
     await (await lead(journal)).save(withSnapshot);
     await assertRestores(journal);
   }
+});
+
+test('a backup with local HSMs is not restored into a database', async (t) => {
+  const { site, database, data } = await onPostgres(t);
+  const stale = [{ clusterId: 'cluster-local', account: '', problem: '' }];
+  Object.assign(site.source, { clusters: { take: async () => ({ images: [], stale }) } });
+  await site.change();
+  await (await site.open()).save(true);
+  await assert.rejects(restoreBackup({ backup: site.file(''), data, tables: [], database }), /cluster-local/);
+});
+
+test('a former leader neither publishes nor removes a file', async (t) => {
+  const { file, folder } = await setUp(t);
+  const child = repositoryProcess({ path: file('') });
+  t.after(() => child.kill());
+  const access = accessThrough(child, t.signal, () => Promise.reject(new Error('another node leads')));
+  await assert.rejects(putFile(access, 'start/000000000009', ''), /another node/);
+  await assert.rejects(access.remove('repository.json'), /another node/);
+  assert.deepEqual(await folder.list('start'), []);
+  assert.ok(await folder.size('repository.json'));
 });
