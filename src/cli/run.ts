@@ -9,7 +9,7 @@ import { print, printFacts, printJson, printNotice } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { addServerOptions } from './program.ts';
 import { submitFinding } from './review.ts';
-import { showRotated, waitForRotation } from './seal/rotate.ts';
+import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
 
 type Output = Readonly<Record<string, unknown>>;
@@ -40,7 +40,7 @@ const followUps: Readonly<Record<string, FollowUp>> = {
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state as SealState),
   RemoveSealSlot: (state) => showChanged(state as SealState),
-  RotateSeal: async (_, data) => showRotated(await waitForRotation(data)),
+  RotateSeal: (state, data) => followRotation(state as SealState, data),
 };
 
 const ROTATE_NEXT =

@@ -11,7 +11,7 @@ import { scanAll } from '../platform/database/scan-all.ts';
 import { hsmBackupTable } from '../services/cloudhsm/index.ts';
 import { type BackupRecord, listBackups } from './backup/record.ts';
 import type { ServerFacts } from './parts.ts';
-import { hasKeyInClear, hasKeyInClearIn, openingSlots, type SealState } from './seal/state.ts';
+import { hasKeyInClear, hasKeyInClearIn, openingSlots, otherSeals, type SealState } from './seal/state.ts';
 
 /** Describes the server's machine, including where the seal and the credentials file are now. */
 export async function machineOf(
@@ -34,8 +34,8 @@ export async function machineOf(
 
 /** A program or a PIN may be anywhere, so its slot counts as a file slot unless it is declared off the disk. */
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
-  const { Path: path, Slots, RemovedSlots, Retired, Rotated } = state;
-  const disks = await Promise.all([path, ...Retired.map(({ Path }) => Path)].map(diskOf));
+  const { Path: path, Slots, RemovedSlots, Rotated } = state;
+  const disks = await Promise.all([path, ...otherSeals(state).map(({ Path }) => Path)].map(diskOf));
   const sealDisk = disks.find((disk) => disk !== undefined);
   // If the seal was removed after the start, its disk is unknown, so assume that it is the data disk.
   const isOnDataDisk = sealDisk === undefined || disks.includes(await diskOf(data));

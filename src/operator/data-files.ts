@@ -22,3 +22,5 @@ export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-key
 /** The archive of a legal order (docs/formats/order-archive.md). */
 export const orderArchivePath = (data: string, order: string): string =>
   join(data, 'orders', `${order}.tar.age`);
+/** On a node, the changed seal that the operator has yet to install. */
+export const nextSealPath = (data: string): string => join(data, 'next-seal');

@@ -3,12 +3,12 @@
  * is missing, because recreating that part would hide the loss.
  */
 
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { dirname } from 'node:path';
 import { checkSealFolder, loadSeal } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
-import { journalPath, nodePath, storePath } from '../operator/data-files.ts';
+import { journalPath, nextSealPath, nodePath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, hasMarkerFile } from '../platform/database/data-folder.ts';
 import { explainListenError, listenOn } from './endpoint.ts';
 import type { Settings } from './settings/settings.ts';
@@ -38,6 +38,10 @@ export function checkNodeStart({ data, seal }: Settings): void {
     throw new Error(
       `The seal ${seal} does not exist. Give every node a copy of the same seal with --seal. ` +
         'For a new database, create one: lockholm seal create FILE',
+    );
+  if (existsSync(nextSealPath(data)) && realpathSync(nextSealPath(data)) === realpathSync(seal))
+    throw new Error(
+      `The seal ${seal} would be lost with this node. Copy it to where you keep the seal, and name that copy.`,
     );
 }
 

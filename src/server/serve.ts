@@ -1,6 +1,6 @@
 /** `lockholm serve`: locks the data folder, creates the seal of a new one, and starts the supervisor. */
 
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { isatty } from 'node:tty';
 import type { RunningServer } from '../cli/serve.ts';
@@ -11,6 +11,7 @@ import { programFile } from '../core/program-file.ts';
 import { SealError } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { readPresharedKey } from '../hsm-host/preshared-key.ts';
+import { nextSealPath } from '../operator/data-files.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
@@ -62,7 +63,10 @@ export async function serve(
     () => claimDataFolder(settings),
     (error) => (error instanceof SealError ? dirname(settings.seal) : settings.data),
   );
-  const seal = new ServerSeal(settings.seal, read);
+  // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a start.
+  const nextSeal = settings.store === null ? undefined : nextSealPath(data);
+  if (nextSeal !== undefined) rmSync(nextSeal, { force: true });
+  const seal = new ServerSeal(settings.seal, read, nextSeal);
   if (!seal.isOpen && !(await unseal(seal, { ...settings, data }))) {
     unlock();
     return {
@@ -71,7 +75,9 @@ export async function serve(
     };
   }
   if (seal.isRotating && settings.nodes > 1)
-    throw new Error('The seal is in the middle of a rotation. Complete it with one start without --nodes.');
+    throw new Error(
+      'The seal is in the middle of a rotation. Complete it with one start without --nodes, and install the seal that this writes.',
+    );
   const nodes = (await placeNodes(settings, data)).map((place) => ({
     place,
     ready: Promise.withResolvers<Addresses>(),

@@ -1,18 +1,19 @@
 /** The leader, and what nodes keep in memory: docs/decisions/several-nodes.md. The tests run in order on one cluster. */
 
 import assert from 'node:assert/strict';
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
-import { generateX25519Identity, identityToRecipient } from 'age-encryption';
+import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { waitForArchive } from '../../src/cli/orders/archive.ts';
+import { readArchive } from '../../src/cli/orders/archive.ts';
 import { systemClock } from '../../src/core/clock.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
+import { loadSeal, openByFile } from '../../src/engine/seal/file.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { Term } from '../../src/platform/database/leader.ts';
 import { LiveSettings } from '../../src/server/front/live-settings.ts';
@@ -23,7 +24,7 @@ import { lockholm } from '../support/command-line.ts';
 import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '../support/console.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { startNodes } from '../support/nodes.ts';
-import { startPostgres } from '../support/postgres.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
@@ -32,7 +33,8 @@ await requirePrograms('postgres');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-leader-'));
 const [postgres, upstream] = await Promise.all([startPostgres(), startLockholmStore()]);
 const objects = upstream.newPrefix();
-const cluster = await startNodes(await postgres.createDatabase(), 2, {
+const database = await postgres.createDatabase();
+const cluster = await startNodes(database, 2, {
   args: [
     ...['--objects', objects.url, ...bucketFlags('objects', objects)],
     ...['--console-listen', '127.0.0.1:0', '--admin-listen', '127.0.0.1:0'],
@@ -246,10 +248,43 @@ test('a node whose clock is two minutes ahead is not ready, and refuses calls', 
   }
 });
 
-test('an approval is spent once, and the archive of an order is on the leader', async () => {
+test('running nodes keep the claim to the bucket when the database restarts, and a copy does not get it', async () => {
+  const claim =
+    "SELECT convert_from(content, 'UTF8')::json->>'site' AS site FROM lockholm.stored_row WHERE tbl = 'content-claim'";
+  const siteIn = async (url: string) => (await sql<{ site: string }>(url, claim))[0]?.site;
+  const before = await siteIn(database);
+  for (const node of [a, b]) freeze(node);
+  await postgres.stop();
+  await postgres.start();
+  await sql(
+    new URL('/postgres', database).href,
+    `CREATE DATABASE copy TEMPLATE ${new URL(database).pathname.slice(1)}`,
+  );
+  thaw();
+  await until(async () => (await siteIn(database)) !== before);
+  for (const node of [a, b])
+    await until(() =>
+      problemsOf(node).then(
+        (kinds) => !/ObjectBucket/.test(kinds.join()),
+        () => false,
+      ),
+    );
+
+  const url = new URL('/copy', database).href;
+  const copy = await cluster.add({ args: ['--store', url] });
+  await until(async () => (await problemsOf(copy)).includes('ObjectBucketDisputed'));
+  await copy.stop();
+  assert.equal(await siteIn(url), before);
+});
+
+test('an approval is spent once, and any node exports and discards the archive of an order', async () => {
+  await until(async () => [await stateOf(a), await stateOf(b)].includes('leader'));
   const { leader, follower } = await roles();
+  const body = 'long'.repeat(300_000);
+  await api(a).request('s3', '/papers/long', { method: 'PUT', body });
   await establishCustodians(follower.data);
-  const Recipient = await identityToRecipient(await generateX25519Identity());
+  const identity = await generateX25519Identity();
+  const Recipient = await identityToRecipient(identity);
   await api(a).json('lockholm', 'Lockholm.PutRootRecipient', { Recipient });
   const request = await approvedRequest(a.data, 'CreateAccessKey', { AccountId });
   const runs = await Promise.allSettled([a, b].map(({ data }) => runFile(data, request)));
@@ -260,28 +295,47 @@ test('an approval is spent once, and the archive of an order is on the leader', 
     ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://papers/'] },
   });
   await runApproved(follower.data, 'ProduceOrder', order);
-  await waitForArchive(leader.data, order.OrderId);
-  await assert.rejects(callOperator(follower.data, 'DiscardOrderArchive', order), {
-    message: new RegExp(`another node, at \\S+:${leader.data}`),
-  });
-  await callOperator(leader.data, 'ReadOrderArchive', { ...order, Offset: 0 });
+  const decrypter = new Decrypter();
+  decrypter.addIdentity(identity);
+  const archive = Buffer.concat(await Array.fromAsync(readArchive(follower.data, order.OrderId)));
+  assert.ok((await decrypter.decrypt(archive, 'text')).includes(body));
+  assert.ok(!existsSync(join(leader.data, 'orders')));
+  await callOperator(follower.data, 'DiscardOrderArchive', order);
+  await assert.rejects(callOperator(leader.data, 'ReadOrderArchive', { ...order, Offset: 0 }), /discarded/);
+  assert.deepEqual(await sql(database, 'SELECT FROM lockholm.order_archive'), []);
 });
 
-test('the seal rotates once the leader has stopped, and only the new seal starts a node', async () => {
-  const { leader, follower } = await roles();
-  const KeyId = (await kms(leader).listKeys({})).Keys?.[0]?.KeyId;
-  const { CiphertextBlob } = await kms(leader).encrypt({ KeyId, Plaintext });
-  const earlier = join(folder, 'earlier-seal');
-  copyFileSync(cluster.seal, earlier);
-  await assert.rejects(runApproved(follower.data, 'RotateSeal', {}), /Other nodes are running/);
-  await leader.stop();
-  assert.equal((await status(follower)).Nodes?.length, 1);
-  await until(async () => (await stateOf(follower)) === 'leader');
+test('only a start with the new seal rotates, so losing a node’s disk loses nothing', async () => {
+  const KeyId = (await kms(a).listKeys({})).Keys?.[0]?.KeyId;
+  const { CiphertextBlob } = await kms(a).encrypt({ KeyId, Plaintext });
+  const start = (seal: string) => cluster.add({ args: ['--seal', seal] });
+  const keep = ({ data }: TestServer, name: string): string => {
+    copyFileSync(join(data, 'next-seal'), join(folder, name));
+    return join(folder, name);
+  };
+  await runApproved(a.data, 'RotateSeal', {});
+  assert.match(
+    (await lockholm(['seal', 'show', '--data', a.data])).stdout,
+    /next-seal is not in force yet: generation 2/,
+  );
+  await assert.rejects(
+    cluster.add({ data: a.data, args: ['--seal', join(a.data, 'next-seal')] }),
+    /lost with this node/,
+  );
+  const rotating = keep(a, 'rotating-seal');
+  const installed = readFileSync(rotating);
+  await a.stop();
+  await assert.rejects(start(rotating), /nodes with the earlier one are running/);
+  await kms(b).decrypt({ CiphertextBlob });
+  await b.stop();
 
-  await runApproved(follower.data, 'RotateSeal', {});
-  const isRotated = ({ SealState, Endpoint }: Status) =>
-    SealState.Generation === 2 && !SealState.Rotating && Endpoint !== '';
-  await until(() => status(follower).then(isRotated, () => false));
-  await assert.rejects(cluster.add({ args: ['--seal', earlier] }), /not the one/);
-  await kms(await cluster.add()).decrypt({ CiphertextBlob });
+  const [c, d] = await Promise.all([start(rotating), start(rotating)]);
+  for (const node of [c, d]) await kms(node).decrypt({ CiphertextBlob });
+  assert.deepEqual(readFileSync(rotating), installed);
+  await assert.rejects(start(cluster.seal), /not the one/);
+  const final = keep(d, 'final-seal');
+  assert.equal(openByFile(loadSeal(final).seal).former, undefined);
+  const last = await start(final);
+  await kms(last).decrypt({ CiphertextBlob });
+  assert.ok(!(await problemsOf(last)).includes('JournalTampered'));
 });

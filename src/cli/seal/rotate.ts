@@ -30,13 +30,18 @@ export function registerRotate(seal: Command): void {
             'To confirm: lockholm seal rotate --yes',
           EXIT_USAGE,
         );
-      await callOperator(data, 'RotateSeal', {});
-      (json ? printJson : showRotated)(await waitForRotation(data));
+      await followRotation(await callOperator<SealState>(data, 'RotateSeal', {}), data, json);
     },
   );
 }
 
-export async function waitForRotation(data: string): Promise<SealState> {
+/** Shows the outcome of `RotateSeal`. A node only writes the new seal, so there is nothing to wait for. */
+export async function followRotation(state: SealState, data: string, json = false): Promise<void> {
+  if (state.Next !== undefined) (json ? printJson : showChanged)(state);
+  else (json ? printJson : showRotated)(await waitForRotation(data));
+}
+
+async function waitForRotation(data: string): Promise<SealState> {
   printNotice(
     'The server is rotating its seal, and logs the progress. After a crash it resumes at the next start.',
   );
@@ -49,7 +54,7 @@ export async function waitForRotation(data: string): Promise<SealState> {
   );
 }
 
-export function showRotated(state: SealState): void {
+function showRotated(state: SealState): void {
   showChanged(state);
   const fixed = state.Slots.filter(({ Fixed }) => Fixed).map(
     ({ Id }) =>

@@ -37,9 +37,10 @@ function showSeal(state: SealState, ...more: readonly string[]): void {
 export const slotText = (slot: SlotState): string =>
   `${slot.Id}: ${slotInWords(slot)}${slot.OffDisk ? '; declared off the disk' : ''}`;
 
-export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealState): readonly string[] {
+export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: SealState): readonly string[] {
   const [only] = Slots.length === 1 ? Slots : [];
   return [
+    ...(Next === undefined ? [] : nextSteps(Next, Generation)),
     ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
       ...(Proved
         ? []
@@ -58,6 +59,14 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation }: SealSta
   ];
 }
 
-/** Shows the result of adding or removing a slot. */
+const nextSteps = ({ Path, Generation, Slots }: NonNullable<SealState['Next']>, inForce: number) => [
+  `${Path} is not in force yet: generation ${Generation}, slots ${Slots.map(({ Id }) => Id).join(', ')}`,
+  'copy it to where you keep the seal, before this node restarts or makes another change',
+  Generation > inForce
+    ? 'keep the present seal for earlier backups; stop all nodes, then start them with the new one, which rotates'
+    : 'then restart the nodes with it, one at a time',
+];
+
+/** Shows the result of a change. On a node, that is only a new file. */
 export const showChanged = (state: SealState): void =>
-  showSeal(state, 'replace your copy of the seal now, because no backup has it');
+  showSeal(state, ...(state.Next ? [] : ['replace your copy of the seal now, because no backup has it']));

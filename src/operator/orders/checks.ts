@@ -1,15 +1,13 @@
 /** The checks that the operations on orders share. */
 
-import { existsSync } from 'node:fs';
 import { DAY_MS, parseIsoDate } from '../../core/clock.ts';
 import { accessDenied, validationError } from '../../core/errors.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { getRules, type Rules } from '../../platform/service/custodians/rules.ts';
 import { isoTime } from '../../platform/service/operator/shapes.ts';
-import { orderArchivePath } from '../data-files.ts';
-import type { OrderParts } from './parts.ts';
-import { orderTable, requireOrder } from './records.ts';
+import type { ArchiveName } from './archive-store.ts';
+import { archiveName, orderTable, requireOrder } from './records.ts';
 
 export const orderId = { type: 'string', pattern: '[0-9a-f]{12}' } as const;
 export const noticeDate = { type: 'string', max: 40 } as const;
@@ -49,13 +47,9 @@ export async function checkPendingDelays(rows: Rows, { actions, maxNoticeDelayDa
   }
 }
 
-/** Returns the path of a produced order's archive. Rejects if the file is on another node. */
-export async function requireArchiveHere({ rows, data, place }: OrderParts, id: string): Promise<string> {
-  const { state, archivePlace = place } = (await requireOrder(rows, id)).value;
-  if (state !== 'produced') throw validationError(`Order ${id} is ${state}, and has no archive.`);
-  const path = orderArchivePath(data, id);
-  if (place === undefined || archivePlace === place || existsSync(path)) return path;
-  throw validationError(
-    `The archive was written on another node, at ${archivePlace}. Run this command there. If that folder is gone, open the order again.`,
-  );
+/** Returns the name of an order's archive. Rejects unless the order is produced. */
+export async function requireProduced(rows: Rows, id: string): Promise<ArchiveName> {
+  const { value } = await requireOrder(rows, id);
+  if (value.state !== 'produced') throw validationError(`Order ${id} is ${value.state}, and has no archive.`);
+  return archiveName(value);
 }

@@ -4,12 +4,11 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { RunningService } from '../../platform/service/host.ts';
 import type { OrderKeys } from '../../services/kms/index.ts';
 import type { EventParts } from '../server-event.ts';
+import type { ArchiveStore } from './archive-store.ts';
 
 export interface OrderParts extends EventParts {
   readonly rows: Rows;
-  readonly data: string;
-  /** With several nodes, this node's host and data folder. */
-  readonly place?: string | undefined;
+  readonly archives: ArchiveStore;
   readonly services: readonly RunningService[];
   readonly keys: OrderKeys;
   /** The state of this process's productions, by order. It is only displayed. */

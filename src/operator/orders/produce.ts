@@ -3,62 +3,58 @@
  * again from the first item, because the key of a partial archive is not kept.
  */
 
-import { createHash } from 'node:crypto';
-import { mkdir, open, rename, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { createHash, type Hash } from 'node:crypto';
 import { createTarPacker } from 'modern-tar';
 import { encryptStreamToRecipient } from '../../core/age.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { MIB } from '../../core/lru-cache.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
-import { freeSpace } from '../../platform/database/disk-space.ts';
-import { syncFolder } from '../../platform/database/durable-file.ts';
 import { actionTable } from '../../platform/service/custodians/actions.ts';
 import type { Withholding } from '../../platform/service/disclosure.ts';
-import { orderArchivePath } from '../data-files.ts';
 import { ensureIdentity } from '../identity.ts';
 import { ArchiveWriter } from './archive.ts';
 import { commitOrder, orderEvent } from './events.ts';
 import { giveNotice, recordRead } from './notice.ts';
 import type { OrderParts } from './parts.ts';
 import { readItem } from './read-item.ts';
-import { itemsOf, itemTable, type Order, orderTable, requireOrder, summariseList } from './records.ts';
-
-/** The archive leaves this much disk space to the database and the journal. */
-const RESERVE_BYTES = 128 * MIB;
+import {
+  archiveName,
+  itemsOf,
+  itemTable,
+  type Order,
+  orderTable,
+  requireOrder,
+  summariseList,
+} from './records.ts';
 
 export async function produceArchive(parts: OrderParts, id: string, signal: AbortSignal): Promise<void> {
   const { value: order } = await requireOrder(parts.rows, id);
   if (order.state === 'produced') return;
-  const path = orderArchivePath(parts.data, id);
-  const partial = `${path}.partial`;
-  for (const leftover of [path, partial]) await rm(leftover, { force: true });
-  if (order.state !== 'approved') return;
+  if (order.state !== 'approved') return parts.archives.remove(archiveName(order));
   if (order.noticeDue === undefined) await giveNotice(parts, id, parts.clock.now(), signal);
   if (await wasRestored(parts, order)) return abandon(parts, order, signal);
   if ((await summariseList(parts.rows, id)).hash !== order.list.hash)
     throw new Error('the stored list is not the one that was approved');
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  requireSpace(path, order.list.bytes);
-  try {
-    const archive = await writeArchive(parts, order, partial, signal);
-    await rename(partial, path);
-    for (const folder of [dirname(path), parts.data]) await syncFolder(folder);
-    await finish(parts, id, 'OrderProduced', {
-      state: 'produced',
-      archive,
-      ...(parts.place && { archivePlace: parts.place }),
-    });
-  } catch (error) {
-    // Another node may run the job next, and could not remove this node's file.
-    const [now] = await parts.rows.getTogether([[orderTable, id]]);
-    if (now?.value.state !== 'produced' || now.value.archivePlace !== parts.place)
-      await rm(path, { force: true });
+  const begun = await beginAttempt(parts, id);
+  const name = archiveName(begun);
+  await parts.archives.remove(name);
+  await parts.archives.requireSpace(name, order.list.bytes);
+  const archive = await writeArchive(parts, begun, signal).catch(async (error: unknown) => {
+    await parts.archives.remove(name);
     throw error;
-  } finally {
-    await rm(partial, { force: true });
-  }
+  });
+  // If this fails, it may still have been applied. So the next run decides whether the archive is removed.
+  await finish(parts, begun, 'OrderProduced', { state: 'produced', archive });
 }
+
+/** After this commit no earlier attempt can complete the order, so their archives can be removed. */
+const beginAttempt = (parts: OrderParts, id: string): Promise<Order> =>
+  retryConflicts(async () => {
+    const stored = await requireApproved(parts, id);
+    const order = { ...stored.value, attempt: (stored.value.attempt ?? 0) + 1 };
+    await parts.rows.commit(orderTable.update(stored, order));
+    return order;
+  });
 
 async function wasRestored({ rows }: OrderParts, { actions: [id = ''] }: Order): Promise<boolean> {
   const { statement } = assertDefined(await rows.get(actionTable, id), 'approved action').value;
@@ -69,7 +65,8 @@ async function wasRestored({ rows }: OrderParts, { actions: [id = ''] }: Order):
  * After the restored time, the order may have been rejected, or its archive handed over. So it does not run again, and
  * the tenant is told that every item may have been read.
  */
-async function abandon(parts: OrderParts, { terms: { id } }: Order, signal: AbortSignal): Promise<void> {
+async function abandon(parts: OrderParts, order: Order, signal: AbortSignal): Promise<void> {
+  const { id } = order.terms;
   for await (const { id: item, value } of itemsOf(parts.rows, id)) {
     signal.throwIfAborted();
     const { withheld, protection } = value.listed;
@@ -78,23 +75,20 @@ async function abandon(parts: OrderParts, { terms: { id } }: Order, signal: Abor
       await recordRead(parts, id, item, { time: parts.clock.now(), keys, assumed: true });
   }
   const rejection = 'The server was restored after the approval. If the order still applies, open it again.';
-  await finish(parts, id, 'OrderAbandoned', { state: 'rejected', rejection });
+  await finish(parts, order, 'OrderAbandoned', { state: 'rejected', rejection });
+  await parts.archives.remove(archiveName(order));
 }
 
 const finish = (
   parts: OrderParts,
-  id: string,
+  { terms, attempt }: Order,
   event: `Order${string}`,
-  { state, archivePlace, ...details }: Pick<Order, 'state' | 'archive' | 'archivePlace' | 'rejection'>,
+  { state, ...details }: Pick<Order, 'state' | 'archive' | 'rejection'>,
 ) =>
   retryConflicts(async () => {
-    const stored = await requireApproved(parts, id);
-    const change = orderTable.update(stored, {
-      ...stored.value,
-      state,
-      ...details,
-      ...(archivePlace && { archivePlace }),
-    });
+    const stored = await requireApproved(parts, terms.id);
+    if (stored.value.attempt !== attempt) throw new Error('a later attempt has begun');
+    const change = orderTable.update(stored, { ...stored.value, state, ...details });
     await commitOrder(parts, change, orderEvent(parts, stored.value, event, details));
   });
 
@@ -105,16 +99,17 @@ async function requireApproved({ rows }: OrderParts, id: string) {
   return stored;
 }
 
-async function writeArchive(parts: OrderParts, order: Order, path: string, signal: AbortSignal) {
+async function writeArchive(parts: OrderParts, order: Order, signal: AbortSignal) {
   const { readable, controller } = createTarPacker();
   const encrypted = await encryptStreamToRecipient(order.terms.recipient, readable);
   const archive = new ArchiveWriter(controller);
   parts.progress.set(order.terms.id, archive.tally);
-  const saving = saveStream(encrypted, path, signal);
+  const hash = createHash('sha256');
+  const saving = parts.archives.save(archiveName(order), hashed(encrypted, hash, signal));
   const packing = addItems(parts, order, archive);
   try {
-    const [sha256] = await Promise.all([saving, packing]);
-    return { ...archive.tally, sha256 };
+    await Promise.all([saving, packing]);
+    return { ...archive.tally, sha256: hash.digest('hex') };
   } catch (error) {
     // Each side may be waiting for the other.
     controller.error(error);
@@ -155,22 +150,10 @@ const recordFailure = ({ rows }: OrderParts, id: string, failed: Withholding | u
     await rows.commit(itemTable.update(stored, { ...item, ...(failed && { failed }) }));
   });
 
-/** Writes a new file durably, and returns its hexadecimal SHA-256. */
-async function saveStream(chunks: AsyncIterable<Uint8Array>, path: string, signal: AbortSignal) {
-  const hash = createHash('sha256');
-  await using file = await open(path, 'wx', 0o600);
+async function* hashed(chunks: AsyncIterable<Uint8Array>, hash: Hash, signal: AbortSignal) {
   for await (const chunk of chunks) {
     signal.throwIfAborted();
-    requireSpace(path, chunk.length);
     hash.update(chunk);
-    await file.writeFile(chunk);
+    yield chunk;
   }
-  await file.sync();
-  return hash.digest('hex');
-}
-
-function requireSpace(path: string, bytes: number): void {
-  const missing = bytes + RESERVE_BYTES - freeSpace(dirname(path)).bytes;
-  if (missing > 0)
-    throw new Error(`the archive needs at least ${Math.ceil(missing / MIB)} MiB more in ${dirname(path)}`);
 }

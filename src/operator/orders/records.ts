@@ -11,6 +11,7 @@ import { type OrderTerms, orderRecords } from '../../platform/service/custodians
 import type { DisclosureItem, Withholding } from '../../platform/service/disclosure.ts';
 import { schedulerOf } from '../../platform/service/jobs.ts';
 import type { GivenCiphertext } from '../../services/kms/index.ts';
+import type { ArchiveName } from './archive-store.ts';
 
 /** `content` and `statements` count items, and `bytes` is the size of the content. */
 export type Tally = { content: number; statements: number; bytes: number };
@@ -31,8 +32,8 @@ export interface Order {
   readonly noticed?: number;
   readonly rejection?: string;
   readonly archive?: Tally & { readonly sha256: string };
-  /** The host and data folder of the node that has the archive. It is absent with a single server. */
-  readonly archivePlace?: string;
+  /** Counts the attempts to produce the archive. Only the last one can complete the order. */
+  readonly attempt?: number;
 }
 
 /** An item as the approvers saw it. It never changes. */
@@ -61,6 +62,8 @@ export interface OrderItem {
 
 export const orderTable = defineTable<Order>({ name: 'legal-order', ...orderRecords });
 export const itemTable = defineTable<OrderItem>({ name: 'order-item', ...orderRecords });
+
+export const archiveName = ({ terms, attempt = 0 }: Order): ArchiveName => ({ order: terms.id, attempt });
 
 export const MAX_ITEMS = 999_999;
 

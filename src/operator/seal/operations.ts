@@ -3,7 +3,6 @@
 import { isAgeRecipient } from '../../core/age.ts';
 import { validationError } from '../../core/errors.ts';
 import { TaskQueue } from '../../core/task-queue.ts';
-import { liveNodes } from '../../platform/database/nodes.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import {
   type Description,
@@ -28,12 +27,12 @@ export interface SealParts {
   readonly seal: CallSeal;
   readonly rows: Rows;
   /** Present on a node. `recordHost` shows its seal to the custody reports of all nodes. */
-  readonly node?: { readonly name: string; recordHost(): Promise<void> } | undefined;
+  readonly node?: { recordHost(): Promise<void> } | undefined;
 }
 
 const MAX_SLOTS = 8;
-const ONE_COPY =
-  'Change only the seal file of this node. It must be on a lasting disk, and be copied to the other nodes.';
+const ONLY_WRITTEN =
+  'Write the changed seal to the data folder of this node. It takes effect when the nodes are started with it.';
 
 export function sealOperations({ seal, rows, node }: SealParts): readonly OperatorOperation[] {
   const changes = new TaskQueue();
@@ -42,17 +41,16 @@ export function sealOperations({ seal, rows, node }: SealParts): readonly Operat
     if ((await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no')
       throw validationError('A restored copy does not change its seal. Run lockholm backup promote first.');
     const effects = await effectsOf(change, await seal({ call: 'describe' }));
-    return { effects: node === undefined ? effects : [...effects, ONE_COPY], accounts: 'all' };
+    return { effects: node === undefined ? effects : [...effects, ONLY_WRITTEN], accounts: 'all' };
   };
   /** The change is journalled, and its approval is spent, before the seal is written. */
   const run = (change: SealChange, call: OperatorCall): Promise<SealState> =>
     changes.run(async () => {
       await describe(change);
-      if (node !== undefined) await requireOnlyNode(rows, node.name);
       await seal({ call: 'prepare', ...change });
       await call.commit({});
       const state = await seal({ call: 'apply' });
-      if (!state.Rotating) await node?.recordHost();
+      await node?.recordHost();
       return state;
     });
   return [
@@ -106,16 +104,6 @@ export function sealOperations({ seal, rows, node }: SealParts): readonly Operat
       },
     }),
   ];
-}
-
-/** A change reaches only this node's copy of the seal, so it could not hold on others that run. */
-async function requireOnlyNode(rows: Rows, name: string): Promise<void> {
-  const others = (await liveNodes(rows)).filter(({ id }) => id !== name);
-  if (others.length === 0) return;
-  throw validationError(
-    `Other nodes are running, on ${[...new Set(others.map(({ value }) => value.host))].join(', ')}. ` +
-      'Stop them, change the seal here, then start them with a copy of the changed seal.',
-  );
 }
 
 /** Throws ValidationException for a change that cannot be made. */

@@ -41,9 +41,11 @@ export const sealShape = structure(
     RemovedSlots: listOf(formerSlot),
     /** The seals of earlier generations that are still beside this one, or in the data folder. */
     Retired: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
+    /** On a node, the changed seal that the operator has yet to install. */
+    Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
     OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
   },
-  ['Rotated', 'OpenedBy'],
+  ['Rotated', 'Next', 'OpenedBy'],
 );
 export type SealState = ValueOf<typeof sealShape>;
 export type SlotState = SealState['Slots'][number];
@@ -67,6 +69,7 @@ export type SealChange =
  * - `check`: runs the program of each slot, and records its problem.
  * - `prepare`: builds the changed seal and proves that it opens, but writes nothing.
  * - `apply`: writes the prepared seal. After a rotation, the supervisor restarts the front and the engines.
+ *   A node only writes `Next`, and keeps running with its seal.
  * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
  */
 export type SealRequest =
@@ -123,13 +126,17 @@ export const hasKeyInClear = (state: SealState): boolean =>
 export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
   dirname(state.Path) === folder
     ? hasKeyInClear(state)
-    : state.Retired.some(
+    : otherSeals(state).some(
         ({ Path, Slots }) => dirname(Path) === folder && Slots.some(({ Kind }) => Kind === 'file'),
       );
 
-/** Returns the slots that open anything here: the current ones, those removed since the rotation, and retired ones. */
-export const openingSlots = ({ Slots, RemovedSlots, Retired, Generation }: SealState) => [
-  ...Slots,
-  ...RemovedSlots.filter((each) => each.Generation === Generation),
-  ...Retired.flatMap((each) => each.Slots),
+/** Returns the files other than the seal itself that hold a root key. */
+export const otherSeals = ({ Retired, Next }: SealState): SealState['Retired'] =>
+  Next === undefined ? Retired : [...Retired, Next];
+
+/** Returns the slots that open anything here: the current ones, those removed since the rotation, and those of other files. */
+export const openingSlots = (state: SealState) => [
+  ...state.Slots,
+  ...state.RemovedSlots.filter((each) => each.Generation === state.Generation),
+  ...otherSeals(state).flatMap((each) => each.Slots),
 ];

@@ -12,7 +12,7 @@ import type { EnginePairs } from './engines.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { joinNodes } from './node.ts';
-import { recordOpening, rotateSeal } from './seal.ts';
+import { lockRotation, recordOpening, rotateSeal } from './seal.ts';
 import { startServices } from './services.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { unseal } from './unseal.ts';
@@ -64,6 +64,7 @@ export class Front {
     };
     const storage = await openStoreAndJournal(opening);
     void storage.postgres?.database.failed.then(halt);
+    await lockRotation(opening, storage);
     const unsealed = await unseal(opening, pairs, storage);
     const state = await seal({ call: 'describe' });
     if (state.Rotating) {

@@ -1,5 +1,6 @@
 /** The front's calls to the supervisor about the seal, and the start that rotates it. */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
@@ -8,7 +9,11 @@ import { hsmFamilies, replaceKeys } from '../../operator/seal/rotation.ts';
 import { getRotationRecord, recordRotation } from '../../operator/seal/rotation-record.ts';
 import type { CallSeal, SealRequest, SealState } from '../../operator/seal/state.ts';
 import { encodeServerEvent } from '../../operator/server-event.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import { isAlive, listNodes } from '../../platform/database/nodes.ts';
+import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { openRows } from '../../platform/database/rows.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { SealAnswer } from '../ipc.ts';
 import { dropStoredAuthority } from '../tls/stored-authority.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
@@ -47,11 +52,41 @@ export async function recordOpening({ OpenedBy }: SealState, { events }: StoreAn
   await events.journal.append(encodeServerEvent(events, 'SealOpened', facts));
 }
 
+/** The key of the advisory lock: "LkSl". */
+const ROTATION_LOCK = 0x4c6b536c;
+const LOCK_POLL_MS = 200;
+
+/** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */
+export async function lockRotation(
+  { seal, log, closing }: StartContext,
+  { postgres }: StoreAndJournal,
+): Promise<void> {
+  if (postgres === undefined || !(await seal({ call: 'describe' })).Rotating) return;
+  const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
+  await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
+  const tryLock = async () =>
+    (await transaction.query('SELECT WHERE pg_try_advisory_xact_lock($1)', [ROTATION_LOCK])).length > 0;
+  if (await tryLock()) return;
+  log.info('waiting for another node, which rotates the seal');
+  while (!(await tryLock())) await delay(LOCK_POLL_MS);
+}
+
+/** Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. */
+async function requireNoNodes(rows: Rows, postgres: PostgresStore): Promise<void> {
+  const now = await postgres.now();
+  const hosts = (await listNodes(rows)).flatMap(({ value }) => (isAlive(value, now) ? value.host : []));
+  if (hosts.length === 0) return;
+  throw new StoreError(
+    'unavailable',
+    `this seal begins a rotation, but nodes with the earlier one are running, on ${[...new Set(hosts)].join(', ')}: stop them first`,
+  );
+}
+
 /** Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are stale. */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
   { log }: StartContext,
-  { store, postgres, audit, shared }: StoreAndJournal,
+  { store, postgres, sealFence, audit, shared }: StoreAndJournal,
   { domain, authenticator, restore, declarations }: Unsealed,
 ): Promise<readonly string[]> {
   const open = () => openRows(domain.guardedStore, authenticator);
@@ -64,12 +99,16 @@ export async function rotateSeal(
         `this seal is in the middle of a rotation: start the restored folder with the earlier seal ${Retired.at(-1)?.Path ?? ''}`,
       );
     const rows = await open();
+    if (postgres !== undefined) await requireNoNodes(rows, postgres);
     await recordRotation(rows, authenticator, sealGeneration, await hsmFamilies(rows));
     await dropStoredAuthority(rows);
   }
   await declarations.close();
   const finishAudit = async (): Promise<void> => {
-    if (postgres !== undefined) await endGeneration(await open(), Generation - 1);
+    if (postgres !== undefined) {
+      sealFence.generation = Generation;
+      await endGeneration(await open(), Generation - 1);
+    }
     await audit.finish();
   };
   await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit, journal: shared?.journal });

@@ -1,6 +1,5 @@
 /** The services behind the front's APIs. */
 
-import { hostname } from 'node:os';
 import type { Call } from '../../core/call.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { endRestore, finishRestore } from '../../operator/backup/restore/finish.ts';
@@ -8,6 +7,7 @@ import { restoreTable, Suspension } from '../../operator/backup/restore/suspensi
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
+import { archivesInDatabase, archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { orderJobs } from '../../operator/orders/index.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
@@ -169,8 +169,7 @@ export async function startServices(
   const orders = {
     ...events,
     rows,
-    data,
-    place: joined && `${hostname()}:${data}`,
+    archives: storage.postgres ? archivesInDatabase(storage.postgres.database) : archivesInFolder(data),
     services: host.running,
     keys: new OrderKeys(kms, clock),
     progress: new Map(),

@@ -22,7 +22,7 @@ export async function unseal(
   pairs: EnginePairs,
   { store, postgres, sealFence, audit, events }: StoreAndJournal,
 ) {
-  const { settings, live, log, seal, closing } = opening;
+  const { settings, live, log, closing } = opening;
   let domain: Domain | undefined;
   const { engine: client, watch } = connectEngines(pairs, {
     sessions: audit.sessions,
@@ -41,8 +41,7 @@ export async function unseal(
   await domain.load();
   // This listener comes first, so that the others can use a new key.
   rows.watch({ name: domainRow.table }, () => domain.refresh());
-  if (postgres !== undefined && !(await seal({ call: 'describe' })).Rotating)
-    sealFence.generation = domain.inForce.sealGeneration;
+  if (postgres !== undefined) sealFence.generation = domain.inForce.sealGeneration;
   if (restore !== undefined) await verifyRestored(restore, authenticator);
   if (postgres !== undefined && restore?.store === 'filled')
     await moveJournal(settings.data, postgres.database, rows, authenticator);

@@ -53,9 +53,15 @@ export class ServerSeal {
   #openedBy: SealState['OpenedBy'];
   #isRotating = false;
   #prepared: OpenSeal | undefined;
+  readonly #nextPath: string | undefined;
+  #next: SealState['Next'];
 
-  /** Reads the seal, and opens it if it has a file slot. Throws SealError. */
-  constructor(path: string, settings: () => SealSettings) {
+  /**
+   * Reads the seal, and opens it if it has a file slot. Throws SealError.
+   * With `nextPath`, changes are written there, and take effect only at a start that is given that file.
+   */
+  constructor(path: string, settings: () => SealSettings, nextPath?: string) {
+    this.#nextPath = nextPath;
     this.#path = path;
     this.#settings = settings;
     const { seal, sha256 } = loadSeal(path);
@@ -123,6 +129,7 @@ export class ServerSeal {
       Retired: Array.from({ length: generation - 1 }, (_, i) =>
         [...places].flatMap((path) => describeRetired(path, i + 1)),
       ).flat(),
+      ...(this.#next && existsSync(this.#next.Path) && { Next: this.#next }),
       ...(this.#openedBy && { OpenedBy: this.#openedBy }),
     };
   }
@@ -178,7 +185,7 @@ export class ServerSeal {
       throw new SealError('refused', 'The seal is being rotated. Wait until that is complete.');
     this.#requireUnchanged();
     const { seal } = this.#loaded;
-    if (change.change === 'rotate') this.#requireRetirable();
+    if (change.change === 'rotate' && this.#nextPath === undefined) this.#requireRetirable();
     // A quorum that opened the seal at this start is proved too.
     const slots = seal.slots.map((slot) =>
       slot.kind === 'quorum' && slot.id === this.#openedBy?.Slot ? { ...slot, isProved: true } : slot,
@@ -189,6 +196,7 @@ export class ServerSeal {
   #apply(): void {
     const next = assertDefined(this.#prepared, 'prepared seal');
     this.#prepared = undefined;
+    if (this.#nextPath !== undefined) return this.#write(next);
     const { generation, slots: before } = this.#loaded.seal;
     if (next.seal.generation > generation) {
       this.#requireUnchanged();
@@ -200,10 +208,21 @@ export class ServerSeal {
   }
 
   #finishRotation(families: readonly string[]): void {
-    this.#write(closed({ ...this.#loaded.seal, rotated: Date.now() }, dropFormerRoot(this.keys(), families)));
+    const keys = dropFormerRoot(this.keys(), families);
+    this.#write(closed({ ...this.#loaded.seal, rotated: Date.now() }, keys));
+    if (this.#nextPath === undefined) return;
+    // The operator's file still has the former root key, so each start with it ends here.
+    this.#adopt(keys);
+    this.#held = keys;
   }
 
   #write({ seal, keys }: OpenSeal): void {
+    if (this.#nextPath !== undefined) {
+      replaceSealFile(this.#nextPath, encodeDocument(seal));
+      const Slots = seal.slots.map((slot) => describeFormer(formerSlot(slot, seal.generation)));
+      this.#next = { Path: this.#nextPath, Generation: seal.generation, Slots };
+      return;
+    }
     this.#requireUnchanged();
     this.#prepared = undefined;
     replaceSealFile(this.#path, encodeDocument(seal));
@@ -227,7 +246,7 @@ export class ServerSeal {
         'refused',
         `${this.#path} was replaced after the start. Put it back, or restart the server.`,
       );
-    requireReplaceable(this.#path);
+    if (this.#nextPath === undefined) requireReplaceable(this.#path);
   }
 }
 

@@ -1,6 +1,5 @@
 /** The operations that read orders. */
 
-import { existsSync } from 'node:fs';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import type { ValueOf } from '../../../platform/service/operator/shapes.ts';
@@ -13,11 +12,10 @@ import {
   structure,
   text,
 } from '../../../platform/service/operator/shapes.ts';
-import { orderArchivePath } from '../../data-files.ts';
 import { orderId } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 import type { Order, OrderItem, Tally } from '../records.ts';
-import { itemName, itemTable, orderStates, orderTable, requireOrder } from '../records.ts';
+import { archiveName, itemName, itemTable, orderStates, orderTable, requireOrder } from '../records.ts';
 
 const tally = { Content: count, Statements: count, Bytes: count, Sha256: text };
 const order = structure(
@@ -76,7 +74,8 @@ export const listOrders = (parts: OrderParts) =>
     audit: [],
     async run() {
       const all = await Array.fromAsync(scanAll(parts.rows, orderTable, ''), ({ value }) => value);
-      return { Orders: all.sort((a, b) => a.opened - b.opened).map((each) => describe(parts, each)) };
+      all.sort((a, b) => a.opened - b.opened);
+      return { Orders: await Array.fromAsync(all, (each) => describe(parts, each)) };
     },
   });
 
@@ -102,10 +101,10 @@ const describeTally = ({ content, statements, bytes }: Tally, Sha256: string) =>
   Sha256,
 });
 
-function describe({ progress, data }: OrderParts, value: Order): OrderDescription {
+async function describe({ progress, archives }: OrderParts, value: Order): Promise<OrderDescription> {
   const { terms, list, noticeDue, noticed, rejection, archive } = value;
   const running = value.state === 'approved' ? progress.get(terms.id) : undefined;
-  const IsStored = existsSync(orderArchivePath(data, terms.id));
+  const IsStored = archive !== undefined && (await archives.has(archiveName(value)));
   return {
     OrderId: terms.id,
     State: value.state,

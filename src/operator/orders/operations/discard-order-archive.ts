@@ -1,7 +1,6 @@
-import { rm } from 'node:fs/promises';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { structure } from '../../../platform/service/operator/shapes.ts';
-import { orderId, requireArchiveHere } from '../checks.ts';
+import { orderId, requireProduced } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 
 /** Deletes the server's copy of an archive. The records of the order remain. */
@@ -14,8 +13,7 @@ export const discardOrderArchive = (parts: OrderParts) =>
     approval: 'none',
     audit: ['OrderId'],
     async run({ OrderId }) {
-      const path = await requireArchiveHere(parts, OrderId);
-      await rm(path, { force: true });
+      await parts.archives.remove(await requireProduced(parts.rows, OrderId));
       return {};
     },
   });

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import type { MaybePromise } from '../../../../core/maybe-promise.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
+import { ignoreConflict } from '../../../../platform/database/conflict.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
@@ -14,7 +15,7 @@ export interface Claim extends Marker {
   readonly endpoint: string;
   /** The lease that the marker has until `lease` is written to it. Null if there was no marker yet. */
   readonly previous: string | null;
-  /** The `siteOf` the data folder that may delete, or the site of the database that nodes share. Only the operator changes it. */
+  /** The `siteOf` the data folder that may delete, or the site of the database that nodes share. See `#followDatabase`. */
   readonly site?: string;
 }
 
@@ -50,6 +51,8 @@ export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
   readonly #site: () => MaybePromise<string>;
+  /** The last site at which this process found the claim to be valid. */
+  #validAt: string | undefined;
 
   constructor(bucket: ContentBucket, rows: Rows, site: () => MaybePromise<string>) {
     this.#site = site;
@@ -108,6 +111,7 @@ export class Ownership {
    */
   async verify({ renew }: { readonly renew: boolean }): Promise<boolean> {
     const { client } = this.#bucket;
+    const here = await this.#followDatabase();
     const claim = await this.#claim();
     const { owner, lease, previous, site } = claim.value;
     const found = await readMarker(client);
@@ -119,7 +123,26 @@ export class Ownership {
       return false;
     }
     if (renew) await this.#renew(claim, found.lease);
-    return site === (await this.#site());
+    return site === here;
+  }
+
+  /**
+   * Returns the site, and moves the claim there if the database has restarted or failed over under this process. The
+   * commit fails unless the database has all that this node has seen. Nodes that start on a copy never saw the claim valid.
+   */
+  async #followDatabase(): Promise<string> {
+    const claim = await this.#claim();
+    const here = await this.#site();
+    const { site } = claim.value;
+    if (site === undefined || (site !== here && site !== this.#validAt)) return here;
+    try {
+      if (site !== here) await this.#rows.commit(claimTable.update(claim, { ...claim.value, site: here }));
+      this.#validAt = here;
+    } catch (error) {
+      ignoreConflict(error);
+      return this.#followDatabase();
+    }
+    return here;
   }
 
   /** Ends a dispute in favour of this server. Rejects with BucketError if the marker names another server. */

@@ -1,0 +1,65 @@
+# Two nodes and their PostgreSQL on one machine: docs/operate/kubernetes.md, "Compose".
+name: lockholm
+
+x-node: &node
+  image: ${IMAGE:-lockholm}
+  # A secret has the owner and mode of its file on the host. The server accepts only a private file as its seal.
+  entrypoint:
+    - sh
+    - -ec
+    - |
+      install -D -m 600 /run/secrets/seal /run/lockholm/private/seal
+      exec lockholm serve
+  environment:
+    LOCKHOLM_STORE: postgres://lockholm@database/lockholm?sslmode=disable
+    LOCKHOLM_STORE_PASSWORD_FILE: /run/secrets/database-password
+    LOCKHOLM_SEAL: /run/lockholm/private/seal
+    LOCKHOLM_DATA: /data/node
+    LOCKHOLM_LISTEN: 0.0.0.0:4566
+    LOCKHOLM_CONSOLE_LISTEN: "off"
+    LOCKHOLM_DRAIN_TIMEOUT: "20"
+  secrets: [seal, database-password]
+  user: "4566:4566"
+  read_only: true
+  tmpfs: ["/run/lockholm:mode=1777"]
+  volumes: [/data]
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  ulimits: {core: 0}
+  restart: unless-stopped
+  stop_grace_period: 30s
+  healthcheck:
+    test: [CMD, lockholm, wait, --timeout, "5"]
+    interval: 10s
+    start_period: 60s
+  depends_on:
+    database: {condition: service_healthy}
+
+services:
+  node-1:
+    <<: *node
+    hostname: node-1
+    ports: ["127.0.0.1:4566:4566"]
+  node-2:
+    <<: *node
+    hostname: node-2
+    ports: ["127.0.0.1:4576:4566"]
+  database:
+    image: docker.io/library/postgres:15
+    environment:
+      POSTGRES_USER: lockholm
+      POSTGRES_PASSWORD_FILE: /run/secrets/database-password
+    secrets: [database-password]
+    volumes: ["database:/var/lib/postgresql/data"]
+    restart: unless-stopped
+    healthcheck:
+      test: [CMD, pg_isready, --host, 127.0.0.1, --username, lockholm]
+      interval: 2s
+      retries: 30
+
+volumes:
+  database:
+
+secrets:
+  seal: {file: secrets/seal}
+  database-password: {file: secrets/database-password}

@@ -1,0 +1,33 @@
+{{- define "lockholm.selector" -}}
+app.kubernetes.io/name: lockholm
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "lockholm.metadata" -}}
+name: {{ .Release.Name }}
+namespace: {{ .Release.Namespace }}
+labels:
+  {{- include "lockholm.selector" . | nindent 2 }}
+  app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{/* The settings that the ports, probes and mounts rely on. */}}
+{{- define "lockholm.settings" -}}
+{{- if regexMatch "^[^/]*//[^/@]*:[^/]*@" .Values.database.url }}
+{{- fail "database.url must not contain the password: put it in the Secret of database.passwordSecret" }}
+{{- end -}}
+store: {{ required "set database.url to postgres://USER@HOST/DATABASE" .Values.database.url | quote }}
+store-password-file: /secrets/database/{{ .Values.database.passwordKey }}
+seal: /run/lockholm/private/seal
+data: /data/node
+listen: 0.0.0.0:4566
+admin-listen: 0.0.0.0:4568
+drain-timeout: {{ .Values.shutdown.drainSeconds }}
+{{- if .Values.tls.secret }}
+tls-cert: /secrets/tls/tls.crt
+tls-key: /secrets/tls/tls.key
+{{- else if not .Values.tls.insecurePlainHttp }}
+{{- fail "set tls.secret, or tls.insecurePlainHttp if a service mesh encrypts the traffic" }}
+{{- end }}
+{{- end }}

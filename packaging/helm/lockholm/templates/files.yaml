@@ -1,0 +1,5 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "lockholm.metadata" . | nindent 2 }}
+data: {{ toJson .Values.files }}

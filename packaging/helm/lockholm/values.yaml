@@ -1,0 +1,49 @@
+# See docs/operate/kubernetes.md. The chart creates no Secret, so Helm's history never has one.
+
+# Required. Build it from the Containerfile, and push it to your registry.
+image: ""
+imagePullSecrets: []
+replicas: 3
+
+database:
+  # Required: postgres://USER@HOST/DATABASE, without the password.
+  url: ""
+  passwordSecret: lockholm-database
+  passwordKey: password
+
+# A Secret with the key `seal`. All its keys become private files in /run/lockholm/private, as `hsm-host-key` must be.
+sealSecret: lockholm-seal
+
+tls:
+  # A Secret of the type kubernetes.io/tls. A renewed certificate needs no restart.
+  secret: ""
+  # Set this instead only if a service mesh encrypts the traffic: calls carry keys and plaintext.
+  insecurePlainHttp: false
+
+# Further settings by their names, such as `objects: s3://bucket/prefix`.
+settings: {}
+# The content of files in /etc/lockholm by their names, for settings such as `facts` and `init`.
+files: {}
+# Further Secrets, each mounted at /secrets/extra/NAME, for settings such as `objects-credentials`.
+extraSecrets: []
+
+shutdown:
+  # Seconds for which a terminating pod still accepts connections, while the Service stops sending them.
+  delaySeconds: 5
+  # Seconds that it then waits for pending requests.
+  drainSeconds: 20
+# How long a start may take. One that rotates the seal rewrites every row.
+startupSeconds: 900
+
+service:
+  type: ClusterIP
+  port: 4566
+  annotations: {}
+
+resources:
+  requests:
+    cpu: "1"
+    memory: 1Gi
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []

@@ -1,0 +1,166 @@
+/** Renders the Helm chart and the Compose file, and runs their containers as processes: docs/operate/kubernetes.md. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { parse, parseAllDocuments } from 'yaml';
+import { lockholmVersion } from '../../src/cli/version.ts';
+import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { POSTGRES_PASSWORD, sql, startPostgres, unusedPort } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { endpointOf } from '../support/server.ts';
+
+await requirePrograms('postgres', 'helm', 'docker-compose', 'openssl');
+const project = join(import.meta.dirname, '..', '..');
+const chart = join(project, 'packaging', 'helm', 'lockholm');
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-k8s-'));
+const postgres = await startPostgres();
+after(async () => {
+  await postgres.destroy();
+  rmSync(folder, { recursive: true });
+});
+
+const program = `#!/bin/sh\nexec '${process.execPath}' '${lockholmMain}' "$@"\n`;
+writeFileSync(join(folder, 'lockholm'), program, { mode: 0o755 });
+const environment = { ...programEnvironment, HOME: folder, PATH: `${folder}:${programEnvironment.PATH}` };
+const run = async ([file = '', ...args]: readonly string[], env = {}) =>
+  (await promisify(execFile)(file, args, { cwd: folder, env: { ...environment, ...env } })).stdout;
+const read = (name: string) => readFileSync(join(folder, name), 'utf8');
+const newDatabase = async () => (await postgres.createDatabase()).replace(`:${POSTGRES_PASSWORD}`, '');
+const set = (...values: readonly string[]) => values.flatMap((value) => ['--set', value]);
+const template = (...args: readonly string[]) => run(['helm', 'template', 'lockholm', chart, ...args]);
+await run(['lockholm', 'seal', 'create', 'seal']);
+
+type Files = Readonly<Record<string, string>>;
+interface Container {
+  readonly command: readonly string[];
+  readonly env: Files;
+  /** The files of each mount. An empty one is writable. */
+  readonly mounts: Readonly<Record<string, Files>>;
+}
+
+/** Lays the mounts out under a new folder as the kubelet does, and runs the command with its paths and ports moved. */
+async function start(t: TestContext, { command, env, mounts }: Container) {
+  const root = mkdtempSync(join(folder, 'root-'));
+  for (const [path, files] of Object.entries(mounts)) {
+    mkdirSync(join(root, path), { recursive: true });
+    chmodSync(join(root, path), 0o2777);
+    for (const [name, content] of Object.entries(files)) {
+      mkdirSync(join(root, path, '..data'), { recursive: true });
+      writeFileSync(join(root, path, '..data', name), content, { mode: 0o440 });
+      symlinkSync(join('..data', name), join(root, path, name));
+    }
+  }
+  const admin = `127.0.0.1:${await unusedPort()}`;
+  const listen = `127.0.0.1:${await unusedPort()}`;
+  const move = (text: string) =>
+    text
+      .replaceAll(/(?<=^| )\//g, `${root}/`)
+      .replace('0.0.0.0:4566', listen)
+      .replace('0.0.0.0:4568', admin);
+  const moved = Object.fromEntries(Object.entries(env).map(([name, value]) => [name, move(value)]));
+  const [file = '', ...args] = command.map(move);
+  const child = spawn(file, args, {
+    cwd: root,
+    env: { ...environment, ...moved },
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
+  const exited = once(child, 'exit');
+  const stop = async () => {
+    child.kill('SIGTERM');
+    return (await exited)[0];
+  };
+  t.after(stop);
+  return {
+    endpoint: await endpointOf(child),
+    admin,
+    stop,
+    exec: (line: readonly string[]) => run(line, moved),
+  };
+}
+
+const FIRST_KEY = ['lockholm', 'account', 'create-access-key', '000000000000'];
+
+test('the chart passes the linter, and refuses unsafe values', async () => {
+  const page = readFileSync(join(project, 'docs', 'operate', 'kubernetes.md'), 'utf8');
+  writeFileSync(join(folder, 'values.yaml'), page.split('```yaml')[1]?.split('```')[0] ?? '');
+  const least = set('image=lockholm', 'database.url=postgres://lockholm@db:5432/lockholm', 'tls.secret=tls');
+  await run(['helm', 'lint', '--strict', chart, ...least, '--values', 'values.yaml']);
+  assert.match(
+    await template(...least, '--values', 'values.yaml'),
+    /mountPath: \/secrets\/extra\/lockholm-objects/,
+  );
+  assert.equal(parse(readFileSync(join(chart, 'Chart.yaml'), 'utf8')).appVersion, lockholmVersion());
+  await assert.rejects(template(...least, ...set('tls.secret=')), /set tls.secret/);
+  await assert.rejects(
+    template(...least, ...set('database.url=postgres://a:b@db/c')),
+    /must not contain the password/,
+  );
+  await assert.rejects(template(...least, ...set('settings.seal=/data/seal')), /is set by the chart/);
+});
+
+test('the pod of the chart serves, passes its probes, gives a first key, and leaves cleanly', async (t) => {
+  const pem = ['-keyout', 'tls.key', '-out', 'tls.crt', '-subj', '/CN=localhost', '-nodes'];
+  await run(['openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', ...pem]);
+  const url = await newDatabase();
+  const { files, settings } = parse(read('values.yaml'));
+  writeFileSync(
+    join(folder, 'values.json'),
+    JSON.stringify({ files, settings: { init: settings.init, 'key-quota': 1_000_000 } }),
+  );
+  const rendered = await template(
+    '--values',
+    'values.json',
+    ...set('image=lockholm', `database.url=${url}`, 'tls.secret=lockholm-tls'),
+  );
+  const objects = Object.fromEntries(
+    parseAllDocuments(rendered).map((each) => [each.get('kind'), each.toJS()]),
+  );
+  const { metadata, spec: pod } = objects.StatefulSet.spec.template;
+  const [container] = pod.containers;
+  assert.deepEqual(objects.PodDisruptionBudget.spec.selector.matchLabels, metadata.labels);
+  assert.deepEqual(objects.Service.spec.selector, metadata.labels);
+  assert.ok(pod.securityContext.runAsNonRoot && container.securityContext.readOnlyRootFilesystem);
+
+  const sources: Record<string, Files> = {
+    lockholm: objects.ConfigMap.data,
+    'lockholm-seal': { seal: read('seal') },
+    'lockholm-database': { password: POSTGRES_PASSWORD },
+    'lockholm-tls': { 'tls.crt': read('tls.crt'), 'tls.key': read('tls.key') },
+  };
+  const mounts: Record<string, Files> = {};
+  for (const { name, secret, configMap } of pod.volumes)
+    for (const mount of container.volumeMounts)
+      if (mount.name === name) mounts[mount.mountPath] = sources[secret?.secretName ?? configMap?.name] ?? {};
+  const env: Record<string, string> = {};
+  for (const { name, value } of container.env) env[name] = value;
+  const node = await start(t, { command: container.command, env, mounts });
+  assert.match(node.endpoint, /^https:/);
+  for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe])
+    assert.equal((await fetch(`http://${node.admin}${probe.httpGet.path}`)).status, 200);
+  assert.match(await node.exec(FIRST_KEY), /AKIA[A-Z0-9]{16}/);
+  assert.equal(await node.stop(), 0);
+  const withPassword = url.replace('@', `:${POSTGRES_PASSWORD}@`);
+  assert.deepEqual(await sql(withPassword, "SELECT FROM lockholm.stored_row WHERE tbl = 'node'"), []);
+});
+
+test('a node of the Compose file serves, passes its health check, and gives a first key', async (t) => {
+  const file = join(project, 'packaging', 'compose.yaml');
+  const { services } = JSON.parse(
+    await run(['docker-compose', '--file', file, 'config', '--format', 'json']),
+  );
+  const { entrypoint, environment: env, healthcheck } = services['node-1'];
+  const secrets = { seal: read('seal'), 'database-password': `${POSTGRES_PASSWORD}\n` };
+  const node = await start(t, {
+    command: entrypoint,
+    env: { ...env, LOCKHOLM_STORE: env.LOCKHOLM_STORE.replace(/^[^?]+/, await newDatabase()) },
+    mounts: { '/data': {}, '/run/lockholm': {}, '/run/secrets': secrets },
+  });
+  await node.exec(healthcheck.test.slice(1));
+  assert.match(await node.exec(FIRST_KEY), /AKIA[A-Z0-9]{16}/);
+  assert.equal(await node.stop(), 0);
+});
