@@ -196,13 +196,13 @@ export class ServerSeal {
   #apply(): void {
     const next = assertDefined(this.#prepared, 'prepared seal');
     this.#prepared = undefined;
-    if (this.#nextPath !== undefined) return this.#write(next);
     const { generation, slots: before } = this.#loaded.seal;
-    if (next.seal.generation > generation) {
+    if (next.seal.generation > generation && this.#nextPath === undefined) {
       this.#requireUnchanged();
       replaceSealFile(retiredPath(this.#path, generation), readFileSync(this.#path));
     }
     this.#write(next);
+    if (this.#nextPath !== undefined) return;
     for (const id of this.#problems.keys())
       if (!before.some((slot) => slot.id === id && next.seal.slots.includes(slot))) this.#problems.delete(id);
   }
