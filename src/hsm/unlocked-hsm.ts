@@ -10,6 +10,7 @@ import type { ValueOf } from './files/objects.ts';
 import type { Vault } from './files/vault.ts';
 import { Device, type DeviceHooks } from './keys/device.ts';
 import { Keys } from './keys/keys.ts';
+import { Restrictions } from './keys/restrictions.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { PeerLinks } from './members/peer-links.ts';
 import type { Hsm } from './operations/operation.ts';
@@ -140,7 +141,13 @@ export function openHsm(vault: Vault, { mark, device, ...parts }: OpenParts): Hs
     if (kind === 'user') sessions.endOthers(id, vault.get('user', id)?.version);
   };
   audit.signWith((signed) => signWith(hsm.identity.key)(signed));
-  return { hsm, users: new Users(hsm), keys, device: new Device(hsm, device) };
+  return {
+    hsm,
+    users: new Users(hsm),
+    keys,
+    restrictions: new Restrictions(hsm, keys),
+    device: new Device(hsm, device),
+  };
 }
 
 /** Writes the counts that are only in memory to the audit log, and leaves the device. */

@@ -10,10 +10,14 @@ import { openWithHostSecret } from '../../src/hsm/files/open-store.ts';
 import type { Vault } from '../../src/hsm/files/vault.ts';
 import { keyOf, newHandle } from '../../src/hsm/keys/keys.ts';
 import { newAesKey } from '../../src/hsm/keys/message-cipher.ts';
+import { RsaGenerator } from '../../src/hsm/objects/generate.ts';
 import { keyOperations } from '../../src/hsm/operations/keys.ts';
-import { MAX_EXPORTS_OF_KEY } from '../../src/hsm/protocol/values.ts';
+import { objectOperations } from '../../src/hsm/operations/objects.ts';
+import { templateOf } from '../../src/hsm/protocol/attributes.ts';
+import { MAX_EXPORTS_OF_KEY, MAX_ROUTINE_EXPORTS } from '../../src/hsm/protocol/values.ts';
 import { wrapToHost } from '../../src/hsm/unlock/wraps.ts';
 import type { Session } from '../../src/hsm/users/sessions.ts';
+import { CKM } from '../../src/pkcs11/constants.ts';
 import { cutFolder, LocalHsm } from '../support/hsm-interruptions.ts';
 
 const root = cutFolder();
@@ -68,14 +72,31 @@ test('removed objects are not in backups', async () => {
   local.drop();
 });
 
-test('the number of exports of a key is limited', async () => {
+test('routine wraps never use up the receipts, and a new recipient of a stored key always gets one', async () => {
   const { local, active, vault } = await activeHsm('receipts');
-  const [handle, wrappingHandle] = [draftKey(vault), draftKey(vault)];
-  for (let i = 1; i < MAX_EXPORTS_OF_KEY; i += 1)
-    vault.draft('export', `${handle}/${i}`, { receipt: Buffer.of(i) });
-  const wrap = async () => keyOperations(active).wrapKey({ handle, wrappingHandle, mechanism: 2 }, ALICE);
-  await wrap();
-  await assert.rejects(wrap, { code: 'full' });
+  active.hsm.parts.sessions.add(ALICE);
+  const operations = { ...keyOperations(active), ...objectOperations(active, new RsaGenerator(() => false)) };
+  const wrap = async (handle: string, wrappingHandle: string, mechanism = 2) =>
+    operations.wrapKey({ handle, wrappingHandle, mechanism }, ALICE);
+  const [handle, wrapping] = [draftKey(vault), draftKey(vault)];
+  const { receipt } = await wrap(handle, wrapping);
+  for (let i = 2; i < MAX_EXPORTS_OF_KEY; i += 1) vault.draft('export', `${handle}/${i}`, { receipt });
+  await wrap(handle, draftKey(vault));
+  await assert.rejects(wrap(handle, draftKey(vault)), { code: 'full' });
+  await wrap(handle, wrapping, 3);
+  assert.equal(vault.count('export'), MAX_EXPORTS_OF_KEY);
+
+  for (let i = MAX_EXPORTS_OF_KEY; i < MAX_ROUTINE_EXPORTS; i += 1)
+    vault.draft('export', `x/${i}`, { receipt });
+  const template = templateOf({ VALUE_LEN: 32, EXTRACTABLE: true });
+  const passing = await operations.generateSecret({ mechanism: CKM.AES_KEY_GEN, template }, ALICE);
+  assert.ok((await wrap(passing.handle, wrapping)).receipt.length > 0);
+  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS);
+  const store = async () =>
+    operations.copyObject({ ...passing, template: templateOf({ TOKEN: true }) }, ALICE);
+  await assert.rejects(store, { code: 'prohibited' });
+  await wrap(draftKey(vault), wrapping);
+  assert.equal(vault.count('export'), MAX_ROUTINE_EXPORTS + 1);
   local.drop();
 });
 

@@ -6,8 +6,10 @@ import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { identityFingerprint } from '../../src/hsm/protocol/chain.ts';
 import { formatCode } from '../../src/hsm/unlock/code.ts';
+import { CKM, CKO } from '../../src/pkcs11/constants.ts';
 import { refusal, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
+import { AES, ObjectClient, READABLE } from '../support/hsm-objects.ts';
 
 const clusters: TestCluster[] = [];
 after(async () => {
@@ -40,7 +42,7 @@ async function write(hsm: HostedHsm, blob: Buffer): Promise<void> {
 
 const AAD = Buffer.from('aad');
 
-test('a backup restores keys, users and receipts into another HSM, with only the unlock code', async () => {
+test('a backup restores objects, restrictions, users and receipts into another HSM, with only the unlock code', async () => {
   const cluster = newCluster();
   const one = await cluster.active();
   const alice = await cluster.login(one);
@@ -51,6 +53,22 @@ test('a backup restores keys, users and receipts into another HSM, with only the
   );
   const { key: wrapping } = await alice.call('generateKey', { label: 'w', usage: 2, extractable: false });
   await alice.call('wrapKey', { handle: key.handle, wrappingHandle: wrapping.handle, mechanism: 2 });
+  const before = new ObjectClient(alice);
+  const TOKEN = true;
+  const pair = await before.pair('prime256v1', { TOKEN, EXTRACTABLE: true, DERIVE: true }, { TOKEN });
+  await before.set(pair.privateHandle, { EXTRACTABLE: false, LABEL: 'renamed' });
+  const point = (await before.get(pair.publicHandle, 'EC_POINT')) ?? AAD;
+  await before.derive(pair.privateHandle, point, AES);
+  const certificate = await before.create({ TOKEN, CLASS: CKO.CERTIFICATE, CERTIFICATE_TYPE: 0, VALUE: AAD });
+  const handles = [pair.privateHandle, pair.publicHandle, certificate];
+  const attributesIn = (connection: HsmConnection) =>
+    Promise.all(
+      handles.map(async (handle) =>
+        JSON.stringify(await connection.call('getAttributes', { handle, types: [] })),
+      ),
+    );
+  const attributes = await attributesIn(alice);
+  const ecdsa = { type: CKM.ECDSA_SHA256 };
   const blob = await backUp(one);
   const { clusterCertificate } = await one.describe();
   assert.equal(blob.indexOf('in-the-backup'), -1);
@@ -85,7 +103,12 @@ test('a backup restores keys, users and receipts into another HSM, with only the
   await restored.stop();
   await restored.start();
   await cluster.unlock(restored);
-  assert.equal((await restored.describe()).keys, 2);
+  assert.equal((await restored.describe()).keys, 5);
+  const later = new ObjectClient(await cluster.login(restored));
+  assert.deepEqual(await attributesIn(later.connection), attributes);
+  await later.verify(pair.publicHandle, ecdsa, AAD, await later.sign(pair.privateHandle, ecdsa, AAD));
+  assert.equal(await refusal(later.wrap(pair.privateHandle, wrapping.handle)), 'not-extractable');
+  assert.equal(await refusal(later.derive(pair.privateHandle, point, READABLE)), 'template-inconsistent');
 });
 
 test('altered backups and data that is not a backup are refused', async () => {

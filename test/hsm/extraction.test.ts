@@ -1,7 +1,8 @@
 /** Known attacks on PKCS #11 (Clulow, CHES 2003; Bortolozzo et al., CCS 2010). Each must fail, or leave a receipt. */
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
+import { createSecretKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { wrapAes } from '../../src/core/algorithms/key-wrap.ts';
 import { type AttributeValues, encodeTemplate, templateOf } from '../../src/hsm/protocol/attributes.ts';
 import { readReceipt } from '../../src/hsm/protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../../src/hsm/protocol/values.ts';
@@ -16,6 +17,7 @@ import {
   OAEP,
   ObjectClient,
   READABLE,
+  RSA_AES,
   WRAPS,
 } from '../support/hsm-objects.ts';
 
@@ -166,20 +168,106 @@ test('a key cannot be unwrapped again with weaker attributes, another usage, or 
   assert.equal(await alice.flag(await alice.unwrap(wrapped, wrapping, AES), 'NEVER_EXTRACTABLE'), false);
 });
 
+test('a deleted key does not come back readable, with another usage, or extractable once it was not', async () => {
+  for (const [ofParent, TOKEN] of [
+    [true, true],
+    [true, false],
+    [false, true],
+    [false, false],
+  ]) {
+    const wrapping = await alice.secret({ TOKEN: ofParent, ...WRAPS });
+    const handle = await alice.secret({ TOKEN, EXTRACTABLE: true });
+    const wrapped = await alice.wrap(handle, wrapping);
+    await destroy(handle);
+    const unwrap = (values: AttributeValues) => alice.unwrap(wrapped, wrapping, { ...AES, ...values });
+    for (const weaker of [READABLE, WRAPS, { ...STORED, ...READABLE }])
+      await refused(unwrap(weaker), 'template-inconsistent');
+    await destroy(await unwrap({ EXTRACTABLE: true }));
+    await destroy(await unwrap({ TOKEN }));
+    for (const again of [true, false])
+      await refused(unwrap({ TOKEN: again, EXTRACTABLE: true }), 'template-inconsistent');
+    await unwrap({});
+  }
+});
+
+test('a key from outside keeps its protection, also under a wrapping key that is unwrapped again', async () => {
+  const kwp = (key: Buffer, value: Buffer) => wrapAes('kwp', createSecretKey(key), value);
+  const [outer, inner] = [randomBytes(32), randomBytes(32)];
+  const root = await alice.create({ ...AES, ...STORED, ...WRAPS, VALUE: outer });
+  const wrapped = kwp(inner, randomBytes(32));
+  const first = await alice.unwrap(kwp(outer, inner), root, { ...AES, ...WRAPS });
+  for (const each of [await alice.unwrap(wrapped, first, AES), first]) await destroy(each);
+  await refused(alice.unwrap(kwp(outer, inner), root, AES), 'template-inconsistent');
+  const second = await alice.unwrap(kwp(outer, inner), root, { ...AES, ...WRAPS });
+  await refused(alice.unwrap(wrapped, second, { ...AES, ...READABLE }), 'template-inconsistent');
+  // It could not be unwrapped again.
+  await refused(alice.wrap(await alice.secret({ EXTRACTABLE: true }), root), 'template-inconsistent');
+});
+
+test('RSA-AES key wrap is neither taken apart nor put together from other wrapped keys', async () => {
+  const { publicHandle, privateHandle } = await alice.pair('rsa', { ...STORED, UNWRAP: true }, STORED);
+  const inner = await alice.secret({ ...STORED, ...WRAPS, EXTRACTABLE: true });
+  const hidden = await alice.secret({ EXTRACTABLE: true });
+  const joined = Buffer.concat([
+    await alice.wrap(inner, publicHandle, OAEP),
+    await alice.wrap(hidden, inner),
+  ]);
+  await destroy(hidden);
+  await refused(
+    alice.unwrap(joined, privateHandle, { ...AES, ...READABLE }, RSA_AES),
+    'template-inconsistent',
+  );
+  for (const TOKEN of [true, false]) {
+    const wrapped = await alice.wrap(await alice.secret({ TOKEN, EXTRACTABLE: true }), publicHandle, RSA_AES);
+    await refused(alice.unwrap(wrapped.subarray(0, 256), privateHandle, AES, OAEP), 'template-inconsistent');
+    await alice.unwrap(wrapped, privateHandle, AES, RSA_AES);
+  }
+  await alice.unwrap(joined.subarray(0, 256), privateHandle, { ...AES, ...WRAPS }, OAEP);
+});
+
+test('after ECDH has given a hidden key, no point and no copy of the private key gives a weaker one', async () => {
+  const point = () =>
+    generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).publicKey.export({ format: 'raw-public' });
+  for (const TOKEN of [true, false]) {
+    const { privateHandle } = await alice.pair('prime256v1', { TOKEN, DERIVE: true });
+    const copy = await alice.copy(privateHandle);
+    await alice.derive(privateHandle, point(), READABLE);
+    const peer = point();
+    await destroy(await alice.derive(privateHandle, peer, AES));
+    for (const parent of [privateHandle, copy])
+      for (const weaker of [READABLE, { EXTRACTABLE: true }, { ...AES, ...WRAPS }])
+        for (const each of [peer, point()])
+          await refused(alice.derive(parent, each, weaker), 'template-inconsistent');
+    await alice.derive(copy, peer, AES);
+    if (!TOKEN) await refused(alice.copy(privateHandle, STORED), 'prohibited');
+  }
+});
+
+test('a readable session key is read with a receipt once it has a stored copy', async () => {
+  const handle = await alice.secret(READABLE);
+  await alice.get(handle, 'VALUE');
+  const copy = await alice.copy(handle, STORED);
+  assert.equal((await alice.receipts(copy)).length, 0);
+  await alice.get(handle, 'VALUE');
+  assert.equal((await alice.receipts(copy)).length, 1);
+});
+
 test('every wrap and every read in clear has a receipt, under the lineage of the original', async () => {
   const known = await alice.create({ ...AES, ...WRAPS, VALUE: randomBytes(32) });
   for (const TOKEN of [true, false]) {
     const handle = await alice.secret({ TOKEN, EXTRACTABLE: true });
     assert.equal(await alice.get(handle, 'VALUE'), undefined);
     const copy = await alice.copy(handle);
-    const wrapped = await alice.wrap(copy, known);
+    await alice.wrap(copy, known);
     const [stated] = (await alice.receipts(handle)).map(statement);
     assert.ok(stated?.type === 'export');
     assert.equal(stated.lineage, (await alice.connection.call('describeKey', { handle })).key.lineage);
     const deletion = (await destroy(handle)).receipt;
     if (TOKEN) assert.partialDeepStrictEqual(statement(deletion), { copies: [copy] });
     await destroy(copy);
-    const again = await alice.unwrap(wrapped, known, { ...AES, ...READABLE });
+    const open = await alice.create({ ...AES, ...WRAPS, VALUE: randomBytes(32) });
+    const readable = await alice.wrap(await alice.secret({ TOKEN, ...READABLE }), open);
+    const again = await alice.unwrap(readable, open, { ...AES, ...READABLE });
     assert.equal((await alice.get(again, 'VALUE'))?.length, 32);
     assert.equal((await alice.receipts(again)).length, 1);
   }

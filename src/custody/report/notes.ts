@@ -22,7 +22,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...(found.kind === 'hsm-cluster'
     ? [
         'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
-        'It is not about session keys that applications import, unwrap, derive or create as readable: the HSMs keep no record of those.',
+        'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]
     : []),
   ...(found.kind === 'bucket' || found.kind === 'object'

@@ -140,6 +140,8 @@ export const kinds = {
   device: { number: 8, value: struct({ name: text, pin: text }) },
   /** Keyed by `<handle>/<type in decimal>`: the value of an attribute that was changed after the key's creation. */
   attribute: { number: 9, value: struct({ value: bytes }) },
+  /** Keyed by `<hash of key material>/<scope>/<name>` (keys/restrictions.ts). Never removed. */
+  restriction: { number: 10, value: struct({}) },
   /** Not replicated: one object with id `identity`. */
   identity: { number: 128, value: struct({ key: privateKey, certificate: text }) },
   /** Not replicated, keyed by user name. Unused: earlier versions counted wrong passwords in it. */

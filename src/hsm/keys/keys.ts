@@ -6,6 +6,7 @@ import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';
 import { isSecretSize, publicKeyOf } from '../objects/material.ts';
 import { type HsmObject, hasSecret, objectOf } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
+import { decodeReceipt, type ExportStatement } from '../protocol/receipts.ts';
 import {
   type KeyOrigin,
   type KeyUsage,
@@ -14,6 +15,8 @@ import {
   MAX_EXPORTS,
   MAX_EXPORTS_OF_KEY,
   MAX_KEYS,
+  MAX_ROUTINE_EXPORTS,
+  MAX_ROUTINE_EXPORTS_OF_KEY,
 } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
@@ -31,6 +34,8 @@ export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' |
 
 /** Looks up objects in the vault and in sessions, and enforces ownership, sharing and quotas. */
 export class Keys {
+  /** The material of session keys that were exported without a stored receipt. They MUST NOT become stored keys. */
+  readonly leftUnrecorded = new WeakSet<Material>();
   readonly #hsm: UnlockedHsm;
   readonly #resolved = new WeakMap<Key, HsmObject>();
 
@@ -94,6 +99,11 @@ export class Keys {
     return this.#all().flatMap((each) => (each.lineage === lineage ? each.handle : []));
   }
 
+  /** Whether the key is a session key without a stored copy. */
+  isTransient(key: HsmObject): boolean {
+    return !isStored(key) && !this.allStored().some(({ lineage }) => lineage === key.lineage);
+  }
+
   /** Whether an administrator has ever set or cleared CKA_TRUSTED of the key or of its public half. */
   wasEverTrusted({ handle }: HsmObject): boolean {
     return this.#hsm.vault.get('attribute', `${handle}/${CKA.TRUSTED}`) !== undefined;
@@ -127,8 +137,22 @@ export class Keys {
     )
       throw new HsmError(
         'full',
-        'a key can be wrapped at most 100 times, with a total of 10,000 per cluster',
+        'a key has at most 100 stored receipts, and a cluster 10,000: wrap it under a key that it was wrapped under before',
       );
+  }
+
+  /**
+   * Whether to store the receipt of an export. Applications wrap session keys, or one key for one recipient, without end.
+   * Such receipts change no custody report, so only the first ones are stored. The audit log has them all.
+   */
+  needsStoredReceipt(key: HsmObject, to: Recipient): boolean {
+    const earlier = this.exports(receiptPrefix(key));
+    if (earlier.length < MAX_ROUTINE_EXPORTS_OF_KEY && this.#hsm.vault.count('export') < MAX_ROUTINE_EXPORTS)
+      return true;
+    const isRepeated = earlier.some(
+      (receipt) => recipientOf(JSON.parse(decodeReceipt(receipt).statement)) === recipientOf(to),
+    );
+    return !isRepeated && !this.isTransient(key);
   }
 
   /** Returns the export receipts with a `receiptPrefix`, in the order in which this HSM stored them. */
@@ -197,6 +221,9 @@ export class Keys {
     return isShareable(key) && this.#hsm.vault.get('share', `${key.handle}/${user}`) !== undefined;
   }
 }
+
+type Recipient = Pick<ExportStatement, 'wrappingHandle' | 'wrappingKey'>;
+const recipientOf = ({ wrappingKey, wrappingHandle }: Recipient): string => wrappingKey ?? wrappingHandle;
 
 const byHandle = (a: { handle: string }, b: { handle: string }): number => (a.handle < b.handle ? -1 : 1);
 

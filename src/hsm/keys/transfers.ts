@@ -5,7 +5,7 @@ import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/
 import { cipherFor } from '../objects/ciphers.ts';
 import { unsafeSecretValues } from '../objects/material.ts';
 import { type HsmObject, hasSecret, isReadable, objectOf } from '../objects/object.ts';
-import { isWeaker, permit } from '../objects/rules.ts';
+import { permit } from '../objects/rules.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
@@ -16,6 +16,7 @@ import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import { membersDown } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
 import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
+import { restrictionsOf, type Wrapping } from './restrictions.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 
@@ -83,7 +84,7 @@ export async function addObjects(
   }
 }
 
-/** Wraps a key of the session's user. Resolves when all members have stored the receipt. */
+/** Wraps a key of the session's user. Resolves when all members have stored the receipt, if it is stored. */
 export async function wrap(
   parts: Hsm,
   session: Session,
@@ -110,6 +111,7 @@ export async function wrap(
   material.fill(0);
   if (wrapped === undefined) throw new HsmError('key-size', 'this mechanism cannot wrap a key of this size');
   const { key: under } = permitted;
+  await parts.restrictions.wrap(object, wrapping, { mechanism, wrapped });
   const receipt = await recordExport(parts, session, 'WRAP_KEY', object, {
     mechanism: cipher.name ?? '',
     wrappingHandle,
@@ -122,8 +124,9 @@ export async function wrap(
 }
 
 /**
- * Returns the secret values of a key, or undefined if the user may not read them. A session key needs no receipt if its
- * client supplied it, or created it as readable: that is the same as asking for random bytes or a shared secret.
+ * Returns the secret values of a key, or undefined if the user may not read them. A session key without a stored copy
+ * needs no receipt if its client supplied it, or created it as readable: that equals asking for random bytes or a shared
+ * secret.
  */
 export async function reveal(
   parts: Hsm,
@@ -133,7 +136,8 @@ export async function reveal(
   if (object.owner !== session.user || !isReadable(object.attributes)) return undefined;
   const origin = keyOrigins[object.origin];
   const isExempt =
-    !isStored(object) && (origin === 'imported' || origin === 'derived' || origin === 'readable');
+    (origin === 'imported' || origin === 'derived' || origin === 'readable') &&
+    parts.keys.isTransient(object);
   if (!isExempt) {
     parts.hsm.vault.store.requireSpace();
     await recordExport(parts, session, 'READ_KEY', object, {
@@ -154,8 +158,10 @@ async function recordExport(
 ): Promise<Uint8Array> {
   const id = receiptPrefix(object) + how.wrapped;
   // If the same bytes left before, the first receipt stays.
-  const isFirst = hsm.vault.get('export', id) === undefined;
-  if (isFirst || opcode === 'WRAP_KEY') keys.requireExportQuota(object);
+  const isKnown = hsm.vault.get('export', id) !== undefined;
+  const isToStore = !isKnown && keys.needsStoredReceipt(object, how);
+  if (isToStore) keys.requireExportQuota(object);
+  else if (!isKnown && keys.isTransient(object)) keys.leftUnrecorded.add(object.material);
   // Every member must store the receipt, because any one of them may outlive the others.
   hsm.requireAllMembers();
   const { wrappingKey: _, ...details } = how;
@@ -163,7 +169,7 @@ async function recordExport(
   const usage = valueAt(keyUsages, object.usage, 'usage');
   const receipt = hsm.receipt({ type: 'export', ...statedKey(object), user, audit, usage, ...how });
   const missed = await hsm.commit(() => {
-    if (isFirst) hsm.vault.put('export', id, { receipt });
+    if (isToStore) hsm.vault.put('export', id, { receipt });
   });
   if (missed.length > 0) throw membersDown(missed);
   return receipt;
@@ -177,7 +183,8 @@ export function unwrap(
   parse: (bytes: Buffer) => KeyObject | undefined,
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
-  const bytes = wrapped.length <= MAX_WRAPPED ? cipher.decrypt(wrapped) : undefined;
+  const bytes =
+    wrapped.length <= MAX_WRAPPED && cipher.canDecrypt(wrapped.length) ? cipher.decrypt(wrapped) : undefined;
   const material = bytes && parse(bytes);
   bytes?.fill(0);
   if (material === undefined)
@@ -185,12 +192,21 @@ export function unwrap(
   return material;
 }
 
-/** Adds an unwrapped key, unless the HSM has the same material with another usage or with stricter attributes. */
-export function addUnwrapped(parts: Hsm, session: Session, object: HsmObject): Promise<void> {
-  if (parts.keys.withMaterial(inSoftware(object)).some((first) => isWeaker(object, first)))
+/** Adds an unwrapped key, unless the same material has, or had, another usage or stricter attributes. */
+export async function addUnwrapped(
+  parts: Hsm,
+  session: Session,
+  object: HsmObject,
+  wrapping: HsmObject,
+  how: Wrapping,
+): Promise<void> {
+  const satisfied = restrictionsOf(object);
+  const present = parts.keys.withMaterial(inSoftware(object)).flatMap(restrictionsOf);
+  if (!present.every((name) => satisfied.includes(name)))
     throw new HsmError(
       'template-inconsistent',
       'the HSM has this key already, with another usage or stricter attributes',
     );
-  return addObjects(parts, session, 'UNWRAP_KEY', [object]);
+  await parts.restrictions.unwrap(object, wrapping, how);
+  await addObjects(parts, session, 'UNWRAP_KEY', [object]);
 }

@@ -226,15 +226,3 @@ function isAllowedMechanism(allowed: Uint8Array, type: number): boolean {
     if (decodeNumber(allowed, at) === type) return true;
   return allowed.length === 0;
 }
-
-/** Whether a second key with the same material could do or reveal more than the first. */
-export function isWeaker(second: HsmObject, first: HsmObject): boolean {
-  if (second.usage !== first.usage) return true;
-  if (!second.extractable) return false;
-  const [a, b] = [first.attributes, second.attributes];
-  return (
-    !first.extractable ||
-    (isSet(a, 'WRAP_WITH_TRUSTED') && !isSet(b, 'WRAP_WITH_TRUSTED')) ||
-    (isReadable(b) && !isReadable(a))
-  );
-}

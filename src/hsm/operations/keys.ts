@@ -172,7 +172,7 @@ export function keyOperations(parts: Hsm): Operations<Names> {
         extractable,
       } as const;
       const object = plainKey(session, made, material);
-      await addUnwrapped(parts, session, object);
+      await addUnwrapped(parts, session, object, wrapping, { mechanism: mechanismAt(mechanism), wrapped });
       return { key: keys.info(object) };
     },
 

@@ -99,7 +99,8 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
       const given = parseTemplate(request.template);
       const secret = agree(use(request, session, 'DERIVE'), request.mechanism);
       try {
-        impose(given, nested(keys.visible(request.handle, session).attributes, 'DERIVE_TEMPLATE'));
+        const parent = keys.visible(request.handle, session);
+        impose(given, nested(parent.attributes, 'DERIVE_TEMPLATE'));
         if (!given.has('KEY_TYPE')) given.set('KEY_TYPE', encodeAttribute(CKK.GENERIC_SECRET));
         const size = (given.has('VALUE_LEN') && numberOf(given, 'VALUE_LEN')) || secret.length;
         // Keys of 1, 2, 3 and more bytes would reveal the secret byte by byte.
@@ -114,6 +115,7 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
         // PKCS #11 v3.1, section 6.3.17: truncation removes bytes from the leading end.
         const material = createSecretKey(secret.subarray(-size));
         const object = newObject(newRecord({ owner: session.user, origin: 'derived', material, given }));
+        await parts.restrictions.derive(object, parent);
         await addObjects(parts, session, 'DERIVE_KEY', [object]);
         return { handle: object.handle };
       } finally {
@@ -135,7 +137,7 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
         return isSecretSize(keyType, bytes.length) ? createSecretKey(bytes) : undefined;
       });
       const object = newObject(newRecord({ owner: session.user, origin: 'unwrapped', material, given }));
-      await addUnwrapped(parts, session, object);
+      await addUnwrapped(parts, session, object, wrapping, { mechanism, wrapped });
       return { handle: object.handle };
     },
   };

@@ -111,4 +111,8 @@ export const MAX_OBJECT_SIZE = 8 * 1024;
 export const MAX_LABEL_SIZE = 1024;
 export const MAX_EXPORTS = 10_000;
 export const MAX_EXPORTS_OF_KEY = 100;
+/** Receipts that tell the custody report nothing new are stored only while the cluster, and the key, have fewer. */
+export const MAX_ROUTINE_EXPORTS = 2000;
+export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;
+export const MAX_RESTRICTIONS = 40_000;
 export const MAX_SESSIONS = 900;

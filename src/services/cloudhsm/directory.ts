@@ -36,6 +36,8 @@ export interface ClusterEntry extends AccountRegion {
   /** The first cluster of the family. */
   readonly family: string;
   readonly hsms: readonly HsmEntry[];
+  /** The ids of deleted HSMs that are not erased yet, because their machine cannot be reached. */
+  readonly lost: readonly string[];
 }
 
 /** A read-only view of the clusters that are not deleted, combining their rows with the live status of their HSMs. */
@@ -77,6 +79,7 @@ export class ClusterDirectory {
       clusterCertificateFingerprint: certificate && certificateFingerprint(parseCertificate(certificate)),
       family,
       hsms: hsms.map((hsm) => this.#hsm(cluster, hsm)),
+      lost: cluster.lost?.map((hsm) => hsm.id) ?? [],
     };
   }
 

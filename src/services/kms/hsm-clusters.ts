@@ -23,6 +23,8 @@ export interface HsmCluster {
   /** SHA-256, hexadecimal. Clusters that share a backup history have the same fingerprint. */
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hsms: readonly HsmMember[];
+  /** The ids of HSMs that were deleted while their machine could not be reached. They still have their keys. */
+  readonly lost: readonly string[];
 }
 
 export interface HsmClusters {

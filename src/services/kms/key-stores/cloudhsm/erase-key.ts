@@ -15,15 +15,20 @@ import type { StoreParts } from './stores.ts';
 /** Deletes a key and returns the receipt. Returns undefined if no HSM can be reached or none has the key. */
 export async function eraseKey(
   { store, handle }: HsmMaterial,
-  connections: Connections,
+  connections: Pick<Connections, 'pool'>,
   warn: StoreParts['warn'],
 ): Promise<ErasureReceipt | undefined> {
   try {
     const pool = await connections.pool(store);
+    // A receipt names only the present members.
+    const holders = await pool.holders();
     const { receipt } = await pool.run(({ connection }) => connection.call('deleteKey', { handle }));
     const statement = readStoreReceipt(receipt, pool.trusted);
     const everywhere =
-      statement.type === 'deletion' && statement.handle === handle && statement.notReached.length === 0;
+      statement.type === 'deletion' &&
+      statement.handle === handle &&
+      statement.notReached.length === 0 &&
+      holders?.every((id) => statement.erased.includes(id)) === true;
     return { receipt: Buffer.from(receipt).toString('base64'), everywhere };
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;

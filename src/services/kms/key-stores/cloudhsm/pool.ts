@@ -72,6 +72,13 @@ export class StorePool {
     return this.#parts.store.attempt;
   }
 
+  /** Returns the ids of all HSMs that may have keys of the store, even former members. Undefined if they are unknown. */
+  async holders(): Promise<readonly string[] | undefined> {
+    const { store, clusters } = this.#parts;
+    const cluster = await clusters.find(store, store.clusterId);
+    return cluster && [...cluster.hsms.map(({ id }) => id), ...cluster.lost];
+  }
+
   /** `work` may run more than once, so repeating it MUST be harmless. Rejects with HsmError. */
   async run<T>(work: (login: Login) => Promise<T>): Promise<T> {
     const end = performance.now() + WAIT_MS;
