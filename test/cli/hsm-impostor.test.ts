@@ -45,6 +45,7 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
       clusterCertificate,
       clusterCertificateFingerprint: certificateFingerprint(parseCertificate(clusterCertificate)),
       family: cluster.clusterId,
+      lost: [],
       hsms: [{ id, zone, address, state: 'active', serves: true, identity: '', created: 0 }],
     },
   ];

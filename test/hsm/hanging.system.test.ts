@@ -42,7 +42,7 @@ const NEW_KEY = { label: 'k', usage: keyUsages.indexOf('kms'), extractable: fals
 test('a key of a key store is not erased everywhere while a lost HSM may have it', async () => {
   const isErasedEverywhere = async () => {
     const { key } = await pool.run(({ connection }) => connection.call('generateKey', NEW_KEY));
-    const material = { store, handle: key.handle } as HsmMaterial;
+    const material = { backend: 'hsm', store, handle: key.handle } as HsmMaterial;
     return (await eraseKey(material, { pool: async () => pool }, ignore))?.everywhere;
   };
   assert.equal(await isErasedEverywhere(), true);

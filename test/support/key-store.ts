@@ -115,6 +115,7 @@ export class TestKeyStore {
     if (this.shown === undefined || id !== this.cluster.clusterId) return undefined;
     const { clusterCertificate, trustAnchor } = await this.#certificates();
     return {
+      lost: [],
       id,
       state: 'ACTIVE',
       trustAnchor,

@@ -183,8 +183,7 @@ export function unwrap(
   parse: (bytes: Buffer) => KeyObject | undefined,
 ): KeyObject {
   const cipher = cipherFor(permit(wrapping, 'UNWRAP', mechanism), mechanism, 'UNWRAP');
-  const bytes =
-    wrapped.length <= MAX_WRAPPED && cipher.canDecrypt(wrapped.length) ? cipher.decrypt(wrapped) : undefined;
+  const bytes = wrapped.length <= MAX_WRAPPED ? cipher.decrypt(wrapped) : undefined;
   const material = bytes && parse(bytes);
   bytes?.fill(0);
   if (material === undefined)
