@@ -14,7 +14,7 @@ import { Restrictions } from './keys/restrictions.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { PeerLinks } from './members/peer-links.ts';
 import type { Hsm } from './operations/operation.ts';
-import { HsmError } from './protocol/errors.ts';
+import { HsmError, membersDown } from './protocol/errors.ts';
 import { encodeReceipt, RECEIPT_PREFIX, type Statement } from './protocol/receipts.ts';
 import { RollbackMark } from './rollback-mark.ts';
 import type { Sessions } from './users/sessions.ts';
@@ -156,13 +156,6 @@ export function closeHsm({ hsm, users, device }: Hsm): void {
   hsm.uses.close();
   users.close();
 }
-
-/** Returns the error for an operation that needs every member while some are unreachable. */
-export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
-  new HsmError(
-    'members-down',
-    `these members of the cluster cannot be reached: ${unreachableMembers.join(', ')}`,
-  );
 
 function required<T>(value: T | undefined, what: string): T {
   if (value === undefined) throw new HsmError('internal', `the store has no ${what}`);

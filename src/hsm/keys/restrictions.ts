@@ -11,10 +11,10 @@ import { isSet } from '../objects/attributes.ts';
 import { publicKeyOf } from '../objects/material.ts';
 import { type HsmObject, isReadable } from '../objects/object.ts';
 import { oaepParameters } from '../objects/parameters.ts';
-import { HsmError } from '../protocol/errors.ts';
+import { HsmError, membersDown } from '../protocol/errors.ts';
 import type { Mechanism } from '../protocol/mechanisms.ts';
 import { keyOrigins, keyUsages, MAX_RESTRICTIONS } from '../protocol/values.ts';
-import { membersDown, type UnlockedHsm } from '../unlocked-hsm.ts';
+import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { inSoftware, isStored, type Keys } from './keys.ts';
 
 /** The names are stored. */

@@ -27,10 +27,9 @@ import {
 import type { HsmObject } from '../objects/object.ts';
 import { changesTo, mechanismFor, newRecord, withChanges } from '../objects/rules.ts';
 import { type AttributeName, attributeName, encodeAttribute } from '../protocol/attributes.ts';
-import { HsmError } from '../protocol/errors.ts';
+import { HsmError, membersDown } from '../protocol/errors.ts';
 import { schemes } from '../protocol/mechanisms.ts';
 import { keyUsages } from '../protocol/values.ts';
-import { membersDown } from '../unlocked-hsm.ts';
 import type { Hsm, Operations } from './operation.ts';
 
 type Names =

@@ -124,3 +124,10 @@ export const diskFull = (): HsmError => new HsmError('full', `${DISK_FULL}: free
 
 /** Whether the error reports a full disk or an exhausted quota. */
 export const isFull = (error: unknown): boolean => error instanceof HsmError && error.code === 'full';
+
+/** Returns the error for an operation that needs every member while some are unreachable. */
+export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
+  new HsmError(
+    'members-down',
+    `these members of the cluster cannot be reached: ${unreachableMembers.join(', ')}`,
+  );
