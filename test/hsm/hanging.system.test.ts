@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
 import { keyUsages } from '../../src/hsm/protocol/values.ts';
-import type { HsmMaterial } from '../../src/services/kms/backend.ts';
 import { type KeyStoreRecord, KMS_USER } from '../../src/services/kms/key-store.ts';
 import { eraseKey } from '../../src/services/kms/key-stores/cloudhsm/erase-key.ts';
 import { StorePool } from '../../src/services/kms/key-stores/cloudhsm/pool.ts';
@@ -42,7 +41,7 @@ const NEW_KEY = { label: 'k', usage: keyUsages.indexOf('kms'), extractable: fals
 test('a key of a key store is not erased everywhere while a lost HSM may have it', async () => {
   const isErasedEverywhere = async () => {
     const { key } = await pool.run(({ connection }) => connection.call('generateKey', NEW_KEY));
-    const material = { backend: 'hsm', store, handle: key.handle } as HsmMaterial;
+    const material = { store, handle: key.handle };
     return (await eraseKey(material, { pool: async () => pool }, ignore))?.everywhere;
   };
   assert.equal(await isErasedEverywhere(), true);

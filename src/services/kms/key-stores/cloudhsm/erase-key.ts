@@ -14,7 +14,7 @@ import type { StoreParts } from './stores.ts';
 
 /** Deletes a key and returns the receipt. Returns undefined if no HSM can be reached or none has the key. */
 export async function eraseKey(
-  { store, handle }: HsmMaterial,
+  { store, handle }: Pick<HsmMaterial, 'store' | 'handle'>,
   connections: Pick<Connections, 'pool'>,
   warn: StoreParts['warn'],
 ): Promise<ErasureReceipt | undefined> {
