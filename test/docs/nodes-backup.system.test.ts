@@ -71,7 +71,10 @@ test('a database is restored, and one that was put back is refused until it is m
     /has running nodes/,
   );
   await node.stop();
-  // Refused nodes commit too, so the position alone proves nothing.
+  // The copy grows past the repository's point, so only its events differ.
+  const unaware = await start('--store', past, '--backup', '');
+  for (let i = 0; i < 30; i++) await kmsOf(unaware.endpoint, credentials).listKeys({});
+  await unaware.stop();
   await sql(past, 'UPDATE lockholm.head SET position = position + 1000');
   await assert.rejects(start('--store', past), /behind its backup repository.*--in-place/);
 
