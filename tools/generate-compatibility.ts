@@ -259,8 +259,7 @@ function cloudHsmSection(): string {
   const built = all.filter(([name]) => cloudHsmService.operations.some((row) => row.name === name));
   return `## ${cloudHsm.metadata.serviceFullName} (${cloudHsm.metadata.apiVersion})
 
-${built.length} of ${all.length} operations. The others check signature and input, then return
-\`CloudHsmInvalidRequestException\` with "... is not supported". Clients speak AWS JSON or Smithy RPC v2 CBOR. How to use them:
+${built.length} of ${all.length} operations. Clients speak AWS JSON or Smithy RPC v2 CBOR. How to use them:
 [hsm.md](../use/hsm.md).
 
 | operation | built |
@@ -286,7 +285,9 @@ ${lines.join('\n')}
 - If the last HSM of an active cluster is locked or halted, it cannot be backed up. It is then deleted only if the
   cluster has the tag \`discard-hsm\` with the HSM's id.
 - A cluster that loses its only HSM before activation returns to UNINITIALIZED.
-- Restores are within one account and Region. \`Shared\` is refused; \`sourceBackupIds\` finds nothing, as no backup is a copy.
+- There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
+  the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster with a device cannot be shared.
+- A copy in another Region is a second file on the same machines. An account can have 100 copies.
 - The parameters of a request are checked as in KMS, with \`ValidationException\`.
 - Deleted clusters and destroyed backups are listed only if a filter names their ids or states.
 - Limits: 4 clusters and 6 HSMs in an account and Region, refused with \`CloudHsmInvalidRequestException\`.

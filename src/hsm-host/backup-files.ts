@@ -68,6 +68,10 @@ export class BackupFiles {
     await link.call('restore', { clusterCertificate });
   }
 
+  async copy(sourceId: string, backupId: string): Promise<void> {
+    await writeHsmFile(this.#path(backupId), await this.#read(sourceId));
+  }
+
   has(backupId: string): boolean {
     return existsSync(this.#path(backupId));
   }

@@ -94,6 +94,10 @@ export class Host {
         await this.#backups.remove(backupId);
         return {};
       },
+      copyBackup: async ({ backupId, sourceId }) => {
+        await this.#backups.copy(sourceId, backupId);
+        return {};
+      },
       exports: ({ hsmId, after }) => this.#require(hsmId).link().call('exports', { after }),
       unwrapped: ({ hsmId, after }) => this.#require(hsmId).link().call('unwrapped', { after }),
       identify: () => ({ machine: this.#options.machine?.id ?? '' }),

@@ -157,6 +157,8 @@ export const toHost = {
   /** Requests a `status` message now, if the host runs the HSM. */
   report: define(11, struct(hsm), empty),
   hasBackup: define(12, struct(backup), struct({ exists: flag })),
+  /** Durably copies the file of the backup `sourceId` on this host. `not-found`: it has no such file. */
+  copyBackup: define(13, struct({ ...backup, sourceId: id('backup') }), empty),
 } as const;
 
 /** The requests that change something. They fail with `not-allowed` unless the connection made the latest `claim`. */
@@ -166,6 +168,7 @@ export const leaderMessages: readonly (keyof typeof toHost)[] = [
   'remove',
   'backup',
   'removeBackup',
+  'copyBackup',
 ];
 
 /** Requests of the host. */

@@ -189,7 +189,7 @@ test('the retention of backups can be changed, and copies to other Regions are r
     BackupId: 'backup-aaaaaaaaaaa',
     DestinationRegion: 'us-west-2',
   });
-  await refused(user.client.send(copy), /CopyBackupToRegion is not supported/);
+  await assert.rejects(user.client.send(copy), CloudHsmResourceNotFoundException);
 });
 
 test('deleting the HSM of a cluster that was never active resets the cluster', async () => {

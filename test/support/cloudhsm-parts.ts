@@ -85,12 +85,13 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   });
   const hosts = new HsmHosts([client]);
   hosts.open('test');
-  const settings = { hsmNetwork: '127.97', hsmPort: 2223 };
+  const settings = { hsmNetwork: '127.97', hsmPort: 2223, regions: [] };
   const warn = (event: string, facts?: object) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`);
   const { cloudHsm, reconciler } = bindCloudHsm({
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', common),
     host: hosts,
+    authorizer: ownerAuthorizer,
     settings,
     log: { warn, error: warn },
   });

@@ -32,6 +32,7 @@ import type {
   HsmFacts,
   HsmMaterialName,
   HsmMember,
+  HsmSharing,
   SavedSecrets,
   UnreachableClusters,
 } from './hsm-facts.ts';
@@ -133,6 +134,7 @@ export class Clusters implements HsmFacts {
             device: { name: cluster.device, host: hostOf(cluster.elsewhere), isErased },
           }),
           members,
+          sharing: cluster.account === own.account ? sharingOf(cluster, all, kept, material) : [],
           savedSecrets: this.#savedSecrets(cluster, all, hostOf),
           backups: kept
             .filter((backup) => mayHold(backup, material))
@@ -152,7 +154,7 @@ export class Clusters implements HsmFacts {
         };
       })
       .filter(
-        ({ members, backups: kept, device }) => device !== undefined || members.length + kept.length > 0,
+        ({ members, backups: kept, device, sharing = [] }) => device !== undefined || members.length + kept.length + sharing.length > 0,
       );
   }
 
@@ -318,6 +320,29 @@ const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName):
 
 const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
   content?.keys !== 0 && created >= made && (erased === undefined || created <= erased);
+
+/** Uses only rows of the cluster's own account, because a tenant's view has no others. */
+function sharingOf(
+  { family, account }: ClusterRecord,
+  all: readonly ClusterRecord[],
+  backups: readonly BackupRecord[],
+  material: HsmMaterialName,
+): readonly HsmSharing[] {
+  const origins = all.flatMap(({ sourceAccount, sourceBackupId: backupId = '', ...each }): HsmSharing[] => {
+    if (sourceAccount === undefined || each.family !== family || each.account !== account) return [];
+    const isNewer = material.storeId !== undefined && (material.made ?? 0) > each.created;
+    return [{ account: sourceAccount, backupId, role: isNewer ? 'founder' : 'source' }];
+  });
+  const recipients = backups
+    .filter((backup) => mayHold(backup, material))
+    .flatMap(({ id: backupId, state, policy, restoredBy = [] }): HsmSharing[] => [
+      ...restoredBy.map((each) => ({ account: each, backupId, role: 'restored' }) as const),
+      ...(state === 'DELETED' ? [] : (policy?.accounts ?? [])).map(
+        (each) => ({ account: each, backupId, role: 'may restore' }) as const,
+      ),
+    ]);
+  return [...origins, ...recipients];
+}
 
 /** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
 function imagesIn(

@@ -38,6 +38,15 @@ export interface SavedSecrets {
   readonly removal: string | undefined;
 }
 
+/** Another account that a backup of the cluster was shared with, or that shared the backup which the cluster came from. */
+export interface HsmSharing {
+  /** An account id, or `*` for any account. */
+  readonly account: string;
+  readonly backupId: string;
+  /** `restored` lasts after the share is withdrawn. A `source` had the material; a `founder` had only earlier keys. */
+  readonly role: 'may restore' | 'restored' | 'source' | 'founder';
+}
+
 export interface HsmCluster {
   readonly id: string;
   /** `unattended`: the storage key of its HSMs is wrapped to their machine's seal too. */
@@ -48,6 +57,7 @@ export interface HsmCluster {
   readonly device?: { readonly name: string; readonly host: string | undefined; readonly isErased: boolean };
   /** Set for a supposed cluster on `OWN_MACHINE`, where only the tenant is root. */
   readonly isOnOwnMachine?: boolean;
+  readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];

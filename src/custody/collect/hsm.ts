@@ -6,10 +6,11 @@
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../facts.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
-import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
+import type { HsmBackup, HsmCluster, HsmMember, HsmSharing, SavedSecrets } from './hsm-facts.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
 import {
+  ANYBODY,
   administratorName,
   deviceName,
   devicePinName,
@@ -69,6 +70,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     }),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupOf(context, holding, backup)),
+    ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context, holding, sharing)),
     ...deviceFacts(context, holding),
     ...openedFacts(context, holding),
     ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
@@ -104,6 +106,37 @@ function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMate
       ),
     ),
   ];
+}
+
+/**
+ * The server cannot know which secrets accompany a shared backup. Once two accounts have the keys, neither's report
+ * follows what the other does with them, so no answer is a certain no.
+ */
+function sharingFacts(
+  { people }: HsmContext,
+  { material }: ClusterWithMaterial,
+  { account, backupId, role }: HsmSharing,
+): readonly Fact[] {
+  const party = account === '*' ? ANYBODY : account;
+  const isDeclared = people.each('party').some((known) => known.party === party);
+  const named: readonly FactWithoutBasis[] = isDeclared
+    ? []
+    : [{ fact: 'party', party, kind: 'other-account', owner: party }];
+  if (role === 'may restore' || role === 'founder') {
+    const because =
+      role === 'founder'
+        ? `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`
+        : `may restore the shared HSM backup ${backupId}, and may have been given its unlock code or a password`;
+    return withBasis(recorded('store'), ...named, { fact: 'unproven', party, because });
+  }
+  const because = `may have access through the HSMs of account ${account}, which has the keys of the shared backup ${backupId}`;
+  return withBasis(
+    assumed(`an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`),
+    ...named,
+    { fact: 'keeper', party, secret: material.id },
+    { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
+    { fact: 'unproven', party: ANYBODY, because },
+  );
 }
 
 /** The parties that ever had access to the machine, and so to the PIN in the memory of its HSMs. */

@@ -8,6 +8,7 @@ import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
 import { mayHaveUnknownExports } from '../collect/hsm.ts';
+import type { HsmSharing } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { credentialName, devicePinName, sseS3Name, XKS_PROVIDER } from '../collect/names.ts';
 import { factsOfKind, TENANT } from '../facts.ts';
@@ -52,6 +53,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...earlierKeyNotes(found, collected),
   ...backupNotes(found, collected),
   ...deviceNotes(collected),
+  ...sharingNotes(collected),
   ...unsavedSecretsNotes(collected),
   ...(isLockedHere(collected)
     ? [
@@ -87,6 +89,18 @@ const deviceNotes = ({ holdings }: Collected): readonly string[] =>
     (name) =>
       `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If the PIN cannot be guessed, declare ${devicePinName(name)} strong: docs/operate/devices.md.`,
   );
+
+const sharingNotes = ({ holdings }: Collected): readonly string[] => [
+  ...new Set(holdings.flatMap(({ cluster }) => cluster.sharing ?? []).map(sharingNote)),
+];
+
+function sharingNote({ account, backupId, role }: HsmSharing): string {
+  if (role === 'may restore')
+    return `The HSM backup ${backupId} is shared with ${account === '*' ? 'any account' : `account ${account}`}. To withdraw that: aws cloudhsmv2 delete-resource-policy`;
+  return role === 'restored'
+    ? `Account ${account} created a cluster from the HSM backup ${backupId}. Withdrawing the share, or deleting keys and backups here, does not affect that cluster.`
+    : `Its cluster comes from the HSM backup ${backupId} of account ${account}, which keeps its own HSMs, backups and secrets.`;
+}
 
 /** The server cannot see where a user saved these secrets, so the verdicts rely on what is on record. */
 export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] {

@@ -3,7 +3,7 @@
  * file on each host of the cluster (docs/formats/hsm-store.md, "Backup").
  */
 
-import type { AccountRegion } from '../../core/ids.ts';
+import type { AccountId, AccountRegion, Region } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { BackupState, ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Mode } from '../../hsm/protocol/values.ts';
@@ -21,6 +21,21 @@ export interface BackupContent {
   readonly hostOpens?: boolean;
   /** The number of changes of each HSM in the backup, by HSM id; absent in rows of earlier versions. */
   readonly changes?: Readonly<Record<string, number>>;
+}
+
+/** The backup that CopyBackupToRegion copied, in the same account. */
+export interface BackupSource {
+  readonly region: Region;
+  readonly backupId: string;
+  /** When the copy was requested, in milliseconds since the epoch. */
+  readonly copied: number;
+}
+
+export interface BackupPolicy {
+  /** With users and roles as unique ids. */
+  readonly document: string;
+  /** The other accounts that an Allow statement names, whatever its conditions. `*` stands for any. */
+  readonly accounts: readonly string[];
 }
 
 export interface BackupRecord extends AccountRegion {
@@ -49,6 +64,11 @@ export interface BackupRecord extends AccountRegion {
   readonly tags: readonly Tag[];
   /** Set when the backup is READY. */
   readonly content?: BackupContent;
+  /** Set in a copy, which has `created` and `clusterId` of its source, but is not among that cluster's backups. */
+  readonly source?: BackupSource;
+  readonly policy?: BackupPolicy;
+  /** The other accounts that created a cluster from it. They stay after the policy or the backup is deleted. */
+  readonly restoredBy?: readonly AccountId[];
 }
 
 /** Backups of HSM clusters: `<account>/<region>/<backup id>`. */

@@ -4,8 +4,8 @@ import type { AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
-import { backupRowId, hsmBackupTable, type StoredBackup } from './backup.ts';
-import { resourceNotFound } from './errors.ts';
+import { type BackupRecord, backupRowId, hsmBackupTable, type StoredBackup } from './backup.ts';
+import { invalidRequest, resourceNotFound } from './errors.ts';
 
 /** Looks up backup rows within one account and Region. */
 export class Backups {
@@ -28,11 +28,11 @@ export class Backups {
     return scanAll(this.#rows, hsmBackupTable, '');
   }
 
-  /** Newest first. */
+  /** Newest first, without copies. */
   async ofCluster(accountRegion: AccountRegion, clusterId: string): Promise<readonly StoredBackup[]> {
     const all = await this.all(accountRegion);
     return all
-      .filter(({ value }) => value.clusterId === clusterId)
+      .filter(({ value }) => value.clusterId === clusterId && value.source === undefined)
       .sort((a, b) => b.value.created - a.value.created);
   }
 
@@ -42,8 +42,14 @@ export class Backups {
 }
 
 /** Returns the CloudHsmResourceNotFoundException for a missing or destroyed backup. */
-export const noBackup = (id: string) =>
+const noBackup = (id: string) =>
   resourceNotFound(`The backup ${id} was not found. Check the ID and the Region.`);
+
+/** Returns the record. Throws CloudHsmInvalidRequestException unless the backup is READY. */
+export function requireReady({ value }: StoredBackup): BackupRecord {
+  if (value.state === 'READY') return value;
+  throw invalidRequest(`The backup ${value.id} is in state ${value.state}; only one that is READY can be used.`);
+}
 
 /** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */
 export function requireBackup(found: StoredBackup | undefined, id: string): StoredBackup {

@@ -2,6 +2,8 @@
 
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
+import type { Region } from '../../core/ids.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type * as model from '../../core/shapes/cloudhsmv2.ts';
 import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
@@ -29,6 +31,8 @@ export interface CloudHsm {
   readonly timers: ClusterTimers;
   readonly clock: Clock;
   readonly network: HsmNetwork;
+  readonly authorizer: Authorizer;
+  serves(region: Region): boolean;
   /** The devices of the server's own machine. */
   devices(): readonly Device[];
   /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */

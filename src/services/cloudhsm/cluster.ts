@@ -3,7 +3,7 @@
  * desired state; the reported state of each HSM is in hsm-host/hosts.ts.
  */
 
-import type { AccountRegion } from '../../core/ids.ts';
+import type { AccountId, AccountRegion } from '../../core/ids.ts';
 import { accountRegionPrefix } from '../../core/ids.ts';
 import type { ClusterMode, Tag } from '../../core/shapes/cloudhsmv2.ts';
 import type { Bootstrap } from '../../hsm/protocol/host-messages.ts';
@@ -84,6 +84,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly subnets: Readonly<Record<string, string>>;
   readonly retentionDays: number;
   readonly sourceBackupId?: string;
+  /** The owner of that backup, if it is another account. */
+  readonly sourceAccount?: AccountId;
   /** The first cluster of the family: clusters restored from backups have the same cluster key. */
   readonly family: string;
   /** The id of the machine of its first HSM. Absent for the server's own, which then has all of its HSMs. */

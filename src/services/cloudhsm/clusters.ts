@@ -10,6 +10,7 @@ import { resourceNotFound } from './errors.ts';
 
 /**
  * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones conflict.
+ * Copies of backups write `<account>/copies`.
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',

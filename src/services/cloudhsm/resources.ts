@@ -12,6 +12,7 @@ import { tagsOf } from './cluster/describe.ts';
 import type { StoredCluster } from './cluster.ts';
 import { clusterTable } from './cluster.ts';
 import { requireCluster } from './clusters.ts';
+import { invalidRequest } from './errors.ts';
 import { backupArn, clusterArn } from './ids.ts';
 
 const tagging: Omit<TagAccess<object>, 'of'> = {
@@ -43,10 +44,23 @@ export const backupResource = regionalResource({
   arn: backupArn,
   require: requireBackup,
   tags: { ...tagging, of: ({ state, tags }) => (state === 'DELETED' ? [] : tags) },
-  policy: 'none',
+  policy: { of: ({ state, policy }) => (state === 'DELETED' ? undefined : policy?.document) },
   encryptedUnder: 'none',
   disclosure,
 });
+
+/**
+ * For an operation on the policy of the backup that ResourceArn names. A policy can allow no such operation, so other
+ * accounts are always refused.
+ */
+export const policyOwner: Resolver<{ readonly ResourceArn?: string | undefined }, StoredBackup, CloudHsm> = (
+  { ResourceArn },
+  ...rest
+) => {
+  if (ResourceArn === undefined) throw invalidRequest('ResourceArn is required.');
+  if (!ResourceArn.includes(':backup/')) throw invalidRequest('Only backups have resource policies.');
+  return existing(backupResource, 'ResourceArn')({ ResourceArn }, ...rest);
+};
 
 export type Tagged =
   | { readonly kind: 'cluster'; readonly stored: StoredCluster }

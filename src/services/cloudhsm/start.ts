@@ -25,7 +25,8 @@ export interface CloudHsmParts {
   readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
   readonly host: HsmHosts;
-  readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort'>;
+  readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
+  readonly authorizer: CloudHsm['authorizer'];
   readonly devices?: CloudHsm['devices'];
   readonly log: ClusterLog;
 }
@@ -38,6 +39,7 @@ export function bindCloudHsm({
   log,
   clock,
   events: own,
+  authorizer,
   devices = () => [],
 }: CloudHsmParts) {
   const cloudHsm: CloudHsm = {
@@ -49,6 +51,8 @@ export function bindCloudHsm({
     timers: clusterTimers,
     clock,
     network: { prefix: settings.hsmNetwork, port: settings.hsmPort },
+    authorizer,
+    serves: (region) => settings.regions.length === 0 || settings.regions.includes(region),
     devices,
     reconcile: (cluster) => reconciler.reconcile(cluster),
   };

@@ -3,7 +3,7 @@
 import { DAY_MS } from '../../../core/clock.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { type BackupRecord, putBackup, remoteCopiesOf, type StoredBackup } from '../backup.ts';
+import { type BackupRecord, type BackupSource, putBackup, remoteCopiesOf, type StoredBackup } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, putCluster } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
@@ -20,6 +20,7 @@ import { eventOf } from './progress.ts';
 export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: string): Promise<void> {
   const stored = await parts.backups.get(timer, timer.backupId);
   if (stored?.value.state !== 'CREATE_IN_PROGRESS') return;
+  if (stored.value.source !== undefined) return copyFiles(stored, stored.value.source, parts);
   const cluster = (await parts.clusters.get(timer, stored.value.clusterId))?.value;
   if (cluster === undefined || cluster.hsms.length === 0) return giveUp(stored, parts);
   const sources = sourcesOf(cluster, leaving, parts);
@@ -55,6 +56,30 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   await parts.events.commit(putBackup(stored, { state: 'READY', content: { ...content, changes } }), {
     ...backupEvent(stored.value, 'CreateBackup'),
     additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
+  });
+}
+
+/**
+ * Each machine copies its own file of the source. The row lists them all from its creation. Rejects if none did, so
+ * that the job is retried.
+ */
+async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
+  const { account, id: backupId, elsewhere } = stored.value;
+  const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
+  if (original?.content === undefined || original.state === 'DELETED')
+    return erase(stored, parts.clock.now(), parts);
+  const machines = [...(elsewhere === undefined ? [undefined] : []), ...remoteCopiesOf(stored.value)];
+  const request = { backupId, sourceId: source.backupId };
+  const results = await Promise.allSettled(
+    machines.map((machine) => parts.host.callAt({ account, machine }, 'copyBackup', request)),
+  );
+  // The server's own file is required, because backups of the server include it.
+  const required = elsewhere === undefined ? results.slice(0, 1) : results;
+  if (!required.some(({ status }) => status === 'fulfilled'))
+    throw new HsmError('unavailable', `no machine could copy the file of ${source.backupId}`);
+  await parts.events.commit(putBackup(stored, { state: 'READY', content: original.content }), {
+    ...backupEvent(stored.value, 'CreateBackup'),
+    additionalEventData: { backupId, sourceBackup: source.backupId, sourceRegion: source.region },
   });
 }
 
@@ -179,6 +204,6 @@ const backupEvent = (backup: BackupRecord, name: ClusterEventName): ClusterEvent
   account: backup.account,
   region: backup.region,
   name,
-  resources: [clusterArn(backup, backup.clusterId), backupArn(backup, backup.id)],
+  resources: [...(backup.source ? [] : [clusterArn(backup, backup.clusterId)]), backupArn(backup, backup.id)],
   additionalEventData: { backupId: backup.id },
 });

@@ -99,11 +99,19 @@ function certificatesOf(cluster: ClusterRecord, initialized: boolean, host: HsmH
 
 /** A backup as the API returns it. */
 export function describeBackup(backup: BackupRecord): Backup {
+  const { source } = backup;
   return {
     BackupId: backup.id,
     BackupArn: backupArn(backup, backup.id),
     BackupState: backup.state,
-    ClusterId: backup.clusterId,
+    ...(source === undefined
+      ? { ClusterId: backup.clusterId }
+      : {
+          CopyTimestamp: source.copied,
+          SourceRegion: source.region,
+          SourceBackup: source.backupId,
+          SourceCluster: backup.clusterId,
+        }),
     CreateTimestamp: backup.created,
     ...(backup.deletion !== undefined && { DeleteTimestamp: backup.deletion }),
     NeverExpires: backup.neverExpires,

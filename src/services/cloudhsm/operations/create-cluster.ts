@@ -1,16 +1,18 @@
 import type { Resolution } from '../../../core/call.ts';
 import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import type { CreateClusterRequest } from '../../../core/shapes/cloudhsmv2.ts';
+import type { AccountId } from '../../../core/ids.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { existing, noResource } from '../../../platform/service/resolvers.ts';
-import type { BackupRecord, StoredBackup } from '../backup.ts';
-import { noBackup } from '../backups.ts';
+import { putBackup, type StoredBackup } from '../backup.ts';
+import { requireReady } from '../backups.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { describeCluster } from '../cluster/describe.ts';
 import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
-import { backupArn, clusterArn, newId } from '../ids.ts';
+import { clusterArn, newId } from '../ids.ts';
 import { backupResource } from '../resources.ts';
 import { chosenDevice } from '../rules/device.ts';
 import { requireAnyHost } from '../rules/machine.ts';
@@ -30,7 +32,7 @@ export const createCluster = operation('CreateCluster', {
   on: (input, ...rest): MaybePromise<Resolution<() => StoredBackup | null>> =>
     input.SourceBackupId === undefined
       ? noResource(input, ...rest)
-      : onSource({ ...input, id: backupIdIn(input.SourceBackupId) }, ...rest),
+      : onSource({ ...input, id: input.SourceBackupId }, ...rest),
   accepts: 'all',
   readOnly: false,
   audit: [
@@ -56,6 +58,7 @@ export const createCluster = operation('CreateCluster', {
       joinChanges(
         clusterTable.insert(clusterRowId(call, id), cluster),
         counted.change,
+        backup === null ? {} : recordRestore(backup, account),
         parts.timers.createCluster({ account, region, clusterId: id }, created),
       ),
     );
@@ -69,13 +72,13 @@ function newCluster(
   backup: StoredBackup | null,
   parts: CloudHsm,
 ): ClusterRecord {
-  const { HsmType, SourceBackupId = '', TagList = [] } = input;
+  const { HsmType, TagList = [] } = input;
   requireHsmType(HsmType);
   requireNetworkType(input.NetworkType);
   requireValidTags(TagList);
   requireValidNetworks(TagList);
   const start = chosenMode(TagList);
-  const source = backup === null ? undefined : requireSource(backup, SourceBackupId);
+  const source = backup === null ? undefined : requireReady(backup);
   if (source !== undefined && start !== undefined && start !== source.start)
     throw invalidRequest(
       `The HSMs of the backup are ${source.start}, and so are those restored from it. Their administrator can ` +
@@ -97,6 +100,7 @@ function newCluster(
     retentionDays: retentionDays(input.BackupRetentionPolicy),
     family: source?.family ?? id,
     ...(source !== undefined && { sourceBackupId: source.id, initialization: source.initialization }),
+    ...(source !== undefined && source.account !== call.account && { sourceAccount: source.account }),
     ...(device !== undefined && { device }),
     tags: TagList,
     ...recordSecretsTag(TagList, call.time),
@@ -104,15 +108,10 @@ function newCluster(
   };
 }
 
-const backupIdIn = (idOrArn: string): string => idOrArn.slice(idOrArn.lastIndexOf('/') + 1);
-
-/** The backup was found by its id alone, so an ARN of another account or Region is refused here. */
-function requireSource({ value }: StoredBackup, idOrArn: string): BackupRecord {
-  const { id } = value;
-  if (idOrArn !== id && idOrArn !== backupArn(value, id)) throw noBackup(idOrArn);
-  if (value.state !== 'READY')
-    throw invalidRequest(`The backup ${id} is in state ${value.state}; only one that is READY can be used.`);
-  return value;
+/** The custody report of the owner needs this record. The write also conflicts with a withdrawal of the share. */
+function recordRestore(backup: StoredBackup, account: AccountId): RowsChange {
+  const { account: owner, restoredBy = [] } = backup.value;
+  return account === owner ? {} : putBackup(backup, { restoredBy: [...new Set([...restoredBy, account])] });
 }
 
 const onSource = existing(backupResource, 'id');

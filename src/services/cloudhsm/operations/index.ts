@@ -1,4 +1,8 @@
-/** The implemented operations. The others in the model fail as unsupported. */
+/** Every operation of the model. */
+export { copyBackupToRegion } from './copy-backup-to-region.ts';
+export { deleteResourcePolicy } from './delete-resource-policy.ts';
+export { getResourcePolicy } from './get-resource-policy.ts';
+export { putResourcePolicy } from './put-resource-policy.ts';
 export { createCluster } from './create-cluster.ts';
 export { createHsm } from './create-hsm.ts';
 export { deleteBackup } from './delete-backup.ts';

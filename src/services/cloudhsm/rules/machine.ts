@@ -115,7 +115,8 @@ export async function requireBackupAt(
   backupId: string,
   { backups, clusters, host }: CloudHsm,
 ): Promise<RowsChange> {
-  const stored = requireBackup(await backups.get(cluster, backupId), backupId);
+  const account = (backupId === cluster.sourceBackupId && cluster.sourceAccount) || cluster.account;
+  const stored = requireBackup(await backups.get({ account, region: cluster.region }, backupId), backupId);
   const { machine } = location;
   const copies = remoteCopiesOf(stored.value);
   if (machine === undefined) {

@@ -1,0 +1,12 @@
+import { operation } from '../cloudhsm.ts';
+import { policyOwner } from '../resources.ts';
+import { shownPolicy } from '../rules/backup-policy.ts';
+
+/** CloudHSM API reference, "GetResourcePolicy". */
+export const getResourcePolicy = operation('GetResourcePolicy', {
+  on: policyOwner,
+  accepts: 'all',
+  readOnly: true,
+  audit: ['ResourceArn'],
+  run: (_input, _call, backup, parts) => shownPolicy(backup.value, parts),
+});
