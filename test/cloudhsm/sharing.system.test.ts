@@ -15,7 +15,9 @@ let [cluster, BackupId, ResourceArn] = ['', '', ''];
 
 // biome-ignore lint/suspicious/noExplicitAny: outputs are looked at member by member
 async function call(operation: string, input: object, as: RawOptions = {}): Promise<any> {
-  return (await rawCaller(server)(operation, input, { service: 'cloudhsm', target: 'BaldrApiService', ...as })).json;
+  return (
+    await rawCaller(server)(operation, input, { service: 'cloudhsm', target: 'BaldrApiService', ...as })
+  ).json;
 }
 const refused = async (error: RegExp, ...args: Parameters<typeof call>) =>
   assert.match(String((await call(...args)).__type), error);
@@ -55,7 +57,11 @@ before(async () => {
   await user.readyBackups(cluster, 1);
   const [admin, alice] = [await user.login(cluster, made.hsm), { user: 'alice', password: 'alice-password' }];
   await admin.call('createUser', { ...alice, role: 1 });
-  await (await user.login(cluster, made.hsm, alice)).call('generateKey', { label: 'k', usage: 0, extractable: false });
+  await (await user.login(cluster, made.hsm, alice)).call('generateKey', {
+    label: 'k',
+    usage: 0,
+    extractable: false,
+  });
   await callOperator(server.data, 'BackUpHsmClusters', { ClusterId: cluster });
   ({ BackupId, BackupArn: ResourceArn } = (await call('DescribeBackups', {})).Backups[0]);
 });
@@ -69,13 +75,23 @@ test('a copy has the tags of its source, restores in its Region, and is a place 
   await call('TagResource', { ResourceId: BackupId, TagList });
   await refused(/InvalidRequest/, 'CopyBackupToRegion', { BackupId, DestinationRegion: 'us-east-1' });
   await refused(/NotFound/, 'CopyBackupToRegion', { BackupId, DestinationRegion: west.region }, guest);
-  const { DestinationBackup } = await call('CopyBackupToRegion', { BackupId, DestinationRegion: west.region });
+  const { DestinationBackup } = await call('CopyBackupToRegion', {
+    BackupId,
+    DestinationRegion: west.region,
+  });
   assert.deepEqual([DestinationBackup.SourceBackup, DestinationBackup.SourceCluster], [BackupId, cluster]);
   const Filters = { sourceBackupIds: [BackupId], states: ['READY'] };
-  const copy = await waitFor('the copy', async () => (await call('DescribeBackups', { Filters }, west)).Backups[0]);
+  const copy = await waitFor(
+    'the copy',
+    async () => (await call('DescribeBackups', { Filters }, west)).Backups[0],
+  );
   assert.deepEqual([copy.TagList, copy.SourceRegion], [TagList, 'us-east-1']);
   assert.ok((await report()).includes(copy.BackupId));
-  await startsHsm((await call('CreateCluster', restore(copy.BackupId), west)).Cluster.ClusterId, 'us-west-2a', west);
+  await startsHsm(
+    (await call('CreateCluster', restore(copy.BackupId), west)).Cluster.ClusterId,
+    'us-west-2a',
+    west,
+  );
 });
 
 test('a policy shares only describing and restoring, and its Deny wins', async () => {

@@ -154,7 +154,8 @@ export class Clusters implements HsmFacts {
         };
       })
       .filter(
-        ({ members, backups: kept, device, sharing = [] }) => device !== undefined || members.length + kept.length + sharing.length > 0,
+        ({ members, backups: kept, device, sharing = [] }) =>
+          device !== undefined || members.length + kept.length + sharing.length > 0,
       );
   }
 

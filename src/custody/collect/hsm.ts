@@ -131,7 +131,9 @@ function sharingFacts(
   }
   const because = `may have access through the HSMs of account ${account}, which has the keys of the shared backup ${backupId}`;
   return withBasis(
-    assumed(`an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`),
+    assumed(
+      `an account that ${role === 'source' ? 'shared' : 'restored'} the HSM backup ${backupId} controls its keys`,
+    ),
     ...named,
     { fact: 'keeper', party, secret: material.id },
     { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },

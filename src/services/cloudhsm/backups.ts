@@ -48,7 +48,9 @@ const noBackup = (id: string) =>
 /** Returns the record. Throws CloudHsmInvalidRequestException unless the backup is READY. */
 export function requireReady({ value }: StoredBackup): BackupRecord {
   if (value.state === 'READY') return value;
-  throw invalidRequest(`The backup ${value.id} is in state ${value.state}; only one that is READY can be used.`);
+  throw invalidRequest(
+    `The backup ${value.id} is in state ${value.state}; only one that is READY can be used.`,
+  );
 }
 
 /** Returns the row that was read for `id`. Throws CloudHsmResourceNotFoundException if it is missing or deleted. */

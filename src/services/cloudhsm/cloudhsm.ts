@@ -3,10 +3,10 @@
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Region } from '../../core/ids.ts';
-import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type * as model from '../../core/shapes/cloudhsmv2.ts';
 import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
+import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import type { Backups } from './backups.ts';

@@ -3,7 +3,13 @@
 import { DAY_MS } from '../../../core/clock.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { type BackupRecord, type BackupSource, putBackup, remoteCopiesOf, type StoredBackup } from '../backup.ts';
+import {
+  type BackupRecord,
+  type BackupSource,
+  putBackup,
+  remoteCopiesOf,
+  type StoredBackup,
+} from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, putCluster } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';

@@ -30,7 +30,12 @@ interface Copy {
  * The caller needs the action in both Regions, and TagResource if the copy gets tags (Service Authorization Reference,
  * "dependent actions").
  */
-const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async (input, call, parts, action) => {
+const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async (
+  input,
+  call,
+  parts,
+  action,
+) => {
   const { account } = call;
   const region = parseRegion(input.DestinationRegion);
   if (region === undefined || !parts.serves(region))
@@ -42,7 +47,7 @@ const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async
     action: 'cloudhsm:TagResource',
     resource: backupArn({ account, region }, id),
     account,
-    conditions: (key) => tagCondition(key, { resource: tags, added: tags }),
+    conditions: (key) => tagCondition(key, { resource: tags, added: tags, removed: undefined }),
   };
   const inDestination = [...targets, ...(tags.length > 0 ? [tagging] : [])];
   return {

@@ -1,7 +1,7 @@
 import type { Resolution } from '../../../core/call.ts';
+import type { AccountId } from '../../../core/ids.ts';
 import type { MaybePromise } from '../../../core/maybe-promise.ts';
 import type { CreateClusterRequest } from '../../../core/shapes/cloudhsmv2.ts';
-import type { AccountId } from '../../../core/ids.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { existing, noResource } from '../../../platform/service/resolvers.ts';

@@ -27,8 +27,8 @@ export const describeBackups = operation('DescribeBackups', {
     const destroyedToo = input.Filters?.backupIds !== undefined || input.Filters?.states !== undefined;
     const direction = input.SortAscending === true ? 1 : -1;
     const all = input.Shared
- ? await sharedBackups(call, parts)
- : (await parts.backups.all(call)).map(({ value }) => value);
+      ? await sharedBackups(call, parts)
+      : (await parts.backups.all(call)).map(({ value }) => value);
     const found = all
       .filter((backup) => (destroyedToo || backup.state !== 'DELETED') && passes(backup))
       .sort((a, b) => direction * (a.created - b.created));

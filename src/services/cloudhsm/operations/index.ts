@@ -1,19 +1,19 @@
 /** Every operation of the model. */
 export { copyBackupToRegion } from './copy-backup-to-region.ts';
-export { deleteResourcePolicy } from './delete-resource-policy.ts';
-export { getResourcePolicy } from './get-resource-policy.ts';
-export { putResourcePolicy } from './put-resource-policy.ts';
 export { createCluster } from './create-cluster.ts';
 export { createHsm } from './create-hsm.ts';
 export { deleteBackup } from './delete-backup.ts';
 export { deleteCluster } from './delete-cluster.ts';
 export { deleteHsm } from './delete-hsm.ts';
+export { deleteResourcePolicy } from './delete-resource-policy.ts';
 export { describeBackups } from './describe-backups.ts';
 export { describeClusters } from './describe-clusters.ts';
+export { getResourcePolicy } from './get-resource-policy.ts';
 export { initializeCluster } from './initialize-cluster.ts';
 export { listTags } from './list-tags.ts';
 export { modifyBackupAttributes } from './modify-backup-attributes.ts';
 export { modifyCluster } from './modify-cluster.ts';
+export { putResourcePolicy } from './put-resource-policy.ts';
 export { restoreBackup } from './restore-backup.ts';
 export { tagResource } from './tag-resource.ts';
 export { untagResource } from './untag-resource.ts';

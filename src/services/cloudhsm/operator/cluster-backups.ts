@@ -131,7 +131,9 @@ export class ClusterBackups {
   async #ready(): Promise<readonly BackupRecord[]> {
     const rows = scanAll(this.#parts.cloudHsm.rows, hsmBackupTable, '');
     const all = await Array.fromAsync(rows, ({ value }) => value);
-    return all.filter(({ state, source }) => state === 'READY' && source === undefined).sort((a, b) => b.created - a.created);
+    return all
+      .filter(({ state, source }) => state === 'READY' && source === undefined)
+      .sort((a, b) => b.created - a.created);
   }
 
   async #hasChanged({ state, hsms }: ClusterRecord, backup: BackupRecord | undefined): Promise<boolean> {

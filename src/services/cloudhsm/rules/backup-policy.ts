@@ -17,7 +17,11 @@ const ACTIONS = ['cloudhsm:CreateCluster', DESCRIBE];
 const ANY_ACCOUNT = '*';
 
 /** Validates a policy, and returns its stored form. Rejects with CloudHsmInvalidRequestException. */
-export async function newBackupPolicy(text: string, owner: string, { rows }: CloudHsm): Promise<BackupPolicy> {
+export async function newBackupPolicy(
+  text: string,
+  owner: string,
+  { rows }: CloudHsm,
+): Promise<BackupPolicy> {
   try {
     const { statements } = parsePolicy(text, 'resource');
     if (!statements.every(hasSharingActions))
