@@ -10,6 +10,7 @@ import { registerVerify as registerAuditVerify } from './hsm/audit/verify.ts';
 import { registerBackup } from './hsm/backup.ts';
 import { applyCloudHsmVariables } from './hsm/cloudhsm-variables.ts';
 import { registerZeroize as registerClusterZeroize } from './hsm/cluster/zeroize.ts';
+import { registerReplace as registerClusterKeyReplace } from './hsm/cluster-key/replace.ts';
 import { registerDecrypt } from './hsm/crypto/decrypt.ts';
 import { registerEncrypt } from './hsm/crypto/encrypt.ts';
 import { registerSignatures } from './hsm/crypto/signatures.ts';
@@ -58,6 +59,9 @@ export function registerHsm(program: Command): void {
     hsm
       .command('unlock-code')
       .description('the unlock code, which opens stopped HSMs of an attended cluster'),
+  );
+  registerClusterKeyReplace(
+    hsm.command('cluster-key').description('the key that certifies the HSMs, which clients pin'),
   );
   registerBackup(hsm);
   registerMode(hsm);

@@ -122,6 +122,7 @@ export class HostedHsm {
       exports: known?.exports ?? 0,
       activated: known?.activated ?? false,
       deviceProblem: known?.deviceProblem ?? '',
+      audit: known?.audit,
       unreached: [...this.remotePeers.unreached],
     };
   }

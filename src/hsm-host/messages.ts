@@ -17,7 +17,7 @@ import {
   u32,
   u64,
 } from '../engine/protocol/codec.ts';
-import { exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
+import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
 import { define, empty } from '../hsm/protocol/link.ts';
 import { isNetwork } from '../platform/api/http/trusted-proxies.ts';
 
@@ -86,6 +86,7 @@ const status = {
   activated: flag,
   deviceProblem: text,
   unreached: list(text),
+  audit: optional(auditHead),
 } as const;
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;

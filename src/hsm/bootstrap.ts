@@ -3,13 +3,8 @@
  * activation also rewrite it.
  */
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
-import {
-  checkClusterCertificate,
-  hsmCertificate,
-  newKey,
-  signingRequest,
-  spkiOfKey,
-} from './certificates.ts';
+import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
+import { certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
 import type { ValueOf } from './files/objects.ts';
 import type { Facts } from './files/store.ts';
 import type { Change, Vault } from './files/vault.ts';
@@ -53,17 +48,38 @@ const factsFor = (ids: HsmIds, cluster: Cluster, locked: Locked): Omit<Facts, 'w
   trustAnchor: cluster.trustAnchor,
 });
 
-/** Rewrites the store if the cluster's credentials have changed. A new tamper answer only updates the superblock. */
-export function rewriteForNewCredentials(
-  { cluster, vault }: UnlockedHsm,
-  ids: HsmIds,
-  hostSecret: KeyObject,
-): void {
+/**
+ * Rewrites the store if the cluster's credentials or key have changed. A new tamper answer only updates the superblock.
+ * Returns whether the HSM has new certificates.
+ */
+export function rewriteForNewCredentials(hsm: UnlockedHsm, hostSecret: KeyObject): boolean {
+  const {
+    cluster,
+    vault,
+    parts: { ids },
+  } = hsm;
   const { facts } = vault.store;
-  if (facts === undefined) return;
+  if (facts === undefined) return false;
+  if (!isCurrent(facts.lockedCertificate, cluster)) {
+    recertify(hsm, hostSecret);
+    return true;
+  }
   const wanted = factsFor(ids, cluster, facts);
   if (!opensWith(cluster).equals(facts.opensWith)) vault.rewrite(wanted, wrapsFor(cluster, hostSecret));
   else if (facts.tamperAnswer !== cluster.tamperAnswer) vault.store.update(wanted);
+  return false;
+}
+
+/** Issues this HSM's certificates under a new cluster key. The rewrite destroys the former key. */
+function recertify({ cluster, vault, identity, parts: { ids } }: UnlockedHsm, hostSecret: KeyObject): void {
+  draftIdentity(vault, ids, cluster, identity.key);
+  try {
+    const facts = factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret));
+    vault.rewrite(facts, wrapsFor(cluster, hostSecret));
+  } catch (error) {
+    vault.draft('identity', 'identity', identity);
+    throw error;
+  }
 }
 
 /** Creates the key and certificate that authenticate a locked HSM. The key is encrypted under the host secret. */
@@ -71,13 +87,13 @@ function createLockedIdentity(ids: HsmIds, cluster: Cluster, hostSecret: KeyObje
   const key = newKey();
   return {
     lockedKey: sealToHost(hostSecret, key.export({ type: 'pkcs8', format: 'der' })),
-    lockedCertificate: hsmCertificate(key, ids, 'locked', cluster.key, cluster.certificate),
+    lockedCertificate: certify(key, ids, 'locked', cluster),
   };
 }
 
-const identityFor = (ids: HsmIds, { key: clusterKey, certificate }: Cluster, key: KeyObject) => ({
+const identityFor = (ids: HsmIds, cluster: Cluster, key: KeyObject) => ({
   key,
-  certificate: hsmCertificate(key, ids, 'active', clusterKey, certificate),
+  certificate: certify(key, ids, 'active', cluster),
 });
 
 /** Creates the store of the first HSM of a new cluster. */
@@ -124,8 +140,8 @@ export function initialize(
 }
 
 /**
- * Creates the first administrator and returns the new unlock code. It also replaces this HSM's secrets, because the
- * host secret could open them until now. The cluster's key is kept, because the customer has signed its certificate.
+ * Creates the first administrator and returns the new unlock code. It also replaces this HSM's secrets and the
+ * cluster's key, because the host secret could open them until now.
  */
 export async function activate(
   hsm: UnlockedHsm,
@@ -143,7 +159,7 @@ export async function activate(
   if (hsm.cluster.unlockKey.length > 0) throw new HsmError('state', 'the cluster is activated');
   const { code, unlockKey } = newUnlockCode();
   hsm.audit.write('ACTIVATE', { user });
-  const cluster = { ...hsm.cluster, unlockKey };
+  const cluster = { ...hsm.cluster, ...newClusterKey(hsm.cluster, []), unlockKey };
   vault.draft('cluster', 'cluster', cluster);
   vault.draft('user', user, admin);
   draftIdentity(vault, ids, cluster, newKey());
@@ -167,7 +183,7 @@ export function joinCluster(
   const cluster = vault.get('cluster', 'cluster');
   const approved = vault.get('member', ids.hsmId)?.identity;
   const whole =
-    cluster !== undefined && new X509Certificate(cluster.certificate).checkPrivateKey(cluster.key);
+    cluster !== undefined && new X509Certificate(keyCertificates(cluster)).checkPrivateKey(cluster.key);
   if (
     !whole ||
     modes[cluster.mode] === undefined ||

@@ -14,7 +14,13 @@ import {
   signStructure,
 } from '../core/certificates.ts';
 import { DAY_MS } from '../core/clock.ts';
-import { type CertificateUse, CLUSTER_ORGANIZATION, checkChain } from './protocol/chain.ts';
+import {
+  type CertificateUse,
+  CLUSTER_KEY_UNIT,
+  CLUSTER_ORGANIZATION,
+  checkChain,
+  identityFingerprint,
+} from './protocol/chain.ts';
 import { HsmError } from './protocol/errors.ts';
 
 export interface Subject {
@@ -64,9 +70,30 @@ export function hsmCertificate(
   clusterKey: KeyObject,
   clusterCertificate: string,
 ): string {
+  return issueUnder(
+    key,
+    distinguishedName({ CN: hsmId, O: clusterId, OU: use }),
+    clusterKey,
+    clusterCertificate,
+  );
+}
+
+/** Returns the certificate in PEM by which a cluster's key names `key` as its successor. */
+export function successorCertificate(
+  key: KeyObject,
+  clusterKey: KeyObject,
+  clusterCertificate: string,
+): string {
+  const name = distinguishedName({ CN: keyFingerprint(key).slice(0, 16), OU: CLUSTER_KEY_UNIT });
+  return issueUnder(key, name, clusterKey, clusterCertificate);
+}
+
+/** Returns the fingerprint of a private key's public key. */
+export const keyFingerprint = (key: KeyObject): string => identityFingerprint(spkiOfKey(key));
+
+function issueUnder(key: KeyObject, name: Name, clusterKey: KeyObject, clusterCertificate: string): string {
   const cluster = new X509Certificate(clusterCertificate);
   const { subject } = AsnConvert.parse(cluster.raw, Certificate).tbsCertificate;
-  const name = distinguishedName({ CN: hsmId, O: clusterId, OU: use });
   const [from, to] = [new Date(cluster.validFrom), new Date(cluster.validTo)];
   return issue(key, name, subject, clusterKey, from, to);
 }
@@ -88,7 +115,7 @@ export function checkClusterCertificate(key: KeyObject, certificate: string, tru
   const subject = { clusterId: 'cluster', hsmId: 'hsm' };
   const example = hsmCertificate(hsmKey, subject, 'active', key, certificate);
   try {
-    checkChain(new X509Certificate(example), cluster, anchor);
+    checkChain([new X509Certificate(example)], cluster, anchor);
   } catch (error) {
     throw refuse((error as Error).message);
   }

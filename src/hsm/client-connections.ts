@@ -8,7 +8,7 @@ import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../core/connection-limit.ts';
 import { MAX_FRAME } from '../engine/protocol/frames.ts';
 import { errorOrigin, type Log } from '../engine/protocol/log.ts';
-import { spkiOfKey } from './certificates.ts';
+import { keyFingerprint, spkiOfKey } from './certificates.ts';
 import { lockedParts } from './files/open-store.ts';
 import { AES_KEY_SIZE } from './keys/keys.ts';
 import { RsaGenerator } from './objects/generate.ts';
@@ -174,7 +174,10 @@ export class ClientConnections {
         await machine.finishUnlock(key);
         return {};
       },
-      activate: async ({ user, password }) => ({ unlockCode: await machine.activate(user, password) }),
+      activate: async ({ user, password }) => ({
+        unlockCode: await machine.activate(user, password),
+        clusterKey: keyFingerprint(machine.unlocked.hsm.cluster.key),
+      }),
       beginCodeProof: () => ({ wraps: proof.begin(machine.active.hsm.cluster) }),
       finishCodeProof: ({ proof: given }) => {
         proof.finish(given);

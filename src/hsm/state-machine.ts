@@ -211,12 +211,13 @@ export class HsmStateMachine {
       hsm: this.#lifecycle.open?.hsm,
       deviceProblem: this.state === 'active' ? (this.#lifecycle.open?.device.problem ?? '') : '',
       facts: this.facts,
-      peers: this.#lifecycle.parts?.peers,
+      parts: this.#lifecycle.parts,
     });
   }
 
   clusterChanged(): void {
-    rewriteForNewCredentials(this.unlocked.hsm, this.place, this.#options.hostSecret);
+    const { hostSecret, changed } = this.#options;
+    if (rewriteForNewCredentials(this.unlocked.hsm, hostSecret)) changed(this.state);
   }
 
   /** Erases all keys, here and in the files. `why` goes into the audit log. */

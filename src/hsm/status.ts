@@ -5,7 +5,7 @@ import type { HostReply } from './client/host-link.ts';
 import type { Superblock } from './files/superblock.ts';
 import type { ExportReceipts } from './keys/export-receipts.ts';
 import { wasOutside } from './keys/keys.ts';
-import type { PeerLinks } from './members/peer-links.ts';
+import type { HsmParts } from './lifecycle.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
 import type { UnlockedHsm } from './unlocked-hsm.ts';
 
@@ -22,7 +22,7 @@ interface StatusSources {
   readonly hsm: UnlockedHsm | undefined;
   readonly deviceProblem: string;
   readonly facts: Superblock | undefined;
-  readonly peers: PeerLinks | undefined;
+  readonly parts: HsmParts | undefined;
 }
 
 const fromOutsideIn = ({ vault }: UnlockedHsm): number =>
@@ -31,7 +31,7 @@ const fromOutsideIn = ({ vault }: UnlockedHsm): number =>
 /** Builds the reply to `describe`. Fields that need the vault are empty or zero while no keys are in memory. */
 export function describe(
   { state, reason, mode, identity, exports }: MachineStatus,
-  { hsm, deviceProblem, facts, peers }: StatusSources,
+  { hsm, deviceProblem, facts, parts }: StatusSources,
 ): HostReply<'describe'> {
   return {
     state: hsmStates.indexOf(state),
@@ -45,11 +45,12 @@ export function describe(
     mark: { records: facts?.log.records ?? 0, tag: facts?.log.tag ?? NO_TAG },
     changes: hsm?.vault.sequence(hsm.parts.ids.hsmId) ?? 0,
     members: hsm?.members ?? [],
-    online: peers?.live ?? [],
+    online: parts?.peers.live ?? [],
     users: hsm?.vault.count('user') ?? 0,
     keys: hsm?.vault.count('key') ?? 0,
     exports: hsm === undefined ? exports.kept : hsm.vault.count('export') + fromOutsideIn(hsm),
     activated: (hsm?.cluster.unlockKey.length ?? 0) > 0,
     deviceProblem,
+    audit: parts?.audit.head ?? { sequence: 0, hash: '' },
   };
 }

@@ -120,3 +120,11 @@ test('a cluster from a shared backup outlasts the share, and so does its path in
   assert.deepEqual(await server.cells(cluster, [GUEST]), [{ material: 'alone', use: 'alone' }]);
   assert.match(JSON.stringify(await server.report(ClusterId)), /Its cluster comes from the HSM backup/);
 });
+
+test('the server follows a replaced cluster key, and makes a backup that has it', async () => {
+  assert.doesNotMatch(await report(), /nobody copied the cluster key/);
+  const { length } = await user.backups(cluster);
+  const hsm = (await user.cluster(cluster))?.Hsms?.[0]?.HsmId ?? '';
+  await (await user.login(cluster, hsm)).call('replaceClusterKey', {});
+  await user.readyBackups(cluster, length + 1);
+});

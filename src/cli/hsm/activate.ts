@@ -6,6 +6,7 @@ import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
+import { savePin } from './cluster-key/pins.ts';
 import { updateClusterProfile } from './cluster-profile.ts';
 import { withAnyHsm } from './connect.ts';
 import { writeNewFile } from './files.ts';
@@ -60,23 +61,27 @@ async function activate(options: Options): Promise<Answer> {
     withAnyHsm(options, async ({ connection, where }): Promise<Activation> => {
       const mode = await modeOf(connection);
       if (mode !== 'attended' && !unattended) throw notAttended(where);
-      const { unlockCode } = await connection.call('activate', { user, password });
-      return { unlockCode, mode, clusterId: connection.peer.clusterId };
+      const { unlockCode, clusterKey } = await connection.call('activate', { user, password });
+      await savePin(connection.peer, clusterKey);
+      return { unlockCode, mode, clusterKey, clusterId: connection.peer.clusterId };
     });
   if (unlockCodeFile === undefined) {
-    const { unlockCode, mode } = await run();
+    const { unlockCode, mode, clusterKey } = await run();
     // cloudhsm-cli has no unlock code, so its scripts may discard the output.
     if (options.password !== undefined)
       printNotice('The output has the unlock code, which no HSM shows again. Keep it.');
-    return answer(user, mode, { 'unlock-code': unlockCode });
+    return answer(user, mode, { 'unlock-code': unlockCode, 'cluster-key': clusterKey });
   }
-  const { mode, clusterId } = await writeNewFile(unlockCodeFile, async (write) => {
+  const { mode, clusterId, clusterKey } = await writeNewFile(unlockCodeFile, async (write) => {
     const made = await run();
     await write(`${made.unlockCode}\n`);
     await updateClusterProfile(made.clusterId, { unlockCodeFile: resolve(unlockCodeFile) });
     return made;
   });
-  const { data, text } = answer(user, mode, { 'unlock-code-file': unlockCodeFile });
+  const { data, text } = answer(user, mode, {
+    'unlock-code-file': unlockCodeFile,
+    'cluster-key': clusterKey,
+  });
   return { data, text: `${text}\n\n${await recordSavedCode(options.data, clusterId)}` };
 }
 
@@ -84,6 +89,7 @@ interface Activation {
   readonly unlockCode: string;
   readonly mode: Mode;
   readonly clusterId: string;
+  readonly clusterKey: string;
 }
 
 /** An unknown mode counts as unattended, which protects less. */
@@ -103,6 +109,6 @@ function answer(user: string, mode: Mode, made: Readonly<Record<string, string>>
   const done = `The cluster is active. Its administrator is ${user}, who makes crypto users: lockholm hsm user create --help`;
   return {
     data: { message: 'Cluster activation successful', mode, ...made },
-    text: `${done}\nIt is ${mode}. ${modeDescription[mode]}\n\n${kept}\n\n${KEEP_CODE}`,
+    text: `${done}\nIt is ${mode}. ${modeDescription[mode]}\nIts key is pinned here. Give other clients: --cluster-key ${made['cluster-key']}\n\n${kept}\n\n${KEEP_CODE}`,
   };
 }

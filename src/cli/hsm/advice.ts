@@ -1,5 +1,6 @@
 /** Converts errors of an HSM to messages that say what to do next. */
 
+import { NOT_PINNED } from '../../hsm/protocol/chain.ts';
 import { HsmError, type HsmErrorCode } from '../../hsm/protocol/errors.ts';
 import type { HsmState } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
@@ -69,6 +70,11 @@ export function adviseOnError(
 }
 
 function nextStep({ code, message }: HsmError): string | undefined {
+  if (code === 'untrusted' && message === NOT_PINNED)
+    return (
+      'Nothing was sent to it. It is an impostor, or it has a former key, as after a restore from an earlier backup. ' +
+      'To accept that key, get it from lockholm hsm info on the machine of the HSM, and pass it as --cluster-key.'
+    );
   // A locked HSM cannot prove its identity, so a client that would send secrets stops here.
   return code === 'untrusted' && message === 'the HSM is locked' ? byState.locked : byCode[code];
 }

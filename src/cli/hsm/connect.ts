@@ -6,6 +6,7 @@ import { HsmError } from '../../hsm/protocol/errors.ts';
 import { hsmStates } from '../../hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { adviseOnError, type HsmCondition } from './advice.ts';
+import { checkPins } from './cluster-key/pins.ts';
 import { rememberHsm } from './cluster-profile.ts';
 import { readAnchor, type Selection, type Target, targetsOf } from './selection.ts';
 
@@ -23,12 +24,17 @@ export async function connectToHsm(
 ): Promise<ConnectedHsm> {
   const address = addressText(target.address);
   const trust = await trustOf(target, selection, allowLocked);
+  let connection: HsmConnection | undefined;
   try {
-    const connection = await HsmConnection.connect({ address: target.address, trust });
+    connection = await HsmConnection.connect({ address: target.address, trust });
     const { hsmId, clusterId } = connection.peer;
-    if ('anchor' in trust) await rememberHsm(clusterId, trust.anchor, address);
+    if ('anchor' in trust) {
+      await checkPins(connection.peer, selection.clusterKey);
+      await rememberHsm(clusterId, trust.anchor, address);
+    }
     return { connection, where: hsmId === '' ? address : `${hsmId} (${address})` };
   } catch (error) {
+    connection?.close();
     throw adviseOnError(error, address);
   }
 }

@@ -28,6 +28,8 @@ interface Found {
   readonly mode: string;
   /** SHA-256 of its public key, hexadecimal. */
   readonly identity: string;
+  /** The fingerprint of the key that issued its certificate; absent unless it is proven. */
+  readonly clusterKey?: string | undefined;
   readonly proven: boolean;
   readonly reason: string;
 }
@@ -42,9 +44,10 @@ async function info(selection: Selection): Promise<Answer> {
 
 const UNREACHABLE = 'unreachable';
 
-const dataOf = ({ hsmId, clusterId, ...rest }: Found) => ({
+const dataOf = ({ hsmId, clusterId, clusterKey, ...rest }: Found) => ({
   'hsm-id': hsmId,
   'cluster-id': clusterId,
+  'cluster-key': clusterKey,
   ...rest,
 });
 
@@ -59,6 +62,7 @@ function showAll(hsms: readonly Found[]): void {
         ['state', hsm.state],
         ['mode', hsm.mode],
         ['identity', hsm.identity],
+        ['cluster key', hsm.clusterKey ?? ''],
         ['proven', hsm.proven ? 'yes, by the trust anchor' : 'NO: these details could be forged'],
         ['reason', hsm.reason],
       ].filter(([, value]) => value !== '') as [string, string][],
@@ -113,6 +117,7 @@ async function describeHsm(connection: HsmConnection, address: string, proven: b
       state: hsmStates[state] ?? 'not known',
       mode: modes[mode] ?? 'not known',
       identity: identityFingerprint(identity),
+      clusterKey: connection.peer.clusterKeys[0],
       proven,
       reason,
     };

@@ -7,7 +7,8 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { parsePath } from '../path-argument.ts';
 import { addServerOptions } from '../program.ts';
-import { HSM_ADDRESSES, HSM_CLUSTER_ID, HSM_TRUST_ANCHOR } from './variables.ts';
+import { fingerprint } from './fingerprint.ts';
+import { HSM_ADDRESSES, HSM_CLUSTER_ID, HSM_CLUSTER_KEY, HSM_TRUST_ANCHOR } from './variables.ts';
 
 export interface Selection {
   readonly hsm?: readonly HsmAddress[];
@@ -16,6 +17,8 @@ export interface Selection {
   readonly trustAnchor: string;
   /** Trusted instead of the trust anchor, for commands with this option: SHA-256 of the public key, hexadecimal. */
   readonly identity?: string;
+  /** The fingerprint of the cluster's present key. It replaces the pinned one. */
+  readonly clusterKey?: string;
   readonly data: string;
   readonly json?: boolean;
 }
@@ -47,6 +50,14 @@ export const addHsmOptions = (command: Command): Command =>
       ).env(HSM_CLUSTER_ID),
     )
     .addOption(trustAnchorOption())
+    .addOption(
+      new Option(
+        '--cluster-key <fingerprint>',
+        'accept only this cluster key, and pin it (default: the pinned one)',
+      )
+        .env(HSM_CLUSTER_KEY)
+        .argParser(fingerprint),
+    )
     .addOption(
       new Option('--key-store <name>', 'use the saved profile of this key store’s cluster').conflicts(
         'trustAnchor',

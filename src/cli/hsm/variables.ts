@@ -18,3 +18,4 @@ export const hsmVariables: readonly string[] = [
   HSM_UNLOCK_CODE,
   HSM_DEVICE_PIN,
 ];
+export const HSM_CLUSTER_KEY = 'LOCKHOLM_HSM_CLUSTER_KEY';

@@ -16,6 +16,7 @@ import { hsmStates, modes } from '../../hsm/protocol/values.ts';
 import { syncFolder } from '../../platform/database/durable-file.ts';
 import type { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
+import { savePin } from '../hsm/cluster-key/pins.ts';
 import {
   ADMIN,
   anchorPath,
@@ -194,7 +195,8 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
         `${where} is unattended, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
       );
     if (hsmStates[state] === 'initialized') {
-      const { unlockCode } = await connection.call('activate', admin);
+      const { unlockCode, clusterKey } = await connection.call('activate', admin);
+      await savePin(connection.peer, clusterKey);
       return writePrivateFile(unlockCodeFile, `${unlockCode}\n`);
     }
     // A stored code is valid, and the user may have copied it already.

@@ -134,6 +134,7 @@ export class Clusters implements HsmFacts {
             device: { name: cluster.device, host: hostOf(cluster.elsewhere), isErased },
           }),
           members,
+          hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
           sharing: cluster.account === own.account ? sharingOf(cluster, all, kept, material) : [],
           savedSecrets: this.#savedSecrets(cluster, all, hostOf),
           backups: kept

@@ -57,6 +57,8 @@ export interface HsmCluster {
   readonly device?: { readonly name: string; readonly host: string | undefined; readonly isErased: boolean };
   /** Set for a supposed cluster on `OWN_MACHINE`, where only the tenant is root. */
   readonly isOnOwnMachine?: boolean;
+  /** Whether the HSMs still authenticate with the cluster key that their host could read before activation. */
+  readonly hasFirstKey?: boolean;
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
   /** The HSMs that have not been deleted. */

@@ -54,6 +54,10 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...backupNotes(found, collected),
   ...deviceNotes(collected),
   ...sharingNotes(collected),
+  ...[...new Set(collected.holdings.flatMap(({ cluster }) => (cluster.hasFirstKey ? cluster.id : [])))].map(
+    (id) =>
+      `${ASSUMES} nobody copied the cluster key of ${id} before its activation, when its host could read it. With a copy, one can impersonate its HSMs and receive passwords. To replace it: lockholm hsm cluster-key replace`,
+  ),
   ...unsavedSecretsNotes(collected),
   ...(isLockedHere(collected)
     ? [

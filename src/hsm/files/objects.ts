@@ -81,14 +81,21 @@ const extensionFields = struct({
   usageQuorum: u8,
 });
 
-/** The end of a key's record. It has no presence flag, so a record without it is the same as in earlier versions. */
-const extension: OptionalField<FieldType<typeof extensionFields>> = {
+/** The end of a record. It has no presence flag, so a record without it is the same as in earlier versions. */
+const trailing = <T>(field: Field<T>): OptionalField<T> => ({
   optional: true,
   write(writer, value) {
-    if (value !== undefined) extensionFields.write(writer, value);
+    if (value !== undefined) field.write(writer, value);
   },
-  read: (reader) => (reader.isAtEnd ? undefined : extensionFields.read(reader)),
-};
+  read: (reader) => (reader.isAtEnd ? undefined : field.read(reader)),
+});
+const extension = trailing(extensionFields);
+
+/**
+ * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the HSMs that were
+ * connected at the last one, which may still have certificates from the former key.
+ */
+const succession = trailing(struct({ certificates: text, members: list(text) }));
 
 /** The numbers are part of the format. */
 export const kinds = {
@@ -107,6 +114,7 @@ export const kinds = {
       formerUnlockKey: bytes,
       mode: u8,
       tamperAnswer: u8,
+      succession,
     }),
   },
   /** Keyed by HSM id. `receipt`: the approval, signed by the HSM that recorded it. */

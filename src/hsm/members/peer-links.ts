@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
 import { errorOrigin, type Log } from '../../engine/protocol/log.ts';
 import type { Change } from '../files/vault.ts';
-import { spkiOf } from '../protocol/chain.ts';
+import { peerChain, spkiOf } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { Link, routesOf } from '../protocol/link.ts';
 import {
@@ -36,8 +36,8 @@ export interface PeerLinkHandlers {
   identity(): { readonly key: KeyObject; readonly certificate: string };
   /** The public key (SPKI) that was approved for a member. */
   approved(hsmId: string): Uint8Array | undefined;
-  /** Whether this cluster's key has signed the certificate. */
-  isCertified(certificate: X509Certificate): boolean;
+  /** Whether the HSM that sent these certificates has joined this cluster. */
+  isCertified(hsmId: string, chain: readonly X509Certificate[]): boolean;
   readonly joining: () => boolean;
   held(): ReplicationPositions;
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
@@ -152,7 +152,8 @@ export class PeerLinks {
   }
 
   #accept(socket: TLSSocket, hsmId: string): void {
-    const shown = socket.getPeerX509Certificate();
+    const chain = peerChain(socket);
+    const [shown] = chain;
     const sender = shown === undefined ? undefined : { hsmId, identity: spkiOf(shown) };
     // A joining HSM has no member list yet, so the check is deferred to `#caughtUp`.
     if (sender === undefined || !(this.#handlers.joining() || this.#isApproved(sender))) {
@@ -160,8 +161,7 @@ export class PeerLinks {
       this.#handlers.lost(hsmId);
       return;
     }
-    const isCertified =
-      this.#handlers.joining() || (shown !== undefined && this.#handlers.isCertified(shown));
+    const isCertified = this.#handlers.joining() || this.#handlers.isCertified(hsmId, chain);
     const replaced = this.#peers.get(hsmId);
     const routes = routesOf(peerMessages, {
       meet: (request) => {

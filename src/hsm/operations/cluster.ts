@@ -1,4 +1,6 @@
 import { createPublicKey, randomBytes } from 'node:crypto';
+import { keyFingerprint } from '../certificates.ts';
+import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -13,6 +15,7 @@ type Names =
   | 'approveMember'
   | 'replaceUnlockCode'
   | 'confirmUnlockCode'
+  | 'replaceClusterKey'
   | 'setMode'
   | 'setTamperAnswer'
   | 'setDevicePin'
@@ -35,9 +38,9 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
    * Changes the cluster object, then the store. After an interruption between the two, the next start rewrites the
    * store.
    */
-  const change = async (changed: Partial<ValueOf<'cluster'>>): Promise<void> => {
+  const change = (changed: Partial<ValueOf<'cluster'>>): Promise<readonly string[]> => {
     const before = hsm.cluster;
-    await hsm.commit(() => {
+    return hsm.commit(() => {
       vault.put('cluster', 'cluster', { ...before, ...changed });
       try {
         hooks.clusterChanged();
@@ -83,6 +86,18 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       audit.write('CONFIRM_UNLOCK_CODE', { user });
       await change({ formerUnlockKey: Buffer.alloc(0) });
       return {};
+    },
+
+    async replaceClusterKey(_, { user }) {
+      hsm.requireAllMembers();
+      const replaced = newClusterKey(hsm.cluster, hsm.members);
+      const clusterKey = keyFingerprint(replaced.key);
+      audit.write('REPLACE_CLUSTER_KEY', { user, details: { clusterKey } });
+      const notReached = await change(replaced);
+      // A concurrent change of the cluster object on another member may have won.
+      if (keyFingerprint(hsm.cluster.key) !== clusterKey)
+        throw new HsmError('busy', 'another member changed the cluster at the same time');
+      return { clusterKey, notReached };
     },
 
     async setMode({ mode }, { user }) {

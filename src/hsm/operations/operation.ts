@@ -31,6 +31,7 @@ export const refusalOpcodes: Partial<Record<MessageName, Opcode>> = {
   approveMember: 'APPROVE_MEMBER',
   replaceUnlockCode: 'REPLACE_UNLOCK_CODE',
   confirmUnlockCode: 'CONFIRM_UNLOCK_CODE',
+  replaceClusterKey: 'REPLACE_CLUSTER_KEY',
   setMode: 'SET_MODE',
   setTamperAnswer: 'SET_TAMPER_ANSWER',
   setDevicePin: 'SET_DEVICE_PIN',

@@ -2,13 +2,20 @@
  * The certificate chain of an HSM: the cluster's key issued its certificate, and the customer's CA signed the
  * cluster's ("Initialize the cluster", CloudHSM user guide). `openssl x509 -req` creates the cluster's certificate
  * without CA extensions, so path validation by RFC 5280 would refuse it, and both links are checked here. Subject of
- * an HSM's certificate: CN = HSM, O = cluster, OU = use.
+ * an HSM's certificate: CN = HSM, O = cluster, OU = use. Between the two is a certificate for each replacement of the
+ * cluster's key, issued by the key before it.
  */
-import { createHash, X509Certificate } from 'node:crypto';
+import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
+import type { TLSSocket } from 'node:tls';
 import { HsmError } from './errors.ts';
 
 /** O in the subject of every cluster's signing request, which the customer's CA keeps. */
 export const CLUSTER_ORGANIZATION = 'Lockholm HSM cluster';
+
+/** OU in the certificate of a cluster key that replaced another. */
+export const CLUSTER_KEY_UNIT = 'cluster-key';
+/** Including the one at activation. Every receipt has the whole chain, and 100 receipts must fit into a frame. */
+export const MAX_KEY_REPLACEMENTS = 6;
 
 /** `active`: only an unlocked HSM has the key. `locked`: a locked HSM has it too, and uses it to be unlocked. */
 export type CertificateUse = 'active' | 'locked';
@@ -17,28 +24,77 @@ export interface HsmCertificate {
   readonly hsmId: string;
   readonly clusterId: string;
   readonly use: CertificateUse;
+  /** The fingerprints of the key that issued it and of that key's predecessors, newest first. */
+  readonly clusterKeys: readonly string[];
 }
 
 /**
  * Verifies the chain, or throws `untrusted`. This proves only that the HSM belongs to one of the customer's clusters.
- * To require a specific cluster, also compare the certificate's fingerprint.
+ * To require a specific cluster, also compare the certificate's fingerprint, and call `requireClusterKey`. `shown` is
+ * the HSM's certificate, then those of replaced cluster keys, newest first.
  */
 export function checkChain(
-  hsm: X509Certificate,
+  shown: readonly X509Certificate[],
   cluster: X509Certificate,
   anchor: X509Certificate,
   now = Date.now(),
 ): HsmCertificate {
+  const [hsm, ...keys] = shown;
+  if (hsm === undefined) throw untrusted('the HSM shows no certificate');
   require_(anchor.verify(anchor.publicKey), 'the trust anchor is not self-signed');
   require_(isIssuedBy(cluster, anchor), "the trust anchor did not sign the cluster's certificate");
   require_(isOfCluster(cluster), "the HSM's issuer is not the certificate of a cluster");
-  require_(isIssuedBy(hsm, cluster), "the cluster did not issue the HSM's certificate");
-  for (const each of [hsm, cluster, anchor]) require_(isValid(each, now), 'a certificate is not valid now');
+  require_(
+    isUnder(shown, cluster.publicKey) && (keys.at(-1) ?? hsm).issuer === cluster.subject,
+    "the cluster did not issue the HSM's certificate",
+  );
+  for (const each of [...shown, cluster, anchor])
+    require_(isValid(each, now), 'a certificate is not valid now');
   const subject = subjectOf(hsm);
   const use = subject.get('OU');
   if (use !== 'active' && use !== 'locked') throw untrusted('the certificate is not an HSM certificate');
-  return { hsmId: subject.get('CN') ?? '', clusterId: subject.get('O') ?? '', use };
+  const clusterKeys = [...keys, cluster].map((each) => identityFingerprint(spkiOf(each)));
+  return { hsmId: subject.get('CN') ?? '', clusterId: subject.get('O') ?? '', use, clusterKeys };
 }
+
+/**
+ * Whether `key` signed the last certificate, and each other one is signed by the next. Only cluster keys may sign,
+ * because a host can obtain the key of a locked HSM.
+ */
+export const isUnder = (chain: readonly X509Certificate[], key: KeyObject): boolean =>
+  chain.every(
+    (each, index) =>
+      each.verify(chain[index + 1]?.publicKey ?? key) &&
+      (index === 0 || subjectOf(each).get('OU') === CLUSTER_KEY_UNIT),
+  );
+
+/** Throws `untrusted` unless the pinned key, or a key that it certified, issued the HSM's certificate. */
+export function requireClusterKey(
+  { clusterKeys }: Pick<HsmCertificate, 'clusterKeys'>,
+  pinned: string | undefined,
+): void {
+  if (pinned !== undefined && !clusterKeys.includes(pinned)) throw untrusted(NOT_PINNED);
+}
+export const NOT_PINNED = "the HSM's certificate is not under the pinned cluster key";
+
+/** Returns the certificates that the other end sent, in order, without verifying them. */
+export function peerChain(socket: TLSSocket): readonly X509Certificate[] {
+  const chain: X509Certificate[] = [];
+  let next = socket.getPeerCertificate(true);
+  while (next?.raw !== undefined && chain.length < MAX_KEY_REPLACEMENTS + 2) {
+    chain.push(new X509Certificate(next.raw));
+    if (next.issuerCertificate === next) break;
+    next = next.issuerCertificate;
+  }
+  return chain;
+}
+
+/** Splits concatenated PEM certificates. */
+export const splitChain = (pem: string): readonly string[] =>
+  pem.split(/(?=-----BEGIN CERTIFICATE-----)/, MAX_KEY_REPLACEMENTS + 1);
+
+/** Like `parseCertificate`, for concatenated ones. */
+export const parseChain = (pem: string): readonly X509Certificate[] => splitChain(pem).map(parseCertificate);
 
 /** Whether this is a cluster's certificate. Other certificates from the customer's CA must not vouch for an HSM. */
 export const isOfCluster = (certificate: X509Certificate): boolean =>

@@ -14,6 +14,9 @@ const others = list(struct({ hsmId: text, changes: u64 }));
 export const bootstraps = ['first', 'join', 'restore'] as const;
 export type Bootstrap = (typeof bootstraps)[number];
 
+/** The number of the last entry of the audit log, and the SHA-256 of its line, hexadecimal. */
+export const auditHead = struct({ sequence: u64, hash: text });
+
 export const exportList = struct({ exports: list(struct({ id: text, receipt: bytes })) });
 /** `created`: milliseconds since 1970. `origin` indexes keyOrigins. */
 export const unwrappedList = struct({
@@ -69,6 +72,7 @@ export const toHsm = {
       activated: flag,
       /** Why the cluster's device cannot be used; otherwise empty. */
       deviceProblem: text,
+      audit: auditHead,
     }),
   ),
   /** Takes PEM. Fails with `refused` unless the certificate matches the cluster's key and the anchor signed it. */

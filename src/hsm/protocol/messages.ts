@@ -68,13 +68,16 @@ export const messages = {
    * the HSM rewrote its store and is still locked, and the client must begin again.
    */
   finishUnlock: define(7, 'anyone', 'locked', struct({ key: bytes }), empty),
-  /** Creates the first administrator. The reply has the unlock code, which is shown only once. */
+  /**
+   * Creates the first administrator. The reply has the unlock code, which is shown only once, and
+   * the fingerprint of the new cluster key.
+   */
   activate: define(
     3,
     'anyone',
     'initialized',
     struct({ user: text, password: text }),
-    struct({ unlockCode: text }),
+    struct({ unlockCode: text, clusterKey: text }),
   ),
   /** With `alone`, the login fails as `user-logged-in` while the user has another session on this HSM. */
   login: define(
@@ -126,6 +129,14 @@ export const messages = {
    * is derived from the new code (32 bytes).
    */
   confirmUnlockCode: define(28, 'admin', 'active', struct({ unlockKey: bytes }), empty),
+  /** Replaces the cluster's key, and returns its fingerprint. Members in `notReached` get it when they reconnect. */
+  replaceClusterKey: define(
+    19,
+    'admin',
+    'active',
+    empty,
+    struct({ clusterKey: text, notReached: list(text) }),
+  ),
   /** `mode` indexes modes. */
   setMode: define(23, 'admin', 'active', struct({ mode: u8 }), empty),
   /** `answer` indexes tamperAnswers. */

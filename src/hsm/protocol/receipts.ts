@@ -5,7 +5,14 @@
  */
 import { verify, type X509Certificate } from 'node:crypto';
 import { bytes, FrameError, Reader, struct, text, Writer } from '../../engine/protocol/codec.ts';
-import { certificateFingerprint, checkChain, parseCertificate, untrusted } from './chain.ts';
+import {
+  certificateFingerprint,
+  checkChain,
+  parseCertificate,
+  parseChain,
+  requireClusterKey,
+  untrusted,
+} from './chain.ts';
 import type { KeyOrigin, KeyUsage } from './values.ts';
 
 export const RECEIPT_PREFIX = 'lockholm-hsm-receipt-v1\0';
@@ -84,18 +91,26 @@ export function encodeReceipt(receipt: SignedReceipt): Buffer {
 
 /**
  * Returns the statement if an HSM under the anchor signed it. `pinned`: the fingerprint of the certificate that the
- * cluster was initialized with, because the customer's CA could also certify other clusters. Throws `untrusted`.
+ * cluster was initialized with, because the customer's CA could also certify other clusters. `clusterKey`: the
+ * fingerprint of the oldest cluster key that is trusted. Throws `untrusted`.
  */
-export function readReceipt(encoded: Uint8Array, anchor: X509Certificate, pinned?: string): Statement {
+export function readReceipt(
+  encoded: Uint8Array,
+  anchor: X509Certificate,
+  pinned?: string,
+  clusterKey?: string,
+): Statement {
   const { statement, certificate, clusterCertificate, signature } = decodeReceipt(encoded);
   const cluster = parseCertificate(clusterCertificate);
   if (pinned !== undefined && pinned !== certificateFingerprint(cluster))
     throw untrusted('it does not chain to the certificate of the cluster');
   const hsm = parseCertificate(certificate);
+  const chain = parseChain(certificate);
   const signed = Buffer.from(RECEIPT_PREFIX + statement);
   if (!verify('sha256', signed, hsm.publicKey, signature)) throw untrusted('the signature is wrong');
   const stated = JSON.parse(statement) as Statement;
-  const who = checkChain(hsm, cluster, anchor, stated.time);
+  const who = checkChain(chain, cluster, anchor, stated.time);
+  requireClusterKey(who, clusterKey);
   if (who.use !== 'active' || who.hsmId !== stated.hsmId || who.clusterId !== stated.clusterId)
     throw untrusted('the receipt was not signed by the HSM that it names');
   return stated;

@@ -66,6 +66,8 @@ export interface Initialization {
   /** PEM. */
   readonly clusterCertificate: string;
   readonly trustAnchor: string;
+  /** The fingerprint of the cluster key that activation made, if it made one. No receipt predates it. */
+  readonly activationKey?: string;
 }
 
 export interface ClusterRecord extends AccountRegion {
@@ -98,6 +100,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly csr?: string;
   /** The input of InitializeCluster. It is not valid yet in state INITIALIZE_IN_PROGRESS. */
   readonly initialization?: Initialization;
+  /** The fingerprints of the cluster's key and its predecessors, newest first. Key stores pin the first. */
+  readonly clusterKeys?: readonly string[];
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
   readonly hsms: readonly HsmRecord[];

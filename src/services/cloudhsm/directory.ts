@@ -20,6 +20,8 @@ export interface HsmEntry {
   readonly serves: boolean;
   /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
   readonly identity: string;
+  /** The fingerprint of the cluster key that its certificate must be under; undefined while that is not known. */
+  readonly clusterKey?: string | undefined;
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
@@ -93,6 +95,7 @@ export class ClusterDirectory {
       state: host.state(hsm.id),
       serves: isUsable(hsm, host),
       identity: identity.length === 0 ? '' : identityFingerprint(identity),
+      clusterKey: cluster.clusterKeys?.[0] ?? cluster.initialization?.activationKey,
       created: hsm.created,
     };
   }

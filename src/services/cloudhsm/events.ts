@@ -5,7 +5,7 @@ import type { RowsChange } from '../../platform/database/rows-contract.ts';
 
 /**
  * `UpdateCluster`: the row was updated from the reports of its HSMs. `RecordExports`, `RecordUnwrapped`: keys were
- * exported from the HSMs, or unwrapped into them.
+ * exported from the HSMs, or unwrapped into them. `RecordAuditHead`: the end of an HSM's audit log.
  */
 export type ClusterEventName =
   | 'CreateCluster'
@@ -19,6 +19,7 @@ export type ClusterEventName =
   | 'HsmTampered'
   | 'CreateBackup'
   | 'DeleteBackup'
+  | 'RecordAuditHead'
   | 'RecordExports'
   | 'RecordUnwrapped';
 

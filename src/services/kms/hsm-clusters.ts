@@ -12,6 +12,8 @@ export interface HsmMember {
   readonly serves: boolean;
   /** The state that the HSM reports, or undefined if unknown. */
   readonly state?: HsmState | undefined;
+  /** The fingerprint of the cluster key that its certificate must be under, or undefined if unknown. */
+  readonly clusterKey?: string | undefined;
 }
 
 export interface HsmCluster {

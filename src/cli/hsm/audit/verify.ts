@@ -2,12 +2,16 @@ import type { Command } from 'commander';
 import { spkiOfPem } from '../../../core/public-key.ts';
 import { type AuditEntry, type AuditProblem, checkAudit, UNSIGNED } from '../../../hsm/protocol/audit.ts';
 import { identityFingerprint } from '../../../hsm/protocol/chain.ts';
+import { addProfileOptions, type ProfileOptions } from '../../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
+import { addServerOptions } from '../../program.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { readInput } from '../files.ts';
+import { compareHeads, readHeads } from './heads.ts';
 
-interface Options {
+interface Options extends ProfileOptions {
+  readonly journal?: boolean;
   readonly json?: boolean;
   readonly publicKey: string;
 }
@@ -25,11 +29,12 @@ export function registerVerify(audit: Command): void {
     .argument('<file>', 'what `audit save` wrote', parsePath)
     .description('check a saved audit log without any HSM: no gap, no altered entry, each signed by the HSM')
     .requiredOption('--public-key <file>', 'the HSM’s public key (PEM), from a source you trust', parsePath)
-    .option('--json', 'print JSON');
-  setAnswerAction(command, verify);
+    .option('--journal', 'also compare it with the heads that the server recorded in your account’s log');
+  setAnswerAction(addServerOptions(addProfileOptions(command)), verify);
 }
 
-async function verify({ publicKey }: Options, file = ''): Promise<Answer> {
+async function verify(options: Options, file = ''): Promise<Answer> {
+  const { publicKey } = options;
   const key = spkiOf(await readInput(publicKey), publicKey);
   const lines = (await readInput(file))
     .toString('utf8')
@@ -45,11 +50,21 @@ async function verify({ publicKey }: Options, file = ''): Promise<Answer> {
   const identity = identityFingerprint(key);
   const signed = lastSigned(lines, first.sequence);
   const open = signed < last.sequence ? ` The entries after ${signed} are not covered by a signature.` : '';
+  const journal = options.journal
+    ? compareHeads(lines, first.sequence, await readHeads(options, identity))
+    : undefined;
+  const later =
+    journal && journal.latest > last.sequence
+      ? ` It also has entry ${journal.latest}: the file is older than that, or its end was removed.`
+      : '';
+  const end = journal
+    ? `The journal confirms them up to ${journal.confirmed}.${later}`
+    : 'The file cannot prove that there are no other entries.';
   return {
-    data: { entries: entries.length, first: first.sequence, last: last.sequence, signed, identity },
+    data: { entries: entries.length, first: first.sequence, last: last.sequence, signed, identity, journal },
     text:
       `${entries.length} entries, ${first.sequence} to ${last.sequence}, follow each other and are signed by the HSM with ` +
-      `the identity ${identity}.${open} The file cannot prove that there are no other entries.`,
+      `the identity ${identity}.${open} ${end}`,
   };
 }
 

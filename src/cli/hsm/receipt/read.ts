@@ -9,10 +9,15 @@ import { Failure } from '../../failure.ts';
  * Verifies a receipt against the trust anchor and returns its statement. If `cluster` (PEM) is given, only that cluster
  * certificate is accepted. Throws a Failure.
  */
-export function readVerifiedReceipt(receipt: Buffer, anchor: string, cluster?: string): Statement {
+export function readVerifiedReceipt(
+  receipt: Buffer,
+  anchor: string,
+  cluster?: string,
+  clusterKey?: string,
+): Statement {
   try {
     const pinned = cluster === undefined ? undefined : certificateFingerprint(parseCertificate(cluster));
-    return readReceipt(receipt, parseCertificate(anchor), pinned);
+    return readReceipt(receipt, parseCertificate(anchor), pinned, clusterKey);
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
     throw new Failure(

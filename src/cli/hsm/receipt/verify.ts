@@ -3,6 +3,7 @@ import { printFacts } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';
 import { setAnswerAction } from '../answer.ts';
 import { readInput } from '../files.ts';
+import { fingerprint } from '../fingerprint.ts';
 import { readAnchor, trustAnchorOption } from '../selection.ts';
 import { readVerifiedReceipt } from './read.ts';
 
@@ -10,6 +11,7 @@ interface Options {
   readonly json?: boolean;
   readonly trustAnchor: string;
   readonly clusterCertificate?: string;
+  readonly clusterKey?: string;
 }
 
 export function registerVerify(receipt: Command): void {
@@ -23,10 +25,16 @@ export function registerVerify(receipt: Command): void {
       'what your CA signed for the cluster (customerHsmCertificate.crt): accept only this certificate',
       parsePath,
     )
+    .option('--cluster-key <fingerprint>', 'refuse a receipt under an earlier cluster key', fingerprint)
     .option('--json', 'print JSON');
-  setAnswerAction(command, async ({ trustAnchor, clusterCertificate }: Options, file = '') => {
+  setAnswerAction(command, async ({ trustAnchor, clusterCertificate, clusterKey }: Options, file = '') => {
     const cluster = clusterCertificate && (await readInput(clusterCertificate)).toString();
-    const statement = readVerifiedReceipt(await readInput(file), await readAnchor(trustAnchor), cluster);
+    const statement = readVerifiedReceipt(
+      await readInput(file),
+      await readAnchor(trustAnchor),
+      cluster,
+      clusterKey,
+    );
     return {
       data: { statement },
       text: () =>

@@ -78,11 +78,11 @@ async function recordUnwrappedKeys(hsmId: string, cluster: ClusterRecord, parts:
 
 /** Returns a function that verifies an export receipt of this cluster, or throws HsmError `untrusted`. */
 function receiptReader({ initialization }: ClusterRecord): (receipt: Uint8Array) => Export {
-  const { clusterCertificate = '', trustAnchor = '' } = initialization ?? {};
+  const { clusterCertificate = '', trustAnchor = '', activationKey } = initialization ?? {};
   const anchor = parseCertificate(trustAnchor);
   const pinned = certificateFingerprint(parseCertificate(clusterCertificate));
   return (receipt) => {
-    const statement = readReceipt(receipt, anchor, pinned);
+    const statement = readReceipt(receipt, anchor, pinned, activationKey);
     if (statement.type !== 'export') throw new HsmError('untrusted', 'the receipt is not an export receipt');
     const { clusterId, hsmId, lineage, time, wrapped, wrappingKey, handle, origin } = statement;
     const under = wrappingKey === undefined ? {} : { publicKeyHash: wrappingKey };

@@ -18,6 +18,7 @@ import {
 } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { clusterArn } from '../ids.ts';
+import { activatedKeys, isSuccession, reportedKeys } from './cluster-keys.ts';
 import { createBackupWithJob, scheduleFirstBackup } from './new-backup.ts';
 import { tamperingOf } from './tampering.ts';
 
@@ -74,10 +75,17 @@ function stepOf(
     return change('UpdateCluster', { csr: status.csr });
   if (cluster.state === 'INITIALIZED' && status.activated) {
     const now = parts.clock.now();
-    const first = createBackupWithJob(cluster, now, parts);
+    const keys = activatedKeys(cluster, status);
+    const first = createBackupWithJob({ ...cluster, ...keys }, now, parts);
     const daily = scheduleFirstBackup(cluster, now, parts);
-    const to = { state: 'ACTIVE', nextBackup: daily.due } as const;
+    const to = { ...keys, state: 'ACTIVE', nextBackup: daily.due } as const;
     return change('ActivateCluster', to, first, daily.change);
+  }
+  const clusterKeys = state === 'active' ? reportedKeys(cluster, status) : [];
+  if (hsm.state === 'ACTIVE' && isSuccession(cluster, clusterKeys)) {
+    // Clients would refuse an HSM that is restored with the former key.
+    const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
+    return change('UpdateCluster', { clusterKeys }, backup);
   }
   const start = modes[status.mode];
   if (state === 'active' && start !== undefined && start !== cluster.start)
@@ -95,7 +103,11 @@ function stepOf(
   const daily = cluster.nextBackup === undefined ? scheduleFirstBackup(cluster, now, parts) : undefined;
   return change(
     'CreateHsm',
-    { hsms, ...(daily !== undefined && { nextBackup: daily.due }) },
+    {
+      hsms,
+      ...(hsm.beginning === 'restore' && clusterKeys.length > 0 && { clusterKeys }),
+      ...(daily !== undefined && { nextBackup: daily.due }),
+    },
     createBackupWithJob(cluster, now, parts),
     daily?.change ?? {},
   );

@@ -16,6 +16,7 @@ import {
   type StoredCluster,
 } from '../cluster.ts';
 import { machineProblem } from '../rules/machine.ts';
+import { AuditHeads } from './audit-heads.ts';
 import { eraseLeftBackups } from './backup-jobs.ts';
 import { hasUsableHsm } from './describe.ts';
 import { recordExports } from './exports.ts';
@@ -52,6 +53,7 @@ export class Reconciler {
   readonly #degraded = new Set<string>();
   /** The ids of HSMs that reported tampering, by the row id of their cluster. */
   readonly #tampered = new Map<string, readonly string[]>();
+  readonly #auditHeads = new AuditHeads();
   #term: Term | undefined;
   #stopped = false;
 
@@ -170,6 +172,7 @@ export class Reconciler {
     // The new row may require another step.
     if (progress !== undefined || (await eraseLostHsm(stored, this.#parts))) this.reconcile(stored.id);
     await this.#recordNewExports(cluster);
+    await this.#auditHeads.record(cluster, this.#parts);
   }
 
   /** This does not depend on a commit, so that a full disk cannot hide tampering. */

@@ -108,9 +108,9 @@ async function verifyReceipt(
 ): Promise<VerifiedReceipt> {
   try {
     const cluster = await clusterOf(encoded, clusters);
-    const { trustAnchor, clusterCertificate } = certificatesOf(cluster);
+    const { trustAnchor, clusterCertificate, activationKey } = certificatesOf(cluster);
     const pinned = certificateFingerprint(parseCertificate(clusterCertificate));
-    const statement = readReceipt(encoded, parseCertificate(trustAnchor), pinned);
+    const statement = readReceipt(encoded, parseCertificate(trustAnchor), pinned, activationKey);
     if (statement.type !== 'export')
       throw invalid(
         `This receipt is of another kind (${statement.type}): only export receipts can be added.`,

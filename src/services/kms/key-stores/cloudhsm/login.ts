@@ -22,12 +22,12 @@ const DEADLINE_MS = 4_000;
  * HSM is locked.
  */
 export async function connectToHsm(
-  { address }: HsmMember,
+  { address, clusterKey }: HsmMember,
   { clusterId, clusterCertificate, trustAnchor }: Trusted,
   closed?: () => void,
 ): Promise<HsmConnection> {
   // Accept a locked HSM here, to distinguish it from one of another cluster. Nothing is sent to it.
-  const trust = { anchor: trustAnchor, clusterCertificate, clusterId, allowLocked: true };
+  const trust = { anchor: trustAnchor, clusterCertificate, clusterKey, clusterId, allowLocked: true };
   const connection = await HsmConnection.connect({
     address,
     trust,

@@ -170,9 +170,9 @@ export class StorePool {
     this.#locked = hsms.filter(({ state }) => state === 'locked').map(({ address }) => address);
     const present = new Map(hsms.map((hsm) => [hsm.id, hsm]));
     for (const [id, member] of this.#members) {
-      const { address } = present.get(id) ?? {};
+      const { address, clusterKey } = present.get(id) ?? {};
       const { host, port } = member.hsm.address;
-      if (address?.host === host && address.port === port) continue;
+      if (address?.host === host && address.port === port && clusterKey === member.hsm.clusterKey) continue;
       member.close();
       this.#members.delete(id);
       this.#updateLogins();

@@ -1,0 +1,46 @@
+/** Compares a saved audit log with the heads that the server recorded in the tenant's log. */
+import { lineHash } from '../../../hsm/protocol/audit.ts';
+import type { ProfileOptions } from '../../api-profile.ts';
+import { TenantLog } from '../../audit/tenant-log.ts';
+import { Failure } from '../../failure.ts';
+
+export interface Head {
+  readonly sequence: number;
+  readonly hash: string;
+}
+
+/** Returns the heads of the HSM with this identity, oldest first. */
+export async function readHeads(options: ProfileOptions, identity: string): Promise<readonly Head[]> {
+  const log = await TenantLog.open({ ...options, event: 'RecordAuditHead' });
+  const heads: Head[] = [];
+  for await (const { Record } of log.remaining(new AbortController().signal)) {
+    const {
+      eventType,
+      additionalEventData,
+      serviceEventDetails: head = additionalEventData,
+    } = JSON.parse(Record);
+    if (eventType === 'AwsServiceEvent' && head?.identity === identity) heads.push(head);
+  }
+  return heads;
+}
+
+/** `lines` begin with entry `first`. Returns the last entry that a head confirms, and the last head. Throws a Failure. */
+export function compareHeads(lines: readonly string[], first: number, heads: readonly Head[]) {
+  let [confirmed, latest] = [0, 0];
+  for (const { sequence, hash } of heads) {
+    if (sequence < latest)
+      throw new Failure(
+        `The journal shows that the HSM's log went back from entry ${latest} to ${sequence}.`,
+      );
+    latest = sequence;
+    const line = lines[sequence - first];
+    if (line === undefined) continue;
+    if (lineHash(line) !== hash)
+      throw new Failure(`Entry ${sequence} differs from the head in the journal: the log was rewritten.`);
+    confirmed = sequence;
+  }
+  if (confirmed > 0) return { confirmed, latest };
+  throw new Failure(
+    'The journal has no head of this HSM among these entries. Check the profile, and --first.',
+  );
+}

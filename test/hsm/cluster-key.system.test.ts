@@ -1,0 +1,144 @@
+/** Whoever copied a cluster's key before it was replaced gets no password from a client that has pinned the new one. */
+import assert from 'node:assert/strict';
+import { createSecretKey, type KeyObject } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, cpSync, openSync, readFileSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { createServer } from 'node:tls';
+import { compareHeads } from '../../src/cli/hsm/audit/heads.ts';
+import { hsmCertificate, newKey } from '../../src/hsm/certificates.ts';
+import { certify, newClusterKey } from '../../src/hsm/cluster-key.ts';
+import type { ValueOf } from '../../src/hsm/files/objects.ts';
+import { openWithHostSecret } from '../../src/hsm/files/open-store.ts';
+import { Store } from '../../src/hsm/files/store.ts';
+import { Vault } from '../../src/hsm/files/vault.ts';
+import { lineHash } from '../../src/hsm/protocol/audit.ts';
+import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
+import { ALPN } from '../../src/hsm/protocol/messages.ts';
+import { connectToHsm } from '../../src/services/kms/key-stores/cloudhsm/login.ts';
+import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
+import { HsmCommands } from '../support/hsm-command.ts';
+import type { HostedHsm } from '../support/hsm-host.ts';
+
+const cluster = new TestCluster();
+after(() => cluster.remove());
+const asAdmin = ['--user', 'admin', '--password-file', 'admin.txt'];
+const ids = { clusterId: cluster.clusterId, hsmId: 'hsm-first234567' };
+let hsm: HostedHsm;
+let commands: HsmCommands;
+
+/** Reads the cluster's key as the host can, from the files and the host secret. */
+function copyCluster(): ValueOf<'cluster'> {
+  const copy = join(cluster.folder, 'copy');
+  cpSync(hsm.plan.folder, copy, { recursive: true });
+  const [log = 0, slotA = 0, slotB = 0] = ['log', 'slot-a', 'slot-b'].map((name) =>
+    openSync(join(copy, name), 'r+'),
+  );
+  const store = new Store({ log, slotA, slotB }, () => ({ sequence: 0, hash: '' }));
+  const key = openWithHostSecret(
+    store.facts?.wraps ?? [],
+    createSecretKey(readFileSync(hsm.path('host-secret'))),
+  );
+  const vault = new Vault(ids.hsmId, store);
+  vault.replay(store.open(key ?? assert.fail(), () => undefined));
+  for (const fd of [log, slotA, slotB]) closeSync(fd);
+  return vault.get('cluster', 'cluster') ?? assert.fail();
+}
+
+/** Asserts that neither a command, the bridge nor a key store sends anything to an impostor with these certificates. */
+async function assertRefused(key: KeyObject, cert: string, clusterKey: string): Promise<void> {
+  let heard = 0;
+  const options = { key: key.export({ type: 'pkcs8', format: 'pem' }), cert, ALPNProtocols: [ALPN] };
+  const impostor = createServer(options, (socket) => {
+    socket
+      .on('error', () => undefined)
+      .on('data', ({ length }) => {
+        heard += length;
+        socket.destroy();
+      });
+  });
+  await once(impostor.listen(0, '127.0.0.1').unref(), 'listening');
+  const address = { host: '127.0.0.1', port: (impostor.address() as AddressInfo).port };
+  for (const args of [
+    ['user', 'list', ...asAdmin],
+    ['pkcs11', '--stdio'],
+  ]) {
+    const { stderr } = await commands.run(args, { env: { LOCKHOLM_HSM: `127.0.0.1:${address.port}` } });
+    assert.match(stderr, /Nothing was sent to it/);
+  }
+  const trusted = {
+    clusterId: ids.clusterId,
+    trustAnchor: cluster.ca.certificate,
+    clusterCertificate: certificateFingerprint(parseCertificate((await hsm.describe()).clusterCertificate)),
+  };
+  const member = { id: ids.hsmId, zone: '', serves: true, address, clusterKey };
+  assert.equal(await refusal(connectToHsm(member, trusted)), 'untrusted');
+  impostor.close();
+  assert.equal(heard, 0);
+}
+
+async function assertUseless(copied: ValueOf<'cluster'>, pinned: string): Promise<void> {
+  const key = newKey();
+  const forked = { ...copied, ...newClusterKey(copied, []) };
+  await assertRefused(key, certify(key, ids, 'active', copied) + copied.certificate, pinned);
+  await assertRefused(key, certify(key, ids, 'active', forked) + copied.certificate, pinned);
+  const renamed = { ...ids, clusterId: 'cluster-another2345' };
+  await assertRefused(key, certify(key, renamed, 'active', copied) + copied.certificate, pinned);
+}
+
+test('a key that was copied before activation gets no password', async () => {
+  hsm = await cluster.first({ mode: 'unattended' });
+  await cluster.initialize(hsm);
+  commands = new HsmCommands(cluster, hsm);
+  const copied = copyCluster();
+  const made = await commands.json<Record<string, string>>(
+    'activate',
+    '--unattended',
+    '--password-file',
+    'admin.txt',
+  );
+  assert.ok(!copyCluster().key.equals(copied.key));
+  await assertUseless(copied, made['cluster-key'] ?? '');
+  await commands.admin('user', 'list');
+});
+
+test('the key of a locked HSM, which its host has, cannot certify another', async () => {
+  const [present, locked, key] = [copyCluster(), newKey(), newKey()];
+  const above = certify(locked, ids, 'locked', present) + present.certificate;
+  const [pinned = ''] = (await cluster.connect(hsm)).peer.clusterKeys;
+  await assertRefused(key, hsmCertificate(key, ids, 'active', locked, above) + above, pinned);
+});
+
+test('a replacement reaches every member, lasts, and makes the former key useless', async () => {
+  const second = await cluster.join(hsm, 'hsm-second23456');
+  const copied = copyCluster();
+  const { 'cluster-key': key = '' } = await commands.json<Record<string, string>>(
+    'cluster-key',
+    'replace',
+    ...asAdmin,
+  );
+  await assertUseless(copied, key);
+  assert.equal((await cluster.connect(second)).peer.clusterKeys[0], key);
+  await second.kill();
+  await cluster.until(async () => (await hsm.describe()).online.length === 0, 'the member is lost');
+  assert.equal(
+    await refusal((await cluster.login(hsm, ADMIN)).call('replaceClusterKey', {})),
+    'members-down',
+  );
+  await second.start();
+  await cluster.pair(hsm, second);
+  await cluster.live(hsm, second.plan.hsmId);
+  assert.equal((await cluster.connect(second)).peer.clusterKeys[0], key);
+  const wrong = await commands.run(['user', 'list', ...asAdmin, '--cluster-key', 'a'.repeat(64)]);
+  assert.match(wrong.stderr, /not under the pinned cluster key/);
+});
+
+test('heads reveal a log that was rewritten or rolled back', () => {
+  const head = (sequence: number, line: string) => ({ sequence, hash: lineHash(line) });
+  assert.deepEqual(compareHeads(['a', 'b'], 1, [head(2, 'b'), head(3, 'c')]), { confirmed: 2, latest: 3 });
+  assert.throws(() => compareHeads(['a', 'x'], 1, [head(2, 'b')]), /rewritten/);
+  assert.throws(() => compareHeads(['a', 'b'], 1, [head(3, 'c'), head(2, 'b')]), /went back/);
+  assert.throws(() => compareHeads(['a'], 1, []), /no head/);
+});
