@@ -1,4 +1,4 @@
-/** Whoever copied a cluster's key before it was replaced gets no password from a client that has pinned the new one. */
+/** A copy of a cluster's former key gets no password from a client that has pinned the new one. */
 import assert from 'node:assert/strict';
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';
