@@ -71,7 +71,8 @@ test('a key store survives a restart of the server, and waits for the tenant aft
 
   await machine.kill();
   await user.hsmReaches(id, hsm, 'DEGRADED', /^The HSM machine localhost:\d+ cannot be reached: /);
-  assert.equal(await encrypt(), undefined);
+  // The HSMs end a moment after the process that the server is connected to.
+  await waitFor('the store fails', async () => (await encrypt()) === undefined);
   machine = await startHsmMachine(join(folder.path, 'hsms'), machine.address);
   for (const member of [hsm, second]) {
     await user.hsmReaches(id, member, 'DEGRADED', /Locked: .* --hsm localhost:\d+/);

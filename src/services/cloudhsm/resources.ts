@@ -1,7 +1,7 @@
 /** Clusters and backups as resource types. */
 
 import type { Resolver } from '../../platform/service/operation.ts';
-import { existing } from '../../platform/service/resolvers.ts';
+import { existing, noResource } from '../../platform/service/resolvers.ts';
 import type { ResourceType, TagAccess } from '../../platform/service/resource.ts';
 import { regionalResource } from '../../platform/service/resource.ts';
 import type { StoredBackup } from './backup.ts';
@@ -53,13 +53,18 @@ export const backupResource = regionalResource({
  * For an operation on the policy of the backup that ResourceArn names. A policy can allow no such operation, so other
  * accounts are always refused.
  */
-export const policyOwner: Resolver<{ readonly ResourceArn?: string | undefined }, StoredBackup, CloudHsm> = (
-  { ResourceArn },
-  ...rest
-) => {
-  if (ResourceArn === undefined) throw invalidRequest('ResourceArn is required.');
-  if (!ResourceArn.includes(':backup/')) throw invalidRequest('Only backups have resource policies.');
-  return existing(backupResource, 'ResourceArn')({ ResourceArn }, ...rest);
+export const policyOwner: Resolver<
+  { readonly ResourceArn?: string | undefined },
+  StoredBackup,
+  CloudHsm
+> = async ({ ResourceArn }, ...rest) => {
+  if (ResourceArn?.includes(':backup/'))
+    return existing(backupResource, 'ResourceArn')({ ResourceArn }, ...rest);
+  const { targets } = await noResource({}, ...rest);
+  const resolved = (): never => {
+    throw invalidRequest('ResourceArn must be the ARN of a backup: no other resource has a policy.');
+  };
+  return { targets, resolved };
 };
 
 export type Tagged =
