@@ -82,6 +82,14 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
       });
     },
   ],
+  [
+    'volume-host',
+    async (program) =>
+      (await import('./cli/volume-host.ts')).registerVolumeHost(program, {
+        flags,
+        start: async (given) => (await import('./server/serve-volumes.ts')).serveVolumes(readSettings(given)),
+      }),
+  ],
   ['init', async (program) => (await import('./cli/init.ts')).registerInit(program)],
   ['wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
   ['status', async (program) => (await import('./cli/status.ts')).registerStatus(program)],

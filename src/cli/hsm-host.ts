@@ -1,8 +1,8 @@
-import { type Command, Option } from 'commander';
+import type { Command } from 'commander';
 import { Failure } from './failure.ts';
 import { print } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
-import type { ServeFlag, Stopped } from './serve.ts';
+import { addSettingFlags, type ServeFlag, type Stopped } from './serve.ts';
 
 export interface ServedHsms {
   readonly version: string;
@@ -22,6 +22,10 @@ export interface HsmHostParts {
   start(flags: Flags): Promise<ServedHsms>;
 }
 
+/** Another machine cannot connect to a wildcard address, so that is replaced by a placeholder. */
+export const reachedAddress = (address: string): string =>
+  address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'ADDRESS-OF-THIS-MACHINE:');
+
 const KEYS = ['data', 'seal', 'listen', 'devices'];
 
 export function registerHsmHost(program: Command, { flags, start }: HsmHostParts): void {
@@ -30,16 +34,16 @@ export function registerHsmHost(program: Command, { flags, start }: HsmHostParts
     .description(
       'run the HSMs of a server that is on another machine, so that its operator does not control them',
     );
-  for (const { key, env, takes, description, defaultText } of flags.filter(({ key }) => KEYS.includes(key)))
-    command.addOption(new Option(`--${key} ${takes}`, `${description} (${env}; default: ${defaultText})`));
+  addSettingFlags(
+    command,
+    flags.filter(({ key }) => KEYS.includes(key)),
+  );
   command.action(async (_, self: Command) => {
     const { version, address, data, keyFile, sealBesideData, stopped } = await start(givenFlags(self));
-    // Another machine cannot connect to a wildcard address, so print a placeholder.
-    const reached = address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'ADDRESS-OF-THIS-MACHINE:');
     print(
       `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n` +
         `To use them, a server needs a copy of ${keyFile}, and:\n` +
-        `  lockholm serve --hsm-host ${reached} --hsm-host-key COPY\n` +
+        `  lockholm serve --hsm-host ${reachedAddress(address)} --hsm-host-key COPY\n` +
         'Anyone with that file can create and remove HSMs here, but cannot open them.' +
         (sealBesideData
           ? '\n\nThe seal is stored beside the HSMs, and unlocks those in unattended mode. Keep it elsewhere with --seal.'

@@ -53,11 +53,7 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
       '--config <file>',
       'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
     );
-  for (const { key, env, takes, description, defaultText } of flags) {
-    command.addOption(
-      new Option(`--${key} ${takes}`.trimEnd(), `${description} (${env}; default: ${defaultText})`),
-    );
-  }
+  addSettingFlags(command, flags);
   command.action(async (_, self: Command) => {
     const served = await start(givenFlags(self));
     void served.ready.then(async (summary) => {
@@ -68,6 +64,13 @@ export function registerServe(program: Command, { flags, start }: ServeParts): v
     if (refusal !== undefined) throw new Failure(refusal);
     process.exitCode = exitCode;
   });
+}
+
+export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): void {
+  for (const { key, env, takes, description, defaultText } of flags)
+    command.addOption(
+      new Option(`--${key} ${takes}`.trimEnd(), `${description} (${env}; default: ${defaultText})`),
+    );
 }
 
 function showReady(served: ServerSummary): void {

@@ -1,6 +1,6 @@
 /**
- * The pre-shared key of a server and a host of HSMs on another machine. Both authenticate with it in TLS 1.3 (RFC 8446,
- * section 2.2), so that no third party can connect, read or change what they send. It opens no HSM
+ * The pre-shared key of a server and a host of HSMs or volumes on another machine. Both authenticate with it in TLS 1.3
+ * (RFC 8446, section 2.2), so that no third party can connect, read or change what they send. It opens no HSM
  * (docs/formats/hsm-host.md).
  */
 import { createHash, randomBytes } from 'node:crypto';
@@ -10,6 +10,18 @@ import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } 
 import { deriveBlocks } from '../core/kdf.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { replaceFileDurably } from '../platform/database/durable-file.ts';
+
+/** What tells the two kinds of host apart, so that neither a key file nor an address fits the other. */
+export interface HostKind {
+  /** The command that runs it. */
+  readonly command: string;
+  /** What it keeps, in the singular. */
+  readonly noun: string;
+  /** The version of its messages. */
+  readonly version: number;
+}
+
+export const HSM_HOST: HostKind = { command: 'hsm-host', noun: 'HSM', version: 2 };
 
 /** Derives a server's PSK identity from a name that all of its nodes share. An HSM host accepts only one identity. */
 export const serverIdentity = (name: string): string =>
@@ -32,11 +44,12 @@ export const peerKey = (hostKey: Buffer, identity: string): Buffer =>
   deriveBlocks(hostKey, 'lockholm/hsm-peer/1', createHash('sha256').update(identity).digest(), 1);
 
 /** The key's hash is SHA-256, so the suite's must be too. The ALPN name carries the version of messages.ts. */
-export const tlsOptions = {
-  minVersion: 'TLSv1.3',
-  ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-  ALPNProtocols: ['lockholm-hsm-host/2'],
-} as const satisfies TlsOptions;
+export const tlsOptionsFor = ({ command, version }: HostKind) =>
+  ({
+    minVersion: 'TLSv1.3',
+    ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
+    ALPNProtocols: [`lockholm-${command}/${version}`],
+  }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;
 
@@ -44,18 +57,19 @@ const HANDSHAKE_MS = 10_000;
 export function connectToHost(
   { host, port }: HsmAddress,
   credentials: PSKCallbackNegotation,
+  kind = HSM_HOST,
 ): Promise<TLSSocket> {
   const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>();
   const socket = connect({
     host,
     port,
-    ...tlsOptions,
+    ...tlsOptionsFor(kind),
     pskCallback: () => credentials,
     // The host has no certificate: the pre-shared key authenticates it.
     checkServerIdentity: () => undefined,
   });
   const timeout = setTimeout(() => socket.destroy(new Error('no answer')), HANDSHAKE_MS);
-  socket.on('error', (error) => reject(explained(error)));
+  socket.on('error', (error) => reject(explained(error, kind)));
   socket.once('close', () => {
     clearTimeout(timeout);
     reject(new Error('it closed the connection'));
@@ -70,14 +84,14 @@ export function connectToHost(
   return promise;
 }
 
-const reasons: Readonly<Record<string, string>> = {
+const reasonsFor = ({ noun }: HostKind): Readonly<Record<string, string>> => ({
   ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR: 'it has another key',
-  'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE': 'another server uses its HSMs',
+  'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE': `another server uses its ${noun}s`,
   ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL:
     'it runs a version of Lockholm that is not compatible with this one',
-};
-const explained = (error: NodeJS.ErrnoException): Error =>
-  new Error(reasons[error.code ?? ''] ?? error.code ?? error.message, { cause: error });
+});
+const explained = (error: NodeJS.ErrnoException, kind: HostKind): Error =>
+  new Error(reasonsFor(kind)[error.code ?? ''] ?? error.code ?? error.message, { cause: error });
 
 const KEEP_ALIVE_MS = 5_000;
 
@@ -86,21 +100,21 @@ export const keepAlive = (socket: TLSSocket): TLSSocket =>
   socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);
 
 const KEY_BYTES = 32;
-const LINE = /^lockholm-hsm-host-key-v1 ([0-9a-f]{64})\n$/;
+const LINE = /^lockholm-([a-z]+-host)-key-v1 ([0-9a-f]{64})\n$/;
 const OTHERS = 0o077;
 
 /** Durably writes a new 256-bit key to a file with mode 0600, replacing any existing one. */
-export const createPresharedKey = (path: string): Promise<void> =>
-  replaceFileDurably(path, `lockholm-hsm-host-key-v1 ${randomBytes(KEY_BYTES).toString('hex')}\n`, 0o600);
+export const createPresharedKey = (path: string, { command } = HSM_HOST): Promise<void> =>
+  replaceFileDurably(path, `lockholm-${command}-key-v1 ${randomBytes(KEY_BYTES).toString('hex')}\n`, 0o600);
 
 /** Returns the key. Rejects, with advice for the operator, if the file is unreadable, damaged or not private. */
-export async function readPresharedKey(path: string): Promise<Buffer> {
+export async function readPresharedKey(path: string, { command, noun } = HSM_HOST): Promise<Buffer> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(
     (error) => {
       const { code } = error as NodeJS.ErrnoException;
       throw new Error(
-        `${path} cannot be read (${code}). Copy the file hsm-host-key to it: \`lockholm hsm-host\` created it in its ` +
-          'data folder, on the machine of the HSMs.',
+        `${path} cannot be read (${code}). Copy the file ${command}-key to it: \`lockholm ${command}\` created it in its ` +
+          `data folder, on the machine of the ${noun}s.`,
         { cause: error },
       );
     },
@@ -113,11 +127,11 @@ export async function readPresharedKey(path: string): Promise<Buffer> {
       throw new Error(
         `${path} has mode ${mode.toString(8).padStart(4, '0')}, so other users can read the key. Make it private: chmod 600 ${path}`,
       );
-    const [, digits] = LINE.exec(await file.readFile('latin1')) ?? [];
-    if (digits === undefined)
+    const [, creator, digits] = LINE.exec(await file.readFile('latin1')) ?? [];
+    if (digits === undefined || creator !== command)
       throw new Error(
-        `${path} is damaged, or is not a key of \`lockholm hsm-host\`. On a server, copy it again. On the machine of the ` +
-          'HSMs, remove it: the next start creates a new key, which the server needs too.',
+        `${path} is damaged, or is not a key of \`lockholm ${command}\`. On a server, copy it again. On the machine of the ` +
+          `${noun}s, remove it: the next start creates a new key, which the server needs too.`,
       );
     return Buffer.from(digits, 'hex');
   } finally {

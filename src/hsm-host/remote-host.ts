@@ -1,12 +1,29 @@
-/** Connects to a host of HSMs on another machine, and retries until it answers. */
+/** Connects to a host of HSMs or volumes on another machine, and retries until it answers. */
+
+import type { Socket } from 'node:net';
 import { addressText } from '../hsm/client/address.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
-import type { HostClient } from './client.ts';
 import type { PeerRoute } from './messages.ts';
-import { connectToHost, peerIdentity, peerKey, readPresharedKey } from './preshared-key.ts';
+import {
+  connectToHost,
+  type HostKind,
+  HSM_HOST,
+  peerIdentity,
+  peerKey,
+  readPresharedKey,
+} from './preshared-key.ts';
+
+/** The client that gets the connections. */
+interface Client {
+  problem: string | undefined;
+  isAtOwnAddress?: boolean;
+  attach(socket: Socket): void;
+}
 
 export interface RemoteHostOptions {
+  /** Default: a host of HSMs. */
+  readonly kind?: HostKind;
   readonly address: HsmAddress;
   /** The address at which other hosts reach it. Default: `address`. */
   readonly peerAddress?: HsmAddress | undefined;
@@ -14,7 +31,7 @@ export interface RemoteHostOptions {
   warn(event: string, facts: Readonly<Record<string, unknown>>): void;
 }
 
-/** Provides a HostClient with TLS connections. The key file is reread for every attempt. */
+/** Provides a client with TLS connections. The key file is reread for every attempt. */
 export class RemoteHost {
   readonly #options: RemoteHostOptions;
   readonly #backoff = new Backoff(defaultBackoff);
@@ -27,7 +44,7 @@ export class RemoteHost {
   }
 
   /** Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. Never throws. */
-  dial(host: HostClient, identity: string): void {
+  dial(host: Client, identity: string): void {
     const wait = this.#backoff.next(performance.now() - this.#triedAt);
     setTimeout(() => void this.#try(host, identity), wait).unref();
   }
@@ -38,18 +55,19 @@ export class RemoteHost {
     return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };
   }
 
-  async #try(host: HostClient, identity: string): Promise<void> {
-    const { address, keyFile, warn } = this.#options;
+  async #try(host: Client, identity: string): Promise<void> {
+    const { address, keyFile, warn, kind = HSM_HOST } = this.#options;
     try {
-      this.#key = await readPresharedKey(keyFile);
-      const socket = await connectToHost(address, { psk: this.#key, identity });
+      this.#key = await readPresharedKey(keyFile, kind);
+      const socket = await connectToHost(address, { psk: this.#key, identity }, kind);
       this.#triedAt = performance.now();
       host.isAtOwnAddress = socket.remoteAddress === socket.localAddress;
       host.attach(socket);
     } catch (error) {
       this.#triedAt = performance.now();
-      const problem = `The HSM machine ${addressText(address)} cannot be reached: ${(error as Error).message}`;
-      if (host.problem !== problem) warn('hsm-machine-not-reached', { reason: problem });
+      const problem = `The ${kind.noun} machine ${addressText(address)} cannot be reached: ${(error as Error).message}`;
+      if (host.problem !== problem)
+        warn(`${kind.noun.toLowerCase()}-machine-not-reached`, { reason: problem });
       host.problem = problem;
       this.dial(host, identity);
     }

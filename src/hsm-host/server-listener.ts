@@ -1,10 +1,18 @@
-/** The TLS listener of an HSM host that runs on its own machine. */
+/** The TLS listener of a host of HSMs or volumes that runs on its own machine. */
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Log } from '../engine/protocol/log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
-import { isServerIdentity, keepAlive, parsePeerIdentity, peerKey, tlsOptions } from './preshared-key.ts';
+import {
+  type HostKind,
+  HSM_HOST,
+  isServerIdentity,
+  keepAlive,
+  parsePeerIdentity,
+  peerKey,
+  tlsOptionsFor,
+} from './preshared-key.ts';
 import { splice } from './splice.ts';
 
 const HANDSHAKE_MS = 5_000;
@@ -13,12 +21,16 @@ const MAX_UNAUTHENTICATED = 64;
 const REPORT_MS = 60_000;
 
 export interface ServerListenerOptions {
+  /** Default: a host of HSMs. */
+  readonly kind?: HostKind;
   readonly key: Buffer;
+  /** The identity of the only server to accept. Default: the first that connects. */
+  readonly owner?: string | undefined;
   readonly log: Log;
   /** Called for each new node; the host's socket for it is then given to `join`. */
-  readonly requestPair: () => void;
+  readonly requestPair: (serverIdentity: string) => void;
   /** Resolves with a socket that leads to the HSM, or with undefined if there is none. */
-  readonly connectPeer: (hsmId: string, from: string) => Promise<Socket | undefined>;
+  readonly connectPeer?: (hsmId: string, from: string) => Promise<Socket | undefined>;
 }
 
 /** Accepts every node of the first server that has the pre-shared key, and other hosts that have a key derived from it. */
@@ -37,6 +49,7 @@ export class ServerListener {
 
   constructor(options: ServerListenerOptions) {
     this.#options = options;
+    this.#owner = options.owner;
     const identities = new WeakMap<TLSSocket, string>();
     const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
       const key = this.#keyOf(identity);
@@ -46,7 +59,7 @@ export class ServerListener {
     this.#listener = createServer(
       // A resumed session has no identity, so none is resumed.
       {
-        ...tlsOptions,
+        ...tlsOptionsFor(options.kind ?? HSM_HOST),
         secureOptions: constants.SSL_OP_NO_TICKET,
         handshakeTimeout: HANDSHAKE_MS,
         pskCallback,
@@ -83,7 +96,7 @@ export class ServerListener {
     this.#waiting.delete(node);
     splice(node, pair);
     // A host that has just started supplies one socket, however many were requested.
-    if (this.#waiting.size > 0) this.#options.requestPair();
+    if (this.#waiting.size > 0 && this.#owner !== undefined) this.#options.requestPair(this.#owner);
   }
 
   #keyOf(identity: string): Buffer | null {
@@ -125,7 +138,7 @@ export class ServerListener {
     node.once('close', () => this.#waiting.delete(node));
     this.#options.log('server-connected', { from, server: identity });
     this.#waiting.add(node);
-    this.#options.requestPair();
+    this.#options.requestPair(identity);
   }
 
   async #acceptPeer(
@@ -137,7 +150,7 @@ export class ServerListener {
     this.#peers.set(identity, peer);
     peer.on('error', () => peer.destroy());
     peer.once('close', () => this.#peers.get(identity) === peer && this.#peers.delete(identity));
-    const pair = await this.#options.connectPeer(hsmId, from);
+    const pair = await this.#options.connectPeer?.(hsmId, from);
     if (pair === undefined) peer.destroy();
     else splice(peer, pair);
   }

@@ -48,7 +48,7 @@ const supervisor = listenToSupervisor({
   engine: (lane, socket, restarts) => pairs.give(lane, socket, restarts),
   silent: (lane, silent) => pairs.watch.silent(lane, silent),
   hsmHost: (socket) => hsmHost.local?.attach(socket),
-  volumeHost: (socket) => volumeHost.connect(socket),
+  volumeHost: (socket) => volumeHost.attach(socket),
   reloaded: async (reloaded) => {
     // This message may arrive together with the initial settings, before `live` exists.
     await supervisor.settings;

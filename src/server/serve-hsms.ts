@@ -2,7 +2,7 @@
  * `lockholm hsm-host`: runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
  * owns the HSMs.
  */
-import { randomUUID } from 'node:crypto';
+
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { ServedHsms } from '../cli/hsm-host.ts';
@@ -17,9 +17,9 @@ import { ServerListener } from '../hsm-host/server-listener.ts';
 import { storePath } from '../operator/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
-import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
 import { defaultBackoff } from '../platform/processes/backoff.ts';
 import { explainListenError, hostAndPort } from './endpoint.ts';
+import { ensureMachineId } from './machine-id.ts';
 import type { Settings } from './settings/settings.ts';
 
 const log = createLog('hsm-machine');
@@ -39,7 +39,7 @@ export async function serveHsms(
   if (!existsSync(hsmsPath(data)) && !existsSync(settings.seal)) createSealFile(settings.seal);
   const sealKeys = () => openByFile(loadSeal(settings.seal).seal);
   sealKeys();
-  const id = await machineId(data);
+  const id = await ensureMachineId(join(data, 'hsm-host-id'));
   if (!existsSync(keyFile)) await createPresharedKey(keyFile);
 
   const { promise: stopped, resolve } = Promise.withResolvers<Stopped>();
@@ -80,14 +80,4 @@ export async function serveHsms(
     sealBesideData: dirname(settings.seal) === data,
     stopped,
   };
-}
-
-/** Returns the id by which the server recognizes this data folder, creating it if needed. It is not a secret. */
-async function machineId(data: string): Promise<string> {
-  const path = join(data, 'hsm-host-id');
-  const known = await readFileIfExists(path);
-  if (known !== undefined) return known.trim();
-  const id = randomUUID();
-  await replaceFileDurably(path, `${id}\n`, 0o600);
-  return id;
 }

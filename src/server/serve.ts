@@ -16,6 +16,7 @@ import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/se
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { withDiskSpace } from '../platform/database/disk-space.ts';
+import { VOLUME_HOST } from '../volume-host/layout.ts';
 import type { Addresses, Reloaded } from './ipc.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import { checkFirstStart, checkNodeStart, requireWholeFolder } from './preflight.ts';
@@ -25,6 +26,7 @@ import { backupBucket } from './settings/backup.ts';
 import { remoteHsmHosts } from './settings/hsm-hosts.ts';
 import { reloadSettings } from './settings/reload.ts';
 import type { Settings } from './settings/settings.ts';
+import { volumeAddress } from './settings/volumes.ts';
 import { authorityPath } from './tls/authority-files.ts';
 
 const { NODE_COMPILE_CACHE, NODE_EXTRA_CA_CERTS } = process.env;
@@ -58,6 +60,7 @@ export async function serve(
   if (settings.store !== null) checkNodeStart(settings);
   await checkFirstStart(settings);
   for (const { key } of remoteHsmHosts(settings)) (await readPresharedKey(key)).fill(0);
+  if (settings.volumeHost !== null) (await readPresharedKey(settings.volumeHostKey, VOLUME_HOST)).fill(0);
   const { data, unlock } = await withDiskSpace(
     settings.data,
     () => claimDataFolder(settings),
@@ -207,11 +210,3 @@ function stopWithParent(stop: () => void): void {
  */
 const holdsData = (data: string): boolean =>
   ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
-
-/** IANA's port for NBD. */
-const NBD_PORT = 10_809;
-
-/** A server on any free port shares its machine with others, so its volumes take a free port too. */
-function volumeAddress({ volumeListen, listen }: Settings): Settings['listen'] {
-  return volumeListen ?? { host: listen.host, port: listen.port === 0 ? 0 : NBD_PORT };
-}

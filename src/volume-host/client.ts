@@ -1,5 +1,6 @@
 /** A front's connection with the volume host. */
 import type { Socket } from 'node:net';
+import { messageOf } from '../core/errors.ts';
 import type { HsmError } from '../hsm/protocol/errors.ts';
 import { Link } from '../hsm/protocol/link.ts';
 import { VolumeError, volumeErrorCodes } from './errors.ts';
@@ -7,22 +8,45 @@ import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequ
 
 type VolumeLink = Link<typeof toVolumeHost>;
 
-const CONNECT_MS = 30_000;
+/** A host on another machine. */
+export interface RemoteVolumes {
+  /** The name or address of the machine. */
+  readonly machine: string;
+  /** Rejects, with advice for the operator, if the host with this id must not be used. */
+  admit(id: string): Promise<void>;
+  /** Called with each new reason of `admit`. */
+  onRefused(reason: string): void;
+}
+
+/** A local host may have to be started. Another machine runs already, or is down. */
+const CONNECT_MS = { local: 30_000, remote: 5_000 } as const;
 /** The first request for a pool reads all of its maps, and the disk may be busy. */
 const DEADLINE_MS = 120_000;
+/** Another machine may lose power or hang without closing the connection, so it is pinged. */
+const PING_MS = 5_000;
+const PING_DEADLINE_MS = 30_000;
 
-/** Connects on the first call, which starts the host, and reconnects after a loss. */
+/** Connects on the first call, which starts a local host, and reconnects after a loss. */
 export class VolumeClient {
+  /** Why the host is not connected, for the operator; undefined if that is not known. */
+  problem: string | undefined;
   readonly #requestSocket: () => void;
+  readonly #remote: RemoteVolumes | undefined;
   readonly #listeners: (() => void)[] = [];
   readonly #waiting = new Set<() => void>();
   #link: VolumeLink | undefined;
   #isWanted = false;
   #isClosed = false;
 
-  /** `requestSocket` MUST lead to a call of `connect`, now or later. */
-  constructor(requestSocket: () => void) {
+  /** `requestSocket` MUST lead to a call of `attach`, now or later. */
+  constructor(requestSocket: () => void, remote?: RemoteVolumes) {
     this.#requestSocket = requestSocket;
+    this.#remote = remote;
+  }
+
+  /** The name or address of the host's machine; undefined if it is the server's own. */
+  get machine(): string | undefined {
+    return this.#remote?.machine;
   }
 
   /** `unused` until the first call. Monitoring checks this first, so that it does not start the host. */
@@ -36,8 +60,15 @@ export class VolumeClient {
     this.#listeners.push(listener);
   }
 
+  /** Requests a connection, unless one was requested before. */
+  open(): void {
+    if (this.#isWanted) return;
+    this.#isWanted = true;
+    this.#requestSocket();
+  }
+
   /** Uses this socket once the host answers on it, unless there is a connection already. */
-  connect(socket: Socket): void {
+  attach(socket: Socket): void {
     this.#isWanted = true;
     const closed = (): void => {
       if (this.#link === link) this.#link = undefined;
@@ -49,19 +80,28 @@ export class VolumeClient {
       closed,
     });
     // Just after a crash, the socket may still lead to the old host.
-    link.call('status', {}).then(
+    this.#identify(link).then(
       () => this.#adopt(link),
       () => link.close(),
     );
   }
 
-  /** Waits up to 30 seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
+  /** Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat. */
   async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {
-    if (this.#link === undefined && !this.#isClosed) await this.#waitForConnection();
-    if (this.#link === undefined) throw new VolumeError('unavailable', 'the volume host is not connected');
-    return this.#link.call(name, request).catch(({ code, message }: HsmError) => {
-      throw new VolumeError(volumeErrorCodes.find((known) => known === code) ?? 'internal', message);
-    });
+    return send(this.#link ?? (await this.#connected()), name, request);
+  }
+
+  /**
+   * Like `call`, but resolves with undefined unless `isDue`. The request goes only to a host that was running when
+   * `isDue` began. However long it is delayed, that host remembers every request that has overtaken it.
+   */
+  async callIf<N extends VolumeMessageName>(
+    isDue: () => Promise<boolean>,
+    name: N,
+    request: VolumeRequest<N>,
+  ): Promise<VolumeReply<N> | undefined> {
+    const link = this.#link ?? (await this.#connected());
+    return (await isDue()) ? send(link, name, request) : undefined;
   }
 
   close(): void {
@@ -70,23 +110,55 @@ export class VolumeClient {
     for (const wake of this.#waiting) wake();
   }
 
+  async #identify(link: VolumeLink): Promise<void> {
+    const remote = this.#remote;
+    const { id } = await link.call('identify', {}, remote ? PING_DEADLINE_MS : DEADLINE_MS);
+    await remote?.admit(id).catch((error: unknown) => {
+      if (this.problem !== messageOf(error)) remote.onRefused(messageOf(error));
+      this.problem = messageOf(error);
+      throw error;
+    });
+  }
+
   #adopt(link: VolumeLink): void {
     if (this.#isClosed || this.#link !== undefined) link.close();
     if (link.closed) return;
     this.#link = link;
+    this.problem = undefined;
+    if (this.#remote !== undefined) ping(link);
     for (const notify of [...this.#waiting, ...this.#listeners]) notify();
   }
 
-  async #waitForConnection(): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, CONNECT_MS);
-    this.#waiting.add(resolve);
-    if (!this.#isWanted) {
-      this.#isWanted = true;
-      this.#requestSocket();
+  async #connected(): Promise<VolumeLink> {
+    if (!this.#isClosed) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = setTimeout(resolve, this.#remote ? CONNECT_MS.remote : CONNECT_MS.local);
+      this.#waiting.add(resolve);
+      this.open();
+      await promise;
+      clearTimeout(timer);
+      this.#waiting.delete(resolve);
     }
-    await promise;
-    clearTimeout(timer);
-    this.#waiting.delete(resolve);
+    if (this.#link === undefined) throw new VolumeError('unavailable', 'the volume host is not connected');
+    return this.#link;
   }
+}
+
+const send = <N extends VolumeMessageName>(
+  link: VolumeLink,
+  name: N,
+  request: VolumeRequest<N>,
+): Promise<VolumeReply<N>> =>
+  link.call(name, request).catch(({ code, message }: HsmError) => {
+    throw new VolumeError(volumeErrorCodes.find((known) => known === code) ?? 'internal', message);
+  });
+
+/** Closes the link as soon as a ping is not answered. */
+function ping(link: VolumeLink): void {
+  const ask = () =>
+    link.call('identify', {}, PING_DEADLINE_MS).then(
+      () => ping(link),
+      () => link.close(),
+    );
+  setTimeout(ask, PING_MS).unref();
 }

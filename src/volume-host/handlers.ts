@@ -7,13 +7,17 @@ import { MAX_PAGE, type toVolumeHost, type VolumeReply, type VolumeRequest } fro
 import { asStored, cipherOf, type SectorCipher } from './store/cipher.ts';
 import type { Image } from './store/image.ts';
 import { requireImageSize, type VolumeStore } from './store/store.ts';
+import type { WriteOrder } from './write-order.ts';
 
 /** One `copyBlocks` copies 16 MiB. */
 const BLOCKS_PER_COPY = 32;
 
-type ImageHandlers = Omit<Handlers<typeof toVolumeHost>, 'remove' | 'attach' | 'detach' | 'status'>;
+type ImageHandlers = Omit<
+  Handlers<typeof toVolumeHost>,
+  'remove' | 'attach' | 'detach' | 'status' | 'identify'
+>;
 
-export function imageHandlers(store: VolumeStore): ImageHandlers {
+export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandlers {
   async function use<T>(id: string, task: (image: Image) => T | Promise<T>): Promise<T> {
     using lease = await store.lease(id);
     return await task(lease.image);
@@ -30,6 +34,7 @@ export function imageHandlers(store: VolumeStore): ImageHandlers {
     freeze: ({ id }) =>
       change(id, (image) => {
         if (!image.header.frozen) image.update({ frozen: true });
+        order.forget(id);
       }),
     grow: ({ id, size }) =>
       change(id, (image) => {
@@ -49,8 +54,12 @@ export function imageHandlers(store: VolumeStore): ImageHandlers {
     readBlock: ({ id, index, key }) =>
       use(id, (image) => readBlock(image, index, cipherOf(image.header, key))),
     readStored: ({ id, index }) => use(id, (image) => readBlock(image, index, asStored)),
-    writeBlock: ({ id, index, key, data }) =>
-      change(id, (image) => writeBlock(image, index, data, cipherOf(image.header, key))),
+    writeBlock: ({ id, index, key, data, sequence }) =>
+      change(id, (image) => {
+        image.requireWritable();
+        if (order.admit(id, index, sequence ?? 1))
+          writeBlock(image, index, data, cipherOf(image.header, key));
+      }),
     writeStored: ({ id, index, data }) =>
       change(id, (image) => {
         if (data.length === 0) image.zero(index * BLOCK_SIZE, BLOCK_SIZE, asStored, 'free');

@@ -5,15 +5,17 @@ import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, type Route, type Routes, routesOf } from '../hsm/protocol/link.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { isDiskFull } from '../platform/database/disk-space.ts';
+import { readFileIfExists } from '../platform/database/durable-file.ts';
 import { Attachments } from './attachments.ts';
 import { VolumeError } from './errors.ts';
 import { imageHandlers } from './handlers.ts';
-import { BLOCK_SIZE, volumesPath } from './layout.ts';
+import { BLOCK_SIZE, hostIdPath, volumesPath } from './layout.ts';
 import { toVolumeHost } from './messages.ts';
 import { type NbdAddress, NbdServer } from './nbd/server.ts';
 import { realDisk } from './store/disk.ts';
 import { diskIsFull } from './store/slots.ts';
 import { VolumeStore } from './store/store.ts';
+import { WriteOrder } from './write-order.ts';
 
 export interface VolumeHostOptions {
   readonly data: string;
@@ -48,7 +50,8 @@ export async function openVolumeHost(options: VolumeHostOptions): Promise<Volume
   const attachments = new Attachments(store);
   const server = opened.use(new NbdServer(listen, attachments, log));
   if (options.followsFailure) server.addProblem('the volume host failed and was restarted');
-  const routes = hostRoutes(folder, store, attachments, server).map(
+  const hostId = (await readFileIfExists(hostIdPath(data)))?.trim() ?? '';
+  const routes = hostRoutes(folder, hostId, store, attachments, server).map(
     (route) => route && withLinkErrors(withKeysErased(route), log),
   );
   const closing = opened.move();
@@ -58,11 +61,20 @@ export async function openVolumeHost(options: VolumeHostOptions): Promise<Volume
   };
 }
 
-function hostRoutes(folder: string, store: VolumeStore, attachments: Attachments, server: NbdServer): Routes {
+function hostRoutes(
+  folder: string,
+  hostId: string,
+  store: VolumeStore,
+  attachments: Attachments,
+  server: NbdServer,
+): Routes {
+  const order = new WriteOrder();
   return routesOf(toVolumeHost, {
-    ...imageHandlers(store),
+    ...imageHandlers(store, order),
+    identify: () => ({ id: hostId }),
     async remove({ id }) {
       await store.remove(id);
+      order.forget(id);
       for (const each of attachments.all) if (each.id === id) attachments.detach(each.attachment);
       collectKeysSoon();
       return {};

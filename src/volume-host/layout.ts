@@ -1,5 +1,6 @@
 /** The sizes and names of docs/formats/volume.md. */
 import { join } from 'node:path';
+import type { HostKind } from '../hsm-host/preshared-key.ts';
 
 /** The unit of encryption, in bytes. */
 export const SECTOR_SIZE = 4096;
@@ -16,3 +17,7 @@ export const DATA_KEY_SIZE = 64;
 export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(text);
 
 export const volumesPath = (data: string): string => join(data, 'volumes');
+/** Only the data folder of `lockholm volume-host` has this file. */
+export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
+
+export const VOLUME_HOST: HostKind = { command: 'volume-host', noun: 'volume', version: 1 };

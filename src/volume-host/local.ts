@@ -16,7 +16,7 @@ export async function openLocalVolumes(data: string): Promise<LocalVolumes> {
   const [hostEnd, clientEnd] = await makePair();
   const client = new VolumeClient(() => undefined);
   host.serve(hostEnd);
-  client.connect(clientEnd);
+  client.attach(clientEnd);
   await client.call('status', {});
   return {
     client,

@@ -75,8 +75,11 @@ export const toVolumeHost = {
   ),
   /** Returns the plaintext of a block; zeros if it is not mapped. */
   readBlock: define(10, struct({ id, index: u32, key }), struct({ data: bytes })),
-  /** Replaces a whole block. It is mapped afterwards, even if it has only zeros. */
-  writeBlock: define(11, struct({ id, index: u32, key, data: bytes }), empty),
+  /**
+   * Replaces a whole block. It is mapped afterwards, even if it has only zeros. Nothing is written if the block
+   * got a write with a higher `sequence` since the host started.
+   */
+  writeBlock: define(11, struct({ id, index: u32, key, data: bytes, sequence: optional(u32) }), empty),
   /** Returns a block as it is stored, for backups. */
   readStored: define(12, struct({ id, index: u32 }), struct({ data: bytes })),
   /** Writes a result of `readStored` to the same index of an image with the same key. Empty `data` unmaps the block. */
@@ -111,6 +114,8 @@ export const toVolumeHost = {
       refusedConnections: u64,
     }),
   ),
+  /** Returns the id of the host's volumes, which is empty in the data folder of a server. */
+  identify: define(18, empty, struct({ id: text })),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

@@ -4,7 +4,9 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Captures, type CapturesParts } from '../../src/operator/backup/volumes/captures.ts';
 import { JobRunner, type JobRunnerOptions } from '../../src/platform/database/job-runner.ts';
+import type { Term } from '../../src/platform/database/leader.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
+import { joinChanges } from '../../src/platform/database/table.ts';
 import type { OperationRow, ServiceCall } from '../../src/platform/service/operation.ts';
 import { completeSnapshot, putSnapshotBlock } from '../../src/services/ebs/operations/index.ts';
 import { Attachments } from '../../src/services/ec2/attachments.ts';
@@ -16,6 +18,7 @@ import { rowId } from '../../src/services/ec2/resources.ts';
 import {
   type Attachment,
   type SnapshotRecord,
+  slotTable,
   snapshotTable,
   type VolumeRecord,
   volumeTable,
@@ -43,13 +46,60 @@ async function withVolumes(t: TestContext, count: number, members: Partial<Volum
 test('a late export of a detached volume is ended, even on a host that has forgotten the detach', async (t) => {
   const { rows, volumes } = await withVolumes(t, 1);
   const sent: string[] = [];
-  const volumeHost = { call: async (name: string) => void sent.push(name) };
+  // The check before the export passed when the volume was still attached.
+  const call = async (name: string) => sent.push(name);
+  const volumeHost = { call, callIf: (_: unknown, name: string) => call(name) };
   const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
   const ended = { id: 'attach-1', salt: '' } as Attachment;
   await assert.rejects(attachments.serve(volumes[0] ?? assert.fail(), ended, Buffer.alloc(64)), {
     code: 'state',
   });
   assert.deepEqual(sent, ['attach', 'detach']);
+});
+
+/** Returns a volume host that records the names of its messages, and answers each with `reply`. */
+function recordingHost(reply: object = {}) {
+  const sent: string[] = [];
+  const call = async (name: string) => sent.push(name) && reply;
+  const callIf = async (isDue: () => Promise<boolean>, name: string) =>
+    (await isDue()) ? call(name) : undefined;
+  return { sent, call, callIf };
+}
+const attachment = { id: 'attach-1', salt: '', state: 'attached' } as Attachment;
+
+test('a former leader exports nothing, and no node exports what was detached', async (t) => {
+  const { rows, volumes } = await withVolumes(t, 1, { attachment });
+  const [volume = assert.fail()] = volumes;
+  const volumeHost = recordingHost();
+  const attachments = new Attachments({ rows, volumeHost } as unknown as Ec2);
+  const ended = { confirm: () => Promise.reject(new Error('deposed')) } as unknown as Term;
+  await assert.rejects(attachments.serve(volume, attachment, Buffer.alloc(64), ended), /deposed/);
+  await assert.rejects(attachments.serve(volume, { ...attachment, id: 'attach-0' }, Buffer.alloc(64)));
+  assert.deepEqual(volumeHost.sent, ['detach']);
+});
+
+test('the leader does not end an attachment that another node has just made', async (t) => {
+  const { rows } = await withVolumes(t, 0);
+  const volumeHost = recordingHost({ attachments: [{ attachment: attachment.id }] });
+  const volume = { attachment, dataKey: {} } as VolumeRecord;
+  const peers = {
+    catchUp: () => rows.commit(volumeTable.upsert('new', undefined, volume)).catch(() => undefined),
+  };
+  const attachments = new Attachments({ rows, volumeHost, peers } as unknown as Ec2);
+  t.after(attachments.lead({ run: (work) => work() } as Term));
+  await attachments.reconcile();
+  assert.deepEqual(new Set(volumeHost.sent), new Set(['status']));
+});
+
+test('two nodes cannot both take the last attachment of an account', async (t) => {
+  const { rows } = await withVolumes(t, 0);
+  const reserve = () => new Attachments({ rows } as unknown as Ec2).reserve('000000000000');
+  const take = (slot: string) => slotTable.insert(slot, { volumeId: '' });
+  await rows.commit(joinChanges(Array.from({ length: 127 }, (_, index) => take(`000000000000/${index}`))));
+  const [first, second] = [await reserve(), await reserve()];
+  await rows.commit(take(first.slot));
+  await assert.rejects(rows.commit(take(second.slot)), { code: 'conflict' });
+  await assert.rejects(reserve(), { code: 'AttachmentLimitExceeded' });
 });
 
 test('long copies take only one place in the job runner', async (t) => {
@@ -93,7 +143,7 @@ async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
   const commit: ServiceCall['commit'] = async (change) => void (await rows.commit(change));
   const call = { ...scope, time: 1, record: {}, commit } as unknown as ServiceCall;
   const depsOf = (onMessage: () => Promise<unknown> = async () => undefined) =>
-    ({ rows, clock, volumeHost: { call: onMessage } }) as unknown as Ec2;
+    ({ rows, clock, volumeHost: { call: onMessage, callIf: onMessage } }) as unknown as Ec2;
   const run = async (row: OperationRow<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>
     row.bind(depsOf(onMessage), '').run(input, call, () => found);
   return { rows, found, call, depsOf, run, block: putInput(value.id, 0, blockOf('late')) };

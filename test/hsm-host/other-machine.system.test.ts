@@ -12,7 +12,7 @@ import { CreateKeyCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms
 import { newKey, selfSigned } from '../../src/hsm/certificates.ts';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { HostClient } from '../../src/hsm-host/client.ts';
-import { serverIdentity, tlsOptions } from '../../src/hsm-host/preshared-key.ts';
+import { HSM_HOST, serverIdentity, tlsOptionsFor } from '../../src/hsm-host/preshared-key.ts';
 import { RemoteHost } from '../../src/hsm-host/remote-host.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
@@ -194,7 +194,11 @@ test('a peer with a trusted certificate instead of the key is not accepted as th
   const cert = selfSigned(key, { clusterId: 'impostor', hsmId: 'localhost' });
   const trusted = getCACertificates();
   setDefaultCACertificates([cert]);
-  const impostor = createServer({ ...tlsOptions, cert, key: key.export({ type: 'pkcs8', format: 'pem' }) });
+  const impostor = createServer({
+    ...tlsOptionsFor(HSM_HOST),
+    cert,
+    key: key.export({ type: 'pkcs8', format: 'pem' }),
+  });
   const client = new HostClient({ requestPair: () => undefined, machine: 'localhost' });
   t.after(() => {
     client.close();

@@ -78,10 +78,7 @@ test('calls that would need the disk of a node name the missing setting', async 
   assert.match(await (await aws('cloudhsm').fetch(a.endpoint, { headers, body: '{}' })).text(), /--hsm-host/);
   const body = new URLSearchParams({ Action: 'DescribeVolumes', Version: '2016-11-15' }).toString();
   const form = { 'Content-Type': 'application/x-www-form-urlencoded' };
-  assert.match(
-    await (await aws('ec2').fetch(a.endpoint, { headers: form, body })).text(),
-    /no host for volumes/,
-  );
+  assert.match(await (await aws('ec2').fetch(a.endpoint, { headers: form, body })).text(), /--volume-host/);
 });
 
 test('a node refuses to rotate the seal while others run', async () => {

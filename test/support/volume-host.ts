@@ -10,7 +10,7 @@ export function startVolumeProcess(data: string, port = 0) {
   const host: VolumeProcess = new VolumeProcess({
     data,
     listen: { host: '127.0.0.1', port },
-    onPair: (socket) => client.connect(socket),
+    onPair: (socket) => client.attach(socket),
     log: () => undefined,
     backoff: { ...defaultBackoff, capMs: 50 },
   });

@@ -47,6 +47,15 @@ async function assertBlock(id: string, index: number, fill: string, dataKey = ke
   assert.ok(Buffer.alloc(BLOCK_SIZE, fill).equals(block.data), `block ${index} of ${id}`);
 }
 
+test('a write of a block that a later one has overtaken changes nothing', async () => {
+  const id = 'snap-overtaken';
+  await create(id);
+  for (const sequence of [3, 2, 1])
+    await call('writeBlock', { id, index: 0, key, sequence, data: Buffer.alloc(BLOCK_SIZE, `${sequence}`) });
+  await assertBlock(id, 0, '3');
+  await call('remove', { id });
+});
+
 test('an empty volume of 1 TiB takes one page, and its files never hold plaintext', async () => {
   await create('thin');
   assert.equal(statSync(path('thin', 'thin.map')).size, 512);

@@ -38,7 +38,7 @@ import { type CustodianContext, withCustodians } from './custodians.ts';
 import { dataKeyFacts, keyOutputsOf } from './data-keys.ts';
 import { checkDeclarations, declaredFacts } from './declared.ts';
 import { disclosureFacts, hasNotices } from './disclosures.ts';
-import { type DiskSubject, Disks, diskFacts } from './disks.ts';
+import { type DiskSubject, Disks } from './disks.ts';
 import {
   type EarlierBucket,
   type EarlierMaterial,
@@ -297,7 +297,7 @@ export class Collector {
         ...this.#use(key, holdings, now, access.get(key.record ?? key)),
       ]),
       ...bucketKeyFacts(machine, bucketKeys, this.#sources.isBucketKeyOpen),
-      ...diskFacts(context, question, groups),
+      ...this.disks.facts(context, question, groups),
       ...machines.flatMap((each) => [
         ...backupFacts(groups, people, each),
         ...restoringFacts(groups, keys, people, each),

@@ -17,7 +17,9 @@ import { type KeyHistory, kmsKeyHistory } from './key-history.ts';
 import type { MaterialContext } from './materials.ts';
 import { DATA_FOLDER, DATABASE, FRONT, SEAL, UNENCRYPTED, VOLUME_HOST, VOLUME_KEY } from './names.ts';
 import { keyNameOf, type ObjectsUnder, resolveMaterial } from './objects.ts';
+import type { People } from './people.ts';
 import type { KnownBackup } from './sources.ts';
+import { volumeMachineFacts } from './volume-machines.ts';
 
 export interface DiskSubject extends Disk {
   /** The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies. */
@@ -55,11 +57,13 @@ export class Disks {
   readonly #rows: Rows;
   readonly #byPool: ReadonlyMap<string, readonly Disk[]>;
   readonly #attached: readonly Disk[];
+  readonly #keyArns: ReadonlySet<string | undefined>;
 
   private constructor(rows: Rows, all: readonly Disk[]) {
     this.#rows = rows;
     this.#byPool = Map.groupBy(all, ({ pool }) => pool);
     this.#attached = all.filter(({ attachment }) => attachment);
+    this.#keyArns = new Set(all.map(({ dataKey }) => dataKey?.keyArn));
   }
 
   static async open(rows: Rows): Promise<Disks> {
@@ -117,6 +121,21 @@ export class Disks {
     };
   }
 
+  /** Returns the facts about the volume hosts, for a question that `widen` has returned. */
+  facts(
+    context: MaterialContext & { readonly people: People },
+    question: Question,
+    backups: readonly BackupGroup[],
+  ): readonly Fact[] {
+    const { disk, subject, keys } = question;
+    const isAboutDisks = disk !== undefined || ('key' in subject && this.#keyArns.has(subject.key));
+    const machines = isAboutDisks ? (context.machine.volumeMachines ?? []) : [];
+    return [
+      ...diskFacts(context, question, backups),
+      ...machines.flatMap((host) => volumeMachineFacts(context, host, keys, keys.filter(isVolumeKey))),
+    ];
+  }
+
   /** Whether the data folder or a backup may have blocks of the pool. */
   async remains(pool: string, backups: readonly KnownBackup[]): Promise<boolean> {
     if (pool === UNKNOWN_POOL || this.#byPool.has(pool)) return true;
@@ -139,7 +158,7 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
   });
 
 /** Returns what the volume host has in memory, and where content is stored without encryption. */
-export function diskFacts(
+function diskFacts(
   { machine, accessPeriods }: MaterialContext,
   { subject, keys, relatives = [] }: Question,
   backups: readonly BackupGroup[],

@@ -16,6 +16,8 @@ import {
   SEAL_FILE,
   SESSION_KEY,
   s3RootName,
+  volumeHostName,
+  volumesName,
 } from './names.ts';
 import { machinesOf } from './nodes.ts';
 import type { KnownBackup, Machine } from './sources.ts';
@@ -30,7 +32,7 @@ interface Inventory {
 
 /** Lists the hosts, users, processes, places and secrets against which declarations are checked. */
 export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms }: Inventory): KnownNames {
-  const { host, user, nodes } = machine;
+  const { host, user, nodes, volumeMachines = [] } = machine;
   const database = nodes === undefined ? [] : [DATABASE];
   const hasSeal = machinesOf(machine).some(({ seal }) => seal.isThere);
   const found = backups.filter((backup) => backup.where !== 'moved' && backupExists(backup));
@@ -39,9 +41,9 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
     user,
     nodes,
     accounts: accounts.flatMap(({ id, name }) => [id, `account ${id}`, name]),
-    hosts: hsms.hosts,
+    hosts: [...hsms.hosts, ...volumeMachines],
     users: [user, ...hsms.users],
-    processes: [FRONT, ENGINE, ...hsms.processes],
+    processes: [FRONT, ENGINE, ...hsms.processes, ...volumeMachines.map(volumeHostName)],
     places: [
       DATA_FOLDER,
       SEAL_FILE,
@@ -49,6 +51,7 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
       ...database,
       ...backups.map(({ id }) => backupName(id)),
       ...hsms.places,
+      ...volumeMachines.map(volumesName),
     ],
     secrets: [
       SEAL,
@@ -61,6 +64,7 @@ export function collectKnownNames({ machine, backups, domainKeys, accounts, hsms
     present: [
       DATA_FOLDER,
       ...database,
+      ...volumeMachines.map(volumesName),
       ...(hasSeal ? [SEAL_FILE] : []),
       ...found.map(({ id }) => backupName(id)),
     ],

@@ -3,6 +3,9 @@
 export const FRONT = 'front';
 export const ENGINE = 'engine';
 export const VOLUME_HOST = 'volume-host';
+/** The process and the files of `lockholm volume-host` on a machine. */
+export const volumeHostName = (host: string): string => `${VOLUME_HOST}:${host}`;
+export const volumesName = (host: string): string => `volumes:${host}`;
 /** The data key of an attached volume, which the volume host has in memory. */
 export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */

@@ -36,6 +36,8 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
+  /** Every name under which nodes have reached `lockholm volume-host`. */
+  readonly volumeMachines?: readonly string[];
   /** Present if the data is in PostgreSQL, or has been. */
   readonly nodes?: {
     /** The hosts that have run a node with the present root key, and with any. */

@@ -149,7 +149,9 @@ async function viewerOf(
   const machine = await all.machine();
   const own = [machine, ...(machine.nodes?.ever ?? [])].flatMap(({ host, user }) => [host, user]);
   const flat = (names: Names): readonly string[] => Object.values(names).flat();
-  const foreign = new Set(flat(await all.hsm.names())).difference(new Set([...flat(hsms), ...own]));
+  const foreign = new Set(flat(await all.hsm.names())).difference(
+    new Set([...flat(hsms), ...own, ...(machine.volumeMachines ?? [])]),
+  );
   return {
     id,
     name: accounts.find((each) => each.id === id)?.name ?? '',

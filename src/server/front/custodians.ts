@@ -54,8 +54,8 @@ export async function openCustodians(
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
       const { settings: signed = {}, serial } = stored.value;
-      // Rules from before that setting existed have approved no device.
-      const settings: JsonObject = { ...signed, devices: signed.devices ?? [] };
+      // Rules from before these settings existed have approved no device and no host.
+      const settings: JsonObject = { devices: [], 'volume-host': null, ...signed };
       approved = settings;
       const fixed = guarded.filter(({ key }) => key !== ROOTS && key in settings);
       live.override(Object.fromEntries(fixed.map(({ key, name }) => [name, settings[key]])));

@@ -25,6 +25,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { Services } from './services.ts';
 import type { StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
+import { volumeMachines } from './volume-host.ts';
 
 export interface CustodyParts {
   readonly settings: Settings;
@@ -55,13 +56,15 @@ function sourcesOf(
   const { cloudHsm } = services;
   const { clock } = events;
   const now = () => clock.now();
-  const machine = async () =>
-    withNodes(
+  const machine = async () => ({
+    volumeMachines: await volumeMachines(rows),
+    ...(await withNodes(
       await machineOf(server, listen.host),
       rows,
       domain.inForce.sealGeneration,
       services.joined !== undefined,
-    );
+    )),
+  });
   const clusters: ServerSources['clusters'] = {
     rows,
     now,

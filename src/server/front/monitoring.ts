@@ -188,7 +188,8 @@ async function readState({ seal, clock, storage, unsealed, services }: Monitored
 
 async function volumeHostStatus({ volumeHost }: Services): Promise<StoredState['volumeHost']> {
   if (volumeHost.state === 'unused') return undefined;
-  const silent = { problems: ['the volume host does not answer'] };
+  const silent = { problems: [volumeHost.problem ?? 'the volume host does not answer'] };
+  if (volumeHost.problem !== undefined) return silent;
   return Promise.race([
     volumeHost.call('status', {}).catch(() => silent),
     delay(HOST_WAIT_MS, silent, { ref: false }),

@@ -49,12 +49,14 @@ export function refusedServices({
   objects,
   hsmHost,
   hsmHosts,
+  volumeHost,
 }: Settings): ReadonlyMap<string, string> {
   const refused = new Map<string, string>();
   if (store === null) return refused;
   if (objects === null) refused.set('s3', 'On nodes without the setting --objects');
   if (hsmHost === null && hsmHosts.length === 0)
     refused.set('cloudhsm', 'On nodes without the setting --hsm-host');
-  for (const name of ['ec2', 'ebs']) refused.set(name, 'On several nodes, which have no host for volumes');
+  if (volumeHost === null)
+    for (const name of ['ec2', 'ebs']) refused.set(name, 'On nodes without the setting --volume-host');
   return refused;
 }

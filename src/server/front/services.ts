@@ -38,6 +38,7 @@ import type { JoinedNode } from './node.ts';
 import { refusedServices } from './postgres.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
+import { remoteVolumeHost } from './volume-host.ts';
 
 const NO_JOBS: JobStatus = { running: 0, clock: 'trusted', held: [] };
 
@@ -47,7 +48,7 @@ export async function startServices(
   storage: StoreAndJournal,
   unsealed: Unsealed,
   hsmHost: HsmHosts,
-  volumeHost: VolumeClient,
+  localVolumes: VolumeClient,
   joined: JoinedNode | undefined,
 ) {
   const { settings, live, log, clock, closing } = opening;
@@ -56,6 +57,7 @@ export async function startServices(
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
 
+  const volumeHost = (await remoteVolumeHost(settings, rows, log)) ?? localVolumes;
   closing.defer(() => hsmHost.close());
   closing.defer(() => volumeHost.close());
 
@@ -222,6 +224,7 @@ export async function startServices(
     if (isLive) return;
     isLive = true;
     hsmHost.open(hostsIdentity);
+    if (volumeHost !== localVolumes) volumeHost.open();
     for (const work of deferred) work();
   };
   // Only a restore suspends accounts. Another node may then promote the server, or resume an account.

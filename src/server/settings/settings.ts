@@ -41,6 +41,7 @@ import {
 } from './sources.ts';
 import { nodesProblems, storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
+import { volumeProblems, volumeRows } from './volumes.ts';
 import { xksProblems, xksRows } from './xks.ts';
 import { xksAllowList } from './xks-allow-list.ts';
 
@@ -77,13 +78,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   ...consoleRows,
   ...xksRows,
-  row('volumeListen', {
-    takes: '<host:port>',
-    description: 'where NBD clients connect to attached volumes, always with TLS',
-    default: '',
-    defaultText: 'port 10809 on the host of --listen',
-    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-  }),
+  ...volumeRows,
   row('dev', {
     takes: '',
     description: 'for tests: any access key and signature is accepted; permanently marks the data folder',
@@ -353,6 +348,7 @@ export function loadSettings(sources: SettingSources): Settings {
   const settings = { ...values, dev, s3Domain } as unknown as Settings;
   refuseOpenDev(settings);
   problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
+  problems.push(...volumeProblems(settings));
   if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }

@@ -34,6 +34,9 @@ export interface Settings extends ServiceSettings {
   readonly xksClientName: string | null;
   /** Null: derived from `listen`. */
   readonly volumeListen: ListenAddress | null;
+  /** The address of `lockholm volume-host`, and the absolute path of a copy of its pre-shared key. */
+  readonly volumeHost: ListenAddress | null;
+  readonly volumeHostKey: string;
   /** Like `dev`, but also allows listening on addresses that other machines can reach. */
   readonly devOpen: boolean;
   /** Absolute path of an init file, or of a folder of them. */

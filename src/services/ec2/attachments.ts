@@ -6,6 +6,7 @@
 import { messageOf, ServiceError } from '../../core/errors.ts';
 import { type AccountRegion, assertDefined } from '../../core/ids.ts';
 import { deriveBlocks } from '../../core/kdf.ts';
+import { takeRandom } from '../../core/random-pool.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Term } from '../../platform/database/leader.ts';
@@ -15,10 +16,10 @@ import { joinChanges } from '../../platform/database/table.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
-import { type Named, scheduleFor } from './cleanup.ts';
+import { type Named, scheduleFor, sourceImageOf } from './cleanup.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, findVolume, rowId } from './resources.ts';
-import { type Attachment, deviceTable, GIB, type VolumeRecord, volumeTable } from './tables.ts';
+import { type Attachment, deviceTable, GIB, slotTable, type VolumeRecord, volumeTable } from './tables.ts';
 
 export const SALT_SIZE = 32;
 /** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
@@ -33,8 +34,8 @@ export const deviceRowId = (
 export class Attachments {
   readonly #platform: Platform;
   readonly #failures = new Map<string, string>();
-  /** The account of each AttachVolume that is running. */
-  readonly #reserved = new Set<{ readonly account: string }>();
+  /** The slot of each AttachVolume that is running. */
+  readonly #reserved = new Set<string>();
   #retryMs: number = RETRY_MS.first;
   #timer: NodeJS.Timeout | undefined;
   #term: Term | undefined;
@@ -48,6 +49,16 @@ export class Attachments {
     return this.#failures;
   }
 
+  /** Returns a test of whether a volume cannot be served. Only the leader knows its failures, so a node asks the host. */
+  async findImpaired(): Promise<(volume: VolumeRecord) => boolean> {
+    const { volumeHost, peers } = this.#platform;
+    if (peers === undefined) return ({ id }) => this.#failures.has(id);
+    const status = await volumeHost.call('status', {}).catch(() => undefined);
+    const exported = new Set(status?.attachments.map(({ attachment }) => attachment));
+    return ({ attachment }) =>
+      status === undefined || (attachment?.state === 'attached' && !exported.has(attachment.id));
+  }
+
   /** Reconciles during a term. Returns a function that stops that. */
   lead(term: Term): () => void {
     this.#term = term;
@@ -59,33 +70,57 @@ export class Attachments {
     };
   }
 
-  /** Rejects if the account cannot have another attachment. Dispose of the result after the commit. */
-  async reserve(account: string): Promise<Disposable> {
-    const running = [...this.#reserved].filter((each) => each.account === account).length;
-    const reservation = { account };
-    this.#reserved.add(reservation);
-    using unlessKept = new DisposableStack();
-    unlessKept.defer(() => this.#reserved.delete(reservation));
-    if (running + (await this.#platform.rows.count(deviceTable, `${account}/`)) >= MAX_ATTACHMENTS)
+  /**
+   * Rejects if the account cannot have another attachment. Commit a row for the slot with the attachment, and then
+   * dispose of the result. Two nodes that chose the same slot conflict, so the limit holds across nodes.
+   */
+  async reserve(account: string): Promise<Disposable & { readonly slot: string }> {
+    const { rows } = this.#platform;
+    const [devices, slots] = await Promise.all([
+      // Attachments of earlier releases have no slot.
+      rows.count(deviceTable, `${account}/`),
+      rows.scan(slotTable, `${account}/`, { limit: MAX_ATTACHMENTS }),
+    ]);
+    const used = new Set(slots.map(({ id }) => id)).union(this.#reserved);
+    const free = Array.from({ length: MAX_ATTACHMENTS }, (_, index) => `${account}/${index}`)
+      .filter((slot) => !used.has(slot))
+      .slice(Math.max(0, devices - slots.length));
+    const slot = free[takeRandom(2).readUInt16BE() % free.length];
+    if (slot === undefined)
       throw new ServiceError(
         'AttachmentLimitExceeded',
         `An account can have ${MAX_ATTACHMENTS} attached volumes.`,
       );
-    return unlessKept.move();
+    this.#reserved.add(slot);
+    return { slot, [Symbol.dispose]: () => void this.#reserved.delete(slot) };
   }
 
-  /** Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. */
-  async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined) {
+  /**
+   * Exports a committed attachment, unless it is exported already. Returns its address and pre-shared key. With `term`,
+   * it rejects once another node leads.
+   */
+  async serve(volume: Named, attachment: Attachment, key: Uint8Array | undefined, term?: Term) {
     const { rows, volumeHost, peers } = this.#platform;
     const { id } = volume;
     const salt = Buffer.from(attachment.salt, 'base64');
     const secret = key ?? (await this.#secretOf(attachment));
     const psk = deriveBlocks(secret, 'lockholm/volume-attachment/1', salt, 1);
-    const address = await volumeHost.call('attach', { id, attachment: attachment.id, key, psk });
+    const isAttached = async (): Promise<boolean> => {
+      await term?.confirm();
+      await peers?.catchUp();
+      const current = (await findVolume(rows, volume, id))?.value.attachment;
+      return current?.id === attachment.id && current.state === 'attached';
+    };
+    // Without its source, the copy of a former leader cannot refill blocks that the client has trimmed.
+    if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
     // A host that has restarted does not know which attachments have ended.
-    await peers?.catchUp();
-    const current = (await findVolume(rows, volume, id))?.value.attachment;
-    if (current?.id !== attachment.id || current.state !== 'attached') {
+    const address = await volumeHost.callIf(isAttached, 'attach', {
+      id,
+      attachment: attachment.id,
+      key,
+      psk,
+    });
+    if (address === undefined || !(await isAttached())) {
       await volumeHost.call('detach', { attachment: attachment.id });
       throw new VolumeError('state', 'the attachment has ended');
     }
@@ -120,8 +155,13 @@ export class Attachments {
         await volumeHost.call('detach', { attachment: attachment.id });
         await retireGrants(this.#platform, attachment.grants);
         const device = await rows.get(deviceTable, deviceRowId(name, attachment));
+        const slot = attachment.slot && (await rows.get(slotTable, attachment.slot));
         await rows.commit(
-          joinChanges(volumeTable.update(found, detached), device ? deviceTable.delete(device) : {}),
+          joinChanges(
+            volumeTable.update(found, detached),
+            device ? deviceTable.delete(device) : {},
+            slot ? slotTable.delete(slot) : {},
+          ),
         );
         this.#failures.delete(id);
         await this.settle(name);
@@ -144,7 +184,7 @@ export class Attachments {
     const term = this.#term;
     if (term === undefined) return;
     const isComplete = await term
-      .run(() => this.#compare())
+      .run(() => this.#compare(term))
       .catch((error: unknown) => {
         if (!term.signal.aborted) this.#platform.log.warn('attached volumes could not be checked', { error });
         return false;
@@ -153,33 +193,34 @@ export class Attachments {
     this.#retryMs = isComplete ? RETRY_MS.first : Math.min(2 * this.#retryMs, RETRY_MS.max);
   });
 
-  async #compare(): Promise<boolean> {
-    const { rows, volumeHost } = this.#platform;
+  async #compare(term: Term): Promise<boolean> {
+    const { rows, volumeHost, peers } = this.#platform;
     if (volumeHost.state === 'unused' && (await rows.count(deviceTable, '')) === 0) return true;
     // The host is asked before the rows are read, so that a concurrent AttachVolume does not look like a stale export.
     const unclaimed = new Set(
       (await volumeHost.call('status', {})).attachments.map(({ attachment }) => attachment),
     );
+    await peers?.catchUp();
     const missing = new Set<string>();
     for await (const { value } of scanAll(rows, volumeTable, '')) {
       if (value.attachment?.state !== 'attached') continue;
       // A rotation of the seal changes the pre-shared key of an unencrypted volume, and the host outlasts it.
       if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
       missing.add(value.id);
-      await this.#reattach(value, value.attachment);
+      await this.#reattach(value, value.attachment, term);
     }
     for (const attachment of unclaimed) await volumeHost.call('detach', { attachment });
     for (const id of this.#failures.keys()) if (!missing.has(id)) this.#failures.delete(id);
     return this.#failures.size === 0;
   }
 
-  async #reattach(volume: VolumeRecord, attachment: Attachment): Promise<void> {
+  async #reattach(volume: VolumeRecord, attachment: Attachment, term: Term): Promise<void> {
     const { backup, log } = this.#platform;
     try {
       if (backup.isSuspended(volume.account)) throw new Error('The account is suspended.');
       if (volume.state !== 'ready') throw new Error('The volume has no content.');
       using key = await openKey(this.#platform, volume.dataKey, arnOf(volume));
-      (await this.serve(volume, attachment, key.bytes)).psk.fill(0);
+      (await this.serve(volume, attachment, key.bytes, term)).psk.fill(0);
     } catch (error) {
       const reason = messageOf(error);
       if (this.#failures.get(volume.id) !== reason)

@@ -50,7 +50,7 @@ export const getVolumeConnection = operationsOf<typeof model, { readonly ec2: Ec
       await call.commit(
         volumeTable.update(found, { ...found.value, attachment: { ...attachment, keyHolders } }),
       );
-      const Host = host === '0.0.0.0' || host === '::' ? undefined : host;
+      const Host = host === '0.0.0.0' || host === '::' ? ec2.volumeHost.machine : host;
       return { Host, Port: port, ExportName: id, Identity: attachment.id, PreSharedKey: psk.toString('hex') };
     },
   },

@@ -19,6 +19,7 @@ import {
   type ImageRecord,
   requestTable,
   shareTable,
+  slotTable,
   snapshotTable,
   volumeTable,
 } from './tables.ts';
@@ -39,7 +40,7 @@ export const ec2Service = defineService({
   protocols: [{ own: (service, signatures) => ec2Query(service, signatures, model.metadata.xmlNamespace) }],
   signatures: 'standard',
   errors: { internal: 'InternalError', unavailable: 'Unavailable', unsupported },
-  tables: [volumeTable, snapshotTable, shareTable, deviceTable, requestTable, defaultsTable],
+  tables: [volumeTable, snapshotTable, shareTable, deviceTable, slotTable, requestTable, defaultsTable],
   resources: [volumeResource, snapshotResource],
   operations: Object.values(operations),
   effects,

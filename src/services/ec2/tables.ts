@@ -63,6 +63,8 @@ export interface Attachment {
   /** The pre-shared key is derived from these random bytes, in base64, and the data key or a secret of the engine. */
   readonly salt: string;
   readonly grants: readonly Grant[];
+  /** The id of its row in `slotTable`. */
+  readonly slot?: string;
   /** The ARNs of the users and roles that have fetched the pre-shared key. */
   readonly keyHolders: readonly string[];
 }
@@ -121,6 +123,13 @@ export const shareTable = defineIndex<{ readonly owner: AccountRegion['account']
 
 /** The devices that are in use. Ids are `<account>/<region>/<instance id>/<device>`. */
 export const deviceTable = defineTable<{ readonly volumeId: string }>({ ...common, name: 'volume-device' });
+
+/** The places that attachments take within their account's limit. Ids are `<account>/<number>`. */
+export const slotTable = defineTable<{ readonly volumeId: string }>({
+  ...common,
+  name: 'attachment-slot',
+  sinceSchema: 8,
+});
 
 /** Recent calls of CreateVolume and StartSnapshot. Ids are `<account>/<region>/<hash of the ClientToken>`. */
 export const requestTable = defineTable<{ readonly volumeId: string; readonly inputHash: string }>({

@@ -22,6 +22,7 @@ export const completeSnapshot = operation('CompleteSnapshot', {
       // The first check leaves a wrong upload writable. The second finds the writes that came in between.
       await requireMatchingBlocks(ec2.rows, found.id, input, key);
       await ec2.volumeHost.call('freeze', { id: value.id }).catch(hostFailure(value.id));
+      await ec2.peers?.catchUp();
       await requireMatchingBlocks(ec2.rows, found.id, input, key);
     });
     await call.commit(

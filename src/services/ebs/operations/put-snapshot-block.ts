@@ -7,7 +7,7 @@ import { hostFailure, invalid } from '../errors.ts';
 import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
 import { blockRowId, blockTable, maskChecksum } from '../uploads.ts';
 
-/** The writers of one block take turns, so that its row describes the last write. */
+/** The writers of one block on this node take turns, so that their commits rarely conflict. */
 const writers = new TaskQueue();
 
 /** EBS direct APIs reference, "PutSnapshotBlock". */
@@ -30,15 +30,24 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
       throw invalid('INVALID_BLOCK', 'The checksum is not the SHA-256 of the block.');
     const rowId = blockRowId(found.id, index);
     const write = async (key: Uint8Array | undefined) => {
-      const { rows, volumeHost } = ec2;
+      const { rows, volumeHost, peers } = ec2;
       // The row changes before the block does, so that CompleteSnapshot never accepts the checksum of other content.
       const begun = { salt: randomUUID(), time: call.time };
       const before = await rows.get(blockTable, rowId);
       await rows.commit(joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)));
-      const own = await rows.get(blockTable, rowId);
-      await volumeHost.call('writeBlock', { id, index, key, data }).catch(hostFailure(id));
+      const findOwn = async () => {
+        await peers?.catchUp();
+        const row = await rows.get(blockTable, rowId);
+        return row?.value.salt === begun.salt ? row : undefined;
+      };
+      // The writer that changed the row last wins. One that it has overtaken counts as written and overwritten.
+      const block = { id, index, key, data, sequence: (before?.version ?? 0) + 1 };
+      await volumeHost
+        .callIf(async () => (await findOwn()) !== undefined, 'writeBlock', block)
+        .catch(hostFailure(id));
+      const own = await findOwn();
       const written = { ...begun, checksum: maskChecksum(key, begun.salt, Checksum) };
-      return blockTable.upsert(rowId, own, written);
+      return own ? blockTable.update(own, written) : {};
     };
     const change = await writers.run(() => withDataKey(ec2, call, found.value, write), rowId);
     await call.commit(joinChanges(snapshotTable.expect(found), change));

@@ -10,7 +10,7 @@ import { requireReady } from '../new-image.ts';
 import { arnOf, newId } from '../resources.ts';
 import { attachmentsOf } from '../responses.ts';
 import { onAttachment } from '../rules/targets.ts';
-import { type Attachment, deviceTable, volumeTable } from '../tables.ts';
+import { type Attachment, deviceTable, slotTable, volumeTable } from '../tables.ts';
 import { requireInstanceId } from './describe-instances.ts';
 
 /** EC2 API reference, "AttachVolume". The instance and the device are names that the caller chooses. */
@@ -30,7 +30,7 @@ export const attachVolume = operation('AttachVolume', {
     const deviceId = deviceRowId(call, { instanceId, device });
     if (await ec2.rows.get(deviceTable, deviceId))
       throw invalidValue(`Attachment point ${device} is already in use`);
-    using _ = await ec2.attachments.reserve(call.account);
+    using reserved = await ec2.attachments.reserve(call.account);
     await using undo = new Undo(ec2, call);
     const grants = await undo.createGrants(call.caller, dataKey);
     using key = await openKey(ec2, dataKey, arnOf(found.value));
@@ -43,6 +43,7 @@ export const attachVolume = operation('AttachVolume', {
       state: 'attached',
       salt,
       grants,
+      slot: reserved.slot,
       keyHolders: [],
     };
     const volume = { ...found.value, attachment };
@@ -50,6 +51,7 @@ export const attachVolume = operation('AttachVolume', {
       joinChanges(
         volumeTable.update(found, volume),
         deviceTable.insert(deviceId, { volumeId: id }),
+        slotTable.insert(reserved.slot, { volumeId: id }),
         undo.cancel,
       ),
     );

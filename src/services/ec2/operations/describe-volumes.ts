@@ -66,8 +66,10 @@ export const describeVolumesModifications = operation('DescribeVolumesModificati
 export const describeVolumeStatus = operation('DescribeVolumeStatus', {
   ...listing,
   async run(input, call, _found, { rows, attachments }) {
-    const statusOf = ({ id, zone, state, stateMessage }: VolumeRecord): VolumeStatusItem[] => {
-      const isImpaired = state === 'error' || attachments.failures.has(id);
+    const isUnserved = await attachments.findImpaired();
+    const statusOf = (volume: VolumeRecord): VolumeStatusItem[] => {
+      const { id, zone, state, stateMessage } = volume;
+      const isImpaired = state === 'error' || isUnserved(volume);
       const Description =
         stateMessage ?? 'The volume cannot be served. Check its KMS key and the grant for EC2.';
       return [

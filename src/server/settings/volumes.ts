@@ -1,0 +1,45 @@
+/** The settings that say where volumes are kept and served. */
+import { join } from 'node:path';
+import { type ListenAddress, listenAddress, path } from './parsers.ts';
+import { row, type SettingRow } from './row.ts';
+import type { Settings } from './values.ts';
+
+export const volumeRows: readonly SettingRow[] = [
+  row('volumeListen', {
+    takes: '<host:port>',
+    description: 'where NBD clients connect to attached volumes, always with TLS',
+    default: '',
+    defaultText: 'port 10809 on the host of --listen',
+    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+  }),
+  row('volumeHost', {
+    takes: '<host:port>',
+    description: 'the address of `lockholm volume-host`, which keeps the volumes of several nodes',
+    default: '',
+    defaultText: 'none',
+    parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
+    // That machine gets the data keys of volumes.
+    needsApproval: true,
+  }),
+  row('volumeHostKey', {
+    takes: '<file>',
+    description: 'a copy of the key file that `lockholm volume-host` created there',
+    default: (data) => join(data, 'volume-host-key'),
+    defaultText: '<data>/volume-host-key',
+    parse: path,
+  }),
+];
+
+/** Returns what is wrong with these settings together. */
+export const volumeProblems = ({ volumeHost, store }: Settings): readonly string[] =>
+  volumeHost !== null && store === null
+    ? ['volume-host needs store: a single server keeps its volumes in its data folder']
+    : [];
+
+/** IANA's port for NBD. */
+const NBD_PORT = 10_809;
+
+/** A server on any free port shares its machine with others, so its volumes take a free port too. */
+export function volumeAddress({ volumeListen, listen }: Settings): ListenAddress {
+  return volumeListen ?? { host: listen.host, port: listen.port === 0 ? 0 : NBD_PORT };
+}

@@ -1,0 +1,221 @@
+/** Two nodes and `lockholm volume-host`, started as docs/operate/volume-host.md says. The tests run in order. */
+
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { promisify } from 'node:util';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { waitForArchive } from '../../src/cli/orders/archive.ts';
+import { connectToHost, readPresharedKey, serverIdentity } from '../../src/hsm-host/preshared-key.ts';
+import { credentialsSection } from '../../src/operator/aws-files.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
+import { VOLUME_HOST } from '../../src/volume-host/layout.ts';
+import { until } from '../backup/site.ts';
+import { s3Caller } from '../s3/s3-raw.ts';
+import { anyCaller, element, succeeded } from '../support/any-service.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { shellBlocks } from '../support/documents.ts';
+import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
+import { lockholmMain, programEnvironment } from '../support/environment.ts';
+import { NbdClient } from '../support/nbd-client.ts';
+import { startNodes } from '../support/nodes.ts';
+import { startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import type { TestServer } from '../support/server.ts';
+
+await requirePrograms('postgres', 'nbdcopy');
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-volume-host-'));
+const path = (...names: string[]) => join(folder, ...names);
+
+async function startHost(name: string, listen: string) {
+  const [, ...args] = shellBlocks('docs/operate/volume-host.md')
+    .join('')
+    .replace('/var/lib/lockholm-volumes', path(name))
+    .replace('0.0.0.0:4570', `${listen} --volume-listen 127.0.0.1:0`)
+    .trim()
+    .split(' ');
+  const child = spawn(process.execPath, [lockholmMain, ...args], { env: programEnvironment });
+  child.stderr.resume();
+  const exited = once(child, 'exit');
+  const [printed] = await Promise.race([once(child.stdout, 'data'), exited]);
+  const [, address = assert.fail(`${printed}`)] = / keeps volumes at (\S+) /.exec(`${printed}`) ?? [];
+  return { address, stop: (signal: NodeJS.Signals) => child.kill(signal) && exited };
+}
+
+let host = await startHost('host', '127.0.0.1:0');
+const { address } = host;
+const keyFile = path('host', 'volume-host-key');
+const declared = { 'declared-by': 'A', 'declared-at': '2026-01-01' };
+const facts = [
+  { fact: 'party', party: 'landlord', kind: 'provider', owner: 'landlord', ...declared },
+  { fact: 'root', party: 'landlord', host: '127.0.0.1', ...declared },
+];
+writeFileSync(
+  path('settings.yaml'),
+  JSON.stringify({ 'volume-host': address, 'volume-host-key': keyFile, facts }),
+);
+const postgres = await startPostgres();
+const cluster = await startNodes(await postgres.createDatabase(), 2, {
+  args: ['--config', path('settings.yaml')],
+});
+after(async () => {
+  await cluster.stop();
+  await Promise.all([host.stop('SIGTERM'), postgres.destroy()]);
+  rmSync(folder, { recursive: true });
+});
+writeFileSync(path('credentials'), credentialsSection('default', cluster.credentials));
+
+function clientOf(node: TestServer) {
+  const reachable = { ...node, credentialsFile: path('credentials') };
+  const send = anyCaller(reachable);
+  const call = async (action: string, input: object) => succeeded(await send(action, input));
+  const operator = <T>(name: string, input = {}) => callOperator<T>(node.data, name, input);
+  const status = () => operator<Status>('GetStatus');
+  return {
+    node,
+    send,
+    call,
+    operator,
+    ebs: ebsClient(s3Caller(reachable)),
+    leads: async () => (await status()).Nodes?.find(({ IsThis }) => IsThis)?.State === 'leader',
+    problems: async () => JSON.stringify((await status()).Problems),
+    newVolume: async (input = {}) =>
+      element(
+        await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, ...input }),
+        'volumeId',
+      ),
+    attach: (VolumeId: string) =>
+      call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' }),
+    async connection(VolumeId: string) {
+      const given = JSON.parse(await call('lockholm:GetVolumeConnection', { VolumeId }));
+      return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
+    },
+    health: async (id: string) =>
+      element(await call('ec2:DescribeVolumeStatus', { 'VolumeId.1': id }), 'status'),
+  };
+}
+const [a, b] = [clientOf(cluster.nodes[0] ?? assert.fail()), clientOf(cluster.nodes[1] ?? assert.fail())];
+await until(async () => (await a.leads()) || b.leads());
+const [leader, follower] = (await a.leads()) ? [a, b] : [b, a];
+const volume = await a.newVolume({ Encrypted: true });
+const CONTENT = Buffer.alloc(4096, 'ledger');
+
+test('a stock NBD client writes a volume, and both nodes read its snapshot', async () => {
+  await b.attach(volume);
+  const { port, identity, psk } = await a.connection(volume);
+  writeFileSync(path('keys.psk'), `${identity}:${psk.toString('hex')}\n`);
+  writeFileSync(path('content'), CONTENT);
+  const uri = `nbds://${identity}@127.0.0.1:${port}/${volume}?tls-psk-file=${path('keys.psk')}`;
+  await promisify(execFile)('nbdcopy', [path('content'), uri]);
+  const snapshot = element(await b.call('ec2:CreateSnapshot', { VolumeId: volume }), 'snapshotId');
+  for (const { ebs } of [a, b]) assert.deepEqual(await ebs.read(snapshot), { 0: 'ledg' });
+});
+
+test('a detach on one node ends the connection that the other gave out', async () => {
+  const VolumeId = await b.newVolume();
+  await a.attach(VolumeId);
+  const target = await a.connection(VolumeId);
+  using client = await NbdClient.open(target, VolumeId);
+  await b.call('ec2:DetachVolume', { VolumeId });
+  await client.closed;
+  await assert.rejects(NbdClient.open(target, VolumeId));
+  await assert.rejects(a.connection(VolumeId), /is not attached/);
+});
+
+test('writers of one block on two nodes leave the content whose checksum completes the snapshot', async () => {
+  const { SnapshotId } = await a.ebs.json('StartSnapshot', { VolumeSize: 1, Encrypted: true });
+  const fills = ['aaaa', 'bbbb'] as const;
+  const put = ({ ebs }: typeof a, index: number, fill: string) =>
+    ebs.json('PutSnapshotBlock', putInput(SnapshotId, index, blockOf(fill)));
+  const indexes = [0, 1, 2];
+  for (const index of indexes) await Promise.all([put(a, index, fills[0]), put(b, index, fills[1])]);
+  for (let choice = 0; choice < 2 ** indexes.length; choice++) {
+    const guess = indexes.map((index) => fills[(choice >> index) & 1] ?? '');
+    const digests = guess.map((fill) => hash('sha256', blockOf(fill), 'buffer'));
+    const { status } = await b.ebs.send('CompleteSnapshot', {
+      ...{ SnapshotId, ChangedBlocksCount: indexes.length },
+      ...{ Checksum: hash('sha256', Buffer.concat(digests), 'base64'), ChecksumAlgorithm: 'SHA256' },
+    });
+    if (status < 300) return assert.deepEqual(Object.values(await a.ebs.read(SnapshotId)), guess);
+  }
+  assert.fail('no checksum completes the snapshot');
+});
+
+test('the custody report counts the machine of the host, for volumes and their keys only', async () => {
+  const ability = async (Subject: string) =>
+    (await follower.operator<{ Ability: string }>('AskCustody', { Who: 'landlord', Subject })).Ability;
+  const newKey = async (): Promise<string> => JSON.parse(await a.call('kms:CreateKey', {})).KeyMetadata.Arn;
+  const [unused, KmsKeyId] = [await newKey(), await newKey()];
+  const detached = await a.newVolume({ Encrypted: true, KmsKeyId });
+  assert.deepEqual(
+    await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], ability),
+    ['yes', 'yes', 'in use', 'in use', 'no'],
+  );
+});
+
+test('clients do not notice that the leader is killed', async () => {
+  using client = await NbdClient.open(await leader.connection(volume), volume);
+  await leader.node.kill();
+  await client.write(4096, CONTENT);
+  await until(follower.leads);
+  assert.deepEqual(await client.read(0, 8192), Buffer.concat([CONTENT, CONTENT]));
+});
+
+test('a host without the volumes is refused, and calls that need one fail', async () => {
+  await host.stop('SIGKILL');
+  mkdirSync(path('empty'), { mode: 0o700 });
+  for (const name of ['VERSION', 'volume-host-key']) copyFileSync(path('host', name), path('empty', name));
+  host = await startHost('empty', address);
+  const id = readFileSync(path('host', 'volumes', 'host.id'), 'utf8').trim();
+  await until(async () => (await follower.problems()).includes(`write ${id} to`));
+  const [health] = await Promise.all([
+    follower.health(volume),
+    assert.rejects(follower.newVolume(), /Volumes are not available now/),
+  ]);
+  assert.equal(health, 'impaired');
+  await host.stop('SIGTERM');
+});
+
+test('after a restart of the host attachments come back, unless their key is disabled', async () => {
+  host = await startHost('host', address);
+  const psk = await readPresharedKey(keyFile, VOLUME_HOST);
+  const where = { host: '127.0.0.1', port: Number(address.split(':')[1]) };
+  await assert.rejects(connectToHost(where, { psk, identity: serverIdentity('other') }, VOLUME_HOST));
+  await until(async () => (await follower.health(volume)) === 'ok');
+
+  const KmsKeyId = JSON.parse(await follower.call('kms:CreateKey', {})).KeyMetadata.Arn;
+  const disabled = await follower.newVolume({ Encrypted: true, KmsKeyId });
+  await follower.attach(disabled);
+  await follower.call('kms:DisableKey', { KeyId: KmsKeyId });
+  await host.stop('SIGKILL');
+  host = await startHost('host', address);
+  await until(async () => (await follower.problems()).includes(disabled));
+  await until(async () => (await follower.health(volume)) === 'ok');
+  assert.equal(await follower.health(disabled), 'impaired');
+  using client = await NbdClient.open(await follower.connection(volume), volume);
+  assert.deepEqual(await client.read(4096, 4096), CONTENT);
+});
+
+test('the key is not accepted as that of an HSM host', async () => {
+  await assert.rejects(readPresharedKey(keyFile), /not a key of `lockholm hsm-host`/);
+});
+
+test('a legal order reads a volume through the host', {
+  skip: !process.env.LOCKHOLM_SOAK && 'set LOCKHOLM_SOAK=1',
+}, async () => {
+  const { data } = follower.node;
+  await establishCustodians(data);
+  const order = await follower.operator<{ OrderId: string }>('OpenOrder', {
+    ...{ AccountId: '000000000000', Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
+    ...{ DocumentHash: '0'.repeat(64), Recipient: await identityToRecipient(await generateIdentity()) },
+    Scope: [`arn:aws:ec2:us-east-1:000000000000:volume/${volume}`],
+  });
+  await runApproved(data, 'ProduceOrder', order);
+  assert.ok((await waitForArchive(data, order.OrderId)).Size > 2 ** 30);
+});
