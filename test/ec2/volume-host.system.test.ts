@@ -4,7 +4,15 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -12,7 +20,12 @@ import { promisify } from 'node:util';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
-import { connectToHost, readPresharedKey, serverIdentity } from '../../src/hsm-host/preshared-key.ts';
+import {
+  connectToHost,
+  HSM_HOST,
+  readPresharedKey,
+  serverIdentity,
+} from '../../src/hsm-host/preshared-key.ts';
 import { credentialsSection } from '../../src/operator/aws-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { VOLUME_HOST } from '../../src/volume-host/layout.ts';
@@ -96,6 +109,7 @@ function clientOf(node: TestServer) {
       const given = JSON.parse(await call('lockholm:GetVolumeConnection', { VolumeId }));
       return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
     },
+    /** Returns the result of the check `io-enabled`. */
     health: async (id: string) =>
       element(await call('ec2:DescribeVolumeStatus', { 'VolumeId.1': id }), 'status'),
   };
@@ -155,7 +169,7 @@ test('the custody report counts the machine of the host, for volumes and their k
   const detached = await a.newVolume({ Encrypted: true, KmsKeyId });
   assert.deepEqual(
     await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], ability),
-    ['yes', 'yes', 'in use', 'in use', 'no'],
+    ['yes', 'yes', 'yes', 'yes', 'no'],
   );
 });
 
@@ -178,16 +192,13 @@ test('a host without the volumes is refused, and calls that need one fail', asyn
     follower.health(volume),
     assert.rejects(follower.newVolume(), /Volumes are not available now/),
   ]);
-  assert.equal(health, 'impaired');
+  assert.equal(health, 'failed');
   await host.stop('SIGTERM');
 });
 
 test('after a restart of the host attachments come back, unless their key is disabled', async () => {
   host = await startHost('host', address);
-  const psk = await readPresharedKey(keyFile, VOLUME_HOST);
-  const where = { host: '127.0.0.1', port: Number(address.split(':')[1]) };
-  await assert.rejects(connectToHost(where, { psk, identity: serverIdentity('other') }, VOLUME_HOST));
-  await until(async () => (await follower.health(volume)) === 'ok');
+  await until(async () => (await follower.health(volume)) === 'passed');
 
   const KmsKeyId = JSON.parse(await follower.call('kms:CreateKey', {})).KeyMetadata.Arn;
   const disabled = await follower.newVolume({ Encrypted: true, KmsKeyId });
@@ -196,10 +207,27 @@ test('after a restart of the host attachments come back, unless their key is dis
   await host.stop('SIGKILL');
   host = await startHost('host', address);
   await until(async () => (await follower.problems()).includes(disabled));
-  await until(async () => (await follower.health(volume)) === 'ok');
-  assert.equal(await follower.health(disabled), 'impaired');
+  await until(async () => (await follower.health(volume)) === 'passed');
+  assert.equal(await follower.health(disabled), 'failed');
   using client = await NbdClient.open(await follower.connection(volume), volume);
   assert.deepEqual(await client.read(4096, 4096), CONTENT);
+});
+
+test('a host refuses a second server, even after a restart', async (t) => {
+  let other = await startHost('other', '127.0.0.1:0');
+  t.after(() => other.stop('SIGTERM'));
+  const psk = await readPresharedKey(path('other', 'volume-host-key'), VOLUME_HOST);
+  const connectAs = async (name: string, kind = VOLUME_HOST) => {
+    const where = { host: '127.0.0.1', port: Number(other.address.split(':')[1]) };
+    (await connectToHost(where, { psk, identity: serverIdentity(name) }, kind)).resume();
+  };
+  await assert.rejects(connectAs('first', HSM_HOST), /not compatible/);
+  await connectAs('first');
+  await until(async () => existsSync(path('other', 'volume-host-owner')));
+  await other.stop('SIGTERM');
+  other = await startHost('other', '127.0.0.1:0');
+  await assert.rejects(connectAs('restored'), /another server uses its volumes/);
+  await connectAs('first');
 });
 
 test('the key is not accepted as that of an HSM host', async () => {
@@ -217,5 +245,5 @@ test('a legal order reads a volume through the host', {
     Scope: [`arn:aws:ec2:us-east-1:000000000000:volume/${volume}`],
   });
   await runApproved(data, 'ProduceOrder', order);
-  assert.ok((await waitForArchive(data, order.OrderId)).Size > 2 ** 30);
+  assert.ok((await waitForArchive(data, order.OrderId)).Bytes > 2 ** 30);
 });
