@@ -32,6 +32,7 @@ import { VOLUME_HOST } from '../../src/volume-host/layout.ts';
 import { until } from '../backup/site.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { shellBlocks } from '../support/documents.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
@@ -213,6 +214,55 @@ test('after a restart of the host attachments come back, unless their key is dis
   assert.deepEqual(await client.read(4096, 4096), CONTENT);
 });
 
+test('a legal order reads a volume through the host', {
+  skip: !process.env.LOCKHOLM_SOAK && 'set LOCKHOLM_SOAK=1',
+}, async () => {
+  const { data } = follower.node;
+  await establishCustodians(data);
+  const order = await follower.operator<{ OrderId: string }>('OpenOrder', {
+    ...{ AccountId: '000000000000', Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
+    ...{ DocumentHash: '0'.repeat(64), Recipient: await identityToRecipient(await generateIdentity()) },
+    Scope: [`arn:aws:ec2:us-east-1:000000000000:volume/${volume}`],
+  });
+  await runApproved(data, 'ProduceOrder', order);
+  assert.equal((await waitForArchive(data, order.OrderId)).Content, 1);
+});
+
+test('a restored database has its volumes, but only once the host is given to it', {
+  skip: Boolean(process.env.LOCKHOLM_SOAK) && 'custodians guard this server now',
+}, async (t) => {
+  const created = await lockholm(['backup', 'create', path('backup'), '--data', follower.node.data]);
+  assert.match(created.stdout + created.stderr, new RegExp(volume));
+  const store = ['--store', await postgres.createDatabase()];
+  const data = path('restored');
+  const { stderr } = await lockholm([
+    'backup',
+    'restore',
+    path('backup'),
+    '--data',
+    data,
+    '--seal',
+    cluster.seal,
+    ...store,
+  ]);
+  assert.ok(existsSync(data), stderr);
+  const restored = clientOf(await cluster.add({ data, args: store }));
+  t.after(() => restored.node.stop());
+  await restored.operator('PromoteServer', { UpToDate: false });
+  await restored.operator('ResumeAccount', { AccountId: '000000000000' });
+  await until(async () => (await restored.problems()).includes('another server uses its volumes'));
+  await follower.node.stop();
+  await host.stop('SIGTERM');
+  rmSync(path('host', 'volume-host-owner'));
+  host = await startHost('host', address);
+  await until(async () =>
+    (await restored.call('ec2:DescribeVolumes', { 'VolumeId.1': volume })).includes('>available<'),
+  );
+  await restored.attach(volume);
+  using client = await NbdClient.open(await restored.connection(volume), volume);
+  assert.deepEqual(await client.read(0, 4096), CONTENT);
+});
+
 test('a host refuses a second server, even after a restart', async (t) => {
   let other = await startHost('other', '127.0.0.1:0');
   t.after(() => other.stop('SIGTERM'));
@@ -232,18 +282,4 @@ test('a host refuses a second server, even after a restart', async (t) => {
 
 test('the key is not accepted as that of an HSM host', async () => {
   await assert.rejects(readPresharedKey(keyFile), /not a key of `lockholm hsm-host`/);
-});
-
-test('a legal order reads a volume through the host', {
-  skip: !process.env.LOCKHOLM_SOAK && 'set LOCKHOLM_SOAK=1',
-}, async () => {
-  const { data } = follower.node;
-  await establishCustodians(data);
-  const order = await follower.operator<{ OrderId: string }>('OpenOrder', {
-    ...{ AccountId: '000000000000', Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
-    ...{ DocumentHash: '0'.repeat(64), Recipient: await identityToRecipient(await generateIdentity()) },
-    Scope: [`arn:aws:ec2:us-east-1:000000000000:volume/${volume}`],
-  });
-  await runApproved(data, 'ProduceOrder', order);
-  assert.ok((await waitForArchive(data, order.OrderId)).Bytes > 2 ** 30);
 });

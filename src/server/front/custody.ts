@@ -20,12 +20,12 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { OperatorOperation } from '../../platform/service/operator/operation.ts';
 import type { CloudHsm, ClusterRecord } from '../../services/cloudhsm/index.ts';
 import { recordExports } from '../../services/cloudhsm/index.ts';
+import { volumeMachines } from '../../services/ec2/index.ts';
 import { DESTROY, ERASE, EXPIRE } from '../../services/kms/index.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { Services } from './services.ts';
 import type { StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
-import { volumeMachines } from './volume-host.ts';
 
 export interface CustodyParts {
   readonly settings: Settings;

@@ -57,7 +57,8 @@ export async function startServices(
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
 
-  const volumeHost = (await remoteVolumeHost(settings, rows, log)) ?? localVolumes;
+  const remoteVolumes = remoteVolumeHost(settings, rows, log);
+  const volumeHost = remoteVolumes?.client ?? localVolumes;
   closing.defer(() => hsmHost.close());
   closing.defer(() => volumeHost.close());
 
@@ -224,7 +225,7 @@ export async function startServices(
     if (isLive) return;
     isLive = true;
     hsmHost.open(hostsIdentity);
-    if (volumeHost !== localVolumes) volumeHost.open();
+    remoteVolumes?.open(hostsIdentity);
     for (const work of deferred) work();
   };
   // Only a restore suspends accounts. Another node may then promote the server, or resume an account.

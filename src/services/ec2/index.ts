@@ -66,6 +66,7 @@ export { claimToken } from './client-token.ts';
 export { getVolumeConnection } from './connection.ts';
 export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
 export type { Ec2 } from './ec2.ts';
+export { admitHost, volumeMachines } from './host-record.ts';
 export { chooseKey, contextOf, resolveKey } from './keys.ts';
 export { newImage } from './new-image.ts';
 export { recordRead, UNKNOWN_POOL } from './provenance.ts';

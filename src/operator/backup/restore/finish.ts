@@ -20,7 +20,7 @@ import { beginNewLog } from '../../identity.ts';
 import type { EventParts } from '../../server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../server-event.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
-import { settleVolumes } from '../volumes/restore.ts';
+import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
 import type { RestoreMark } from './mark.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
@@ -62,7 +62,9 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
       clusters.change,
       await beginNewLog(rows),
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
-      await settleVolumes(rows, parts.volumeHost, started),
+      await (mark.store === undefined
+        ? settleVolumes(rows, parts.volumeHost, started)
+        : settleHostedVolumes(rows, started)),
     );
     const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
     const own = encodeServerEvent(parts, 'RestoreCompleted', {

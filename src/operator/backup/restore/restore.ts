@@ -194,7 +194,7 @@ async function restorePoint(
   if (database) await requireNoLocalData(point, wanted, files.folder, bucket !== undefined);
   await bucket?.claim(files);
   await restoreContent(repository, point.number, wanted, files, bucket);
-  const volumes = await restoreVolumes(repository, files.folder);
+  const volumes = database ? { volumeTimes: {}, losses: [] } : await restoreVolumes(repository, files.folder);
   const clusters: ClusterImage[] = [];
   for (const image of point.clusters) {
     const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };

@@ -19,13 +19,14 @@ import type { RowAuthenticator, Rows } from '../../../platform/database/rows-con
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../../platform/database/sqlite/store.ts';
 import type { Table } from '../../../platform/database/table.ts';
-import { listDisks } from '../../../services/ec2/index.ts';
+import { listDisks, volumeMachines } from '../../../services/ec2/index.ts';
 import { claimTable, generationOf, unusedContentTable } from '../../../services/s3/index.ts';
 import { journalPath, nodePath, storePath } from '../../data-files.ts';
 import { BackupError } from '../errors.ts';
 import { segmentId, segmentTable } from '../nodes/records.ts';
 import type { Point } from '../repository/point.ts';
 import { type Repository, readIdentity } from '../repository/repository.ts';
+import { listCaptures } from '../volumes/captures.ts';
 import type { WantedContent } from './content.ts';
 import { type RestoreMark, readRestoreMark } from './mark.ts';
 
@@ -45,7 +46,9 @@ export async function requireNoLocalData(
     throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));
   using rows = openUnverifiedRows(storePath(folder));
   const [disk] = await listDisks(rows);
-  if (disk) throw refuse(`volumes or snapshots (${disk.id})`, remove('them'));
+  // Only a single server captures its volumes. Those of nodes stay on their host.
+  const isOnHost = (await volumeMachines(rows)).length > 0 && (await listCaptures(rows)).length === 0;
+  if (disk && !isOnHost) throw refuse(`volumes or snapshots (${disk.id})`, remove('them'));
   for (const [, ref] of wanted.entries('')) {
     if (generationOf(ref) === undefined) throw refuse(`the file of ${ref.row}`, remove('that'));
     if (!hasBucket) throw refuse('objects', 'Name a bucket for them with --objects');

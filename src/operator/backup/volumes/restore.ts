@@ -123,3 +123,12 @@ export async function settleVolumes(
     if (!(await exists(row.id))) changes.push(captureTable.delete(row));
   return changes;
 }
+
+/**
+ * Like `settleVolumes`, for nodes. Their host is not asked, because keys must be restored while it is down or still serves
+ * the earlier database. Complete images are taken to exist.
+ */
+export async function settleHostedVolumes(rows: Rows, now: number): Promise<readonly RowsChange[]> {
+  const complete = new Set((await listDisks(rows)).flatMap(({ id, hasContent }) => (hasContent ? id : [])));
+  return Array.fromAsync(settleRestoredDisks(rows, async (id) => complete.has(id), now));
+}
