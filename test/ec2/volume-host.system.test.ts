@@ -225,7 +225,7 @@ test('a legal order reads a volume through the host', {
     Scope: [`arn:aws:ec2:us-east-1:000000000000:volume/${volume}`],
   });
   await runApproved(data, 'ProduceOrder', order);
-  assert.equal((await waitForArchive(data, order.OrderId)).Content, 1);
+  assert.equal((await waitForArchive(data, order.OrderId)).Bytes, 2 ** 30);
 });
 
 test('a restored database has its volumes, but only once the host is given to it', {
