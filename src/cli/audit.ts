@@ -1,3 +1,6 @@
+import { registerCheckpoint } from './audit/checkpoint.ts';
+import { registerNewLog } from './audit/new-log.ts';
+import { registerVerify } from './audit/verify.ts';
 import type { Command } from 'commander';
 import { registerOperator } from './audit/operator.ts';
 import { registerShow } from './audit/show.ts';
@@ -12,4 +15,7 @@ export function registerAudit(program: Command): void {
   registerShow(audit);
   registerWho(audit);
   registerOperator(audit);
+  registerVerify(audit);
+  registerCheckpoint(audit);
+  registerNewLog(audit);
 }

@@ -1,3 +1,4 @@
+import { checkpointLines } from './audit/checkpoint.ts';
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
@@ -67,6 +68,7 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
   ['journal', ...journalText(status)],
+  ['checkpoint', ...(status.Checkpoint ? checkpointLines(status.Checkpoint) : ['none'])],
   ['backup', ...backupText(status)],
   ['accounts', String(status.Accounts), ...status.Backup.SuspendedAccounts.map((id) => `SUSPENDED: ${id}`)],
   ['hsm clusters', ...clustersText(status)],

@@ -85,7 +85,7 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   // Forging a row needs the database, where the seal opens everything. Both are replaced together.
   rowKey: 'seal',
   formerRowKey: 'seal',
-  materialIdKey: { harmless: 'It only confirms a guess of a whole key.' },
+  materialIdKey: { harmless: 'It confirms a guess of a whole key, and yields the log’s key, which only signs.' },
   fingerprintKey: { harmless: 'It only confirms a guess of a whole key.' },
 };
 
@@ -141,6 +141,7 @@ export const dataFolderFiles: Files = [
     { harmless: 'It opens nothing stored. To impersonate the server, a client must call the thief.' },
   ],
   [/^(?:journal|volume-captures|hsm-marks)\//, noSecret],
+  [/^tree-heads\.json$/, noSecret],
   [/^(?:front-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [/^(?:VERSION|node|config|erasure-failed|restore\.json|unsaved-keys\.json|later-calls\.jsonl)$/, noSecret],
 ];

@@ -19,6 +19,8 @@ export const erasureFailedPath = (data: string): string => join(data, 'erasure-f
 export const laterCallsPath = (data: string): string => join(data, 'later-calls.jsonl');
 /** The new keys and key material that are not in the backup repository yet. */
 export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-keys.json');
+/** The last head of the journal's tree that this node saw (docs/formats/log-tree.md). */
+export const treeHeadsPath = (data: string): string => join(data, 'tree-heads.json');
 /** The archive of a legal order (docs/formats/order-archive.md). */
 export const orderArchivePath = (data: string, order: string): string =>
   join(data, 'orders', `${order}.tar.age`);

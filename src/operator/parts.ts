@@ -1,5 +1,6 @@
 /** The parts of the server that the operator's operations use. */
 
+import type { ServerTree } from './tree/tree.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
@@ -20,6 +21,7 @@ export interface OperatorParts extends GateParts {
   readonly journal: Pick<Journal, 'size' | 'lastTime' | 'catchUp'>;
   /** How many entries were missing from the end of the journal at startup, according to the store. */
   readonly missingEntries: number;
+  readonly tree: Pick<ServerTree, 'status' | 'beforeAction'>;
   readonly server: ServerFacts;
   readonly backup: () => Promise<BackupStatus>;
   readonly engines: () => readonly EngineState[];

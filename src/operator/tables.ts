@@ -1,5 +1,6 @@
 /** All tables of a server. */
 
+import { tileTable, treeTable } from '../platform/audit/tree/rows.ts';
 import { declarationTable } from '../custody/declarations.ts';
 import { nodeHostTable } from '../custody/node-hosts.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
@@ -54,6 +55,8 @@ export const serverTables: readonly Table<object>[] = [
   progressTable,
   unsavedKeyTable,
   segmentTable,
+  treeTable,
+  tileTable,
 ];
 
 export const allTables: readonly Table<object>[] = [

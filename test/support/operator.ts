@@ -104,6 +104,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     hsms: async () => ({ HsmClusters: [], KeyStores: [] }),
     jobs: runner,
     clockGuard: guard,
+    tree: { status: async () => ({ checkpoint: undefined, problem: undefined }), beforeAction: async () => {} },
     sealedRules: () => 0,
   };
   const pipeline = new Pipeline({

@@ -64,7 +64,8 @@ async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<Jou
   }
 }
 
-async function findNode(data: string): Promise<AskNode | undefined> {
+/** Returns undefined unless the journal is in PostgreSQL. */
+export async function findNode(data: string): Promise<AskNode | undefined> {
   // If the folder cannot be read, the reader of the files reports that.
   const Token = await readFileIfExists(journalTokenPath(data)).catch(() => undefined);
   if (Token === undefined) return undefined;

@@ -19,6 +19,7 @@ import { requirePassword, requireStoreCredential } from '../algorithms/store-cre
 import { SymmetricCipher } from '../algorithms/symmetric/cipher.ts';
 import type { Domain } from '../domain.ts';
 import type { DomainState } from '../domain-state.ts';
+import { logKeyUses } from '../log-key.ts';
 import { fingerprint, materialId } from '../material-ids.ts';
 import { OpenedTokens, type OpenToken } from '../opened-tokens.ts';
 import { type Binding, encodeBinding, type TokenKind } from '../protocol/binding.ts';
@@ -62,6 +63,7 @@ export function slowLane(
     ...eccUses(open),
     ...mlKemUses(open),
     ...dataKeyPairUses(open, cipher),
+    ...logKeyUses(domain),
     createDomain: ({ dev }) => domain.proposeFirst(dev),
     async loadDomain({ blob }) {
       const loaded = domain.examine(blob);

@@ -203,6 +203,14 @@ export const messages = {
     struct({ ...bound, ...forRecipient, keyPairSpec: text, context: bytes, withPlaintext: flag }),
     struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes, counter: u64 }),
   ),
+  /** Signs with the log's key (log-key.ts). The public key has 32 bytes. */
+  signCheckpoint: define(
+    80,
+    'slow',
+    struct({ origin: text, size: u64, root: bytes }),
+    struct({ signature: bytes, publicKey: bytes }),
+  ),
+  signStatement: define(81, 'slow', struct({ purpose: text, digest: bytes }), struct({ signature: bytes })),
 
   // Slow lane: generation, and the domain state, which only this lane changes.
   /**

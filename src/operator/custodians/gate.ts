@@ -1,5 +1,7 @@
 /** Makes covered operations need approval: docs/decisions/approvals.md. */
 
+import type { ServerTree } from '../tree/tree.ts';
+import { assertDefined } from '../../core/ids.ts';
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../core/call.ts';
@@ -38,7 +40,11 @@ export interface GateParts {
   readonly sealedRules: () => number;
 }
 
-interface Covered extends GateParts {
+interface EnforcingParts extends GateParts {
+  readonly tree: Pick<ServerTree, 'beforeAction'>;
+}
+
+interface Covered extends EnforcingParts {
   readonly operation: Operation<unknown, unknown, unknown, RowsChange>;
   readonly coverage: Coverage<JsonObject>;
 }
@@ -58,11 +64,12 @@ export async function loadRules({ rows, sealedRules }: GateParts): Promise<Store
 /** Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request. */
 export function enforceApproval(
   operation: OperatorOperation,
-  { rows, sealedRules }: GateParts,
+  { rows, sealedRules, tree }: EnforcingParts,
 ): readonly Operation[] {
   const covered = operation.approval !== 'none' && {
     rows,
     sealedRules,
+    tree,
     operation,
     coverage: operation.approval,
   };
@@ -106,6 +113,9 @@ async function runApproved(
   const { statement, signatures, approvers } = approved;
   const approval = { statement, signatures, approvers };
   requireSmall(approval);
+  // New rules need their own witnesses, so that a lost witness can be replaced and a wrong one is never put in force.
+  const rules = (await covered.coverage.newRules?.(input)) ?? assertDefined(stored, 'rules').value.rules;
+  if (!covered.coverage.isUnwitnessed) await covered.tree.beforeAction(statement.id, rules);
   await copyEventTo(approved.accounts, call, covered.rows);
   let isSpent = false;
   const commit = async (change: RowsChange): Promise<void> => {

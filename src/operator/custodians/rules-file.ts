@@ -1,7 +1,8 @@
 /** Validates the rules of custodians: docs/formats/approvals.md, "Rules". */
 
 import Type from 'typebox';
-import { validationError } from '../../core/errors.ts';
+import { checkWitnesses } from '../../platform/audit/tree/witnesses.ts';
+import { messageOf, validationError } from '../../core/errors.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
 import {
   approvingRoles,
@@ -20,6 +21,8 @@ const MAX_PEOPLE = 24;
 const optionally = <Value extends Type.TSchema>(names: readonly string[], value: Value) =>
   Type.Object(Object.fromEntries(names.map((name) => [name, Type.Optional(value)])), closed);
 
+const shortText = Type.String({ maxLength: 256 });
+
 const personSchema = Type.Object(
   {
     name: Type.String({ pattern: '^[a-z][a-z0-9._@-]{0,63}$' }),
@@ -36,7 +39,8 @@ const schema = Type.Object(
       optionally(Object.keys(coveredActions), optionally(approvingRoles, Type.Integer())),
     ),
     maxNoticeDelayDays: Type.Optional(Type.Integer({ minimum: 0, maximum: 3650 })),
-    witnesses: Type.Optional(Type.Unknown()),
+    witnesses: Type.Optional(Type.Array(Type.Object({ key: shortText, url: shortText }, closed), { minItems: 1 })),
+    cosignatures: Type.Optional(Type.Integer({ minimum: 0 })),
   },
   closed,
 );
@@ -45,8 +49,7 @@ const invalid = (problem: string) => validationError(`The rules are refused: ${p
 
 /** Parses rules in JSON, and drops the comments of their keys. Throws ValidationException with the first problem. */
 export function parseRules(text: string): Rules {
-  const { witnesses, maxNoticeDelayDays = 0, actions, ...file } = parseDocument(schema, text, 'rules');
-  if (witnesses !== undefined) throw invalid('witnesses are not supported');
+  const { maxNoticeDelayDays = 0, actions, ...file } = parseDocument(schema, text, 'rules');
   const people = distinctPeople(file.people);
   if (actions.rules === undefined)
     throw invalid('without the action "rules", a lost key could never be replaced');
@@ -56,7 +59,19 @@ export function parseRules(text: string): Rules {
     const problem = quorumProblem(quorum, people, actions.rules);
     if (problem !== undefined) throw invalid(`"${action}" ${problem}`);
   }
-  return { people, actions, maxNoticeDelayDays };
+  return { people, actions, maxNoticeDelayDays, ...witnessRules(file) };
+}
+
+function witnessRules({ witnesses, cosignatures }: Pick<Rules, 'witnesses' | 'cosignatures'>) {
+  if (witnesses === undefined && cosignatures === undefined) return {};
+  if (witnesses === undefined || cosignatures === undefined || cosignatures > witnesses.length)
+    throw invalid('"cosignatures" must say how many of the "witnesses" an approved action waits for');
+  try {
+    checkWitnesses(witnesses);
+  } catch (error) {
+    throw invalid(messageOf(error));
+  }
+  return { witnesses, cosignatures };
 }
 
 function distinctPeople(people: readonly Person[]): readonly Person[] {

@@ -10,7 +10,7 @@ import {
   type Rules,
 } from '../../platform/service/custodians/rules.ts';
 
-export const rulesInWords = ({ people, actions, maxNoticeDelayDays }: Rules): readonly string[] => [
+export const rulesInWords = ({ people, actions, maxNoticeDelayDays, witnesses = [], cosignatures }: Rules): readonly string[] => [
   ...people.map(
     ({ name, roles, sshKey }) => `${name} is ${roles.join(' and ')}, with the key ${sshFingerprint(sshKey)}.`,
   ),
@@ -23,6 +23,8 @@ export const rulesInWords = ({ people, actions, maxNoticeDelayDays }: Rules): re
   maxNoticeDelayDays === 0
     ? 'Tenants get notice of a legal order at once.'
     : `Notice of a legal order may be delayed by up to ${maxNoticeDelayDays} days.`,
+  ...witnesses.map(({ key, url }) => `The log has the witness ${key}, at ${url}.`),
+  ...(cosignatures === undefined ? [] : [`An approved action waits for ${cosignatures} of the witnesses.`]),
 ];
 
 export const settingsInWords = (settings: JsonObject = {}): readonly string[] =>

@@ -3,6 +3,8 @@
  * alert rules and docs/operate/alerts.md all derive from this table. A row without a detector is a type error (monitor.ts).
  */
 
+import { treeProblems } from '../tree/problems.ts';
+
 export interface ProblemRow {
   /** `unready` and `degraded` appear in health checks, and their alerts are critical. */
   readonly level: 'unready' | 'degraded' | 'critical' | 'warning';
@@ -209,6 +211,7 @@ export const problemRows = {
       'The server then catches up. ' +
       'While it cannot be written, new key material is refused and changes are in no backup.',
   },
+  ...treeProblems,
   BackupStale: {
     level: 'warning',
     minutes: 30,

@@ -1,3 +1,4 @@
+import { checkpointShape, describeCheckpoint } from '../tree/operations.ts';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
@@ -80,6 +81,8 @@ const output = structure(
       },
       ['LastEntry', 'MissingEntries', 'Throttled'],
     ),
+    /** Absent before the first one, and while the stored tree is refused. */
+    Checkpoint: checkpointShape,
     Accounts: count,
     Backup: backupStatusShape,
     Jobs: structure(
@@ -98,7 +101,7 @@ const output = structure(
     Facts: listOf(fact),
     ...hsmStatusMembers,
   },
-  ['AdminEndpoint', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
+  ['AdminEndpoint', 'Checkpoint', 'DiskProblem', 'Domain', 'Nodes', 'ObjectBucket'],
 );
 
 /** Returns the state of the server and its parts, for `lockholm status`. */
@@ -121,6 +124,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         // If this fails, the size is older, and the problems have the reason.
         journal.catchUp().catch(() => undefined),
       ]);
+      const { checkpoint } = await parts.tree.status();
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
       return {
@@ -161,6 +165,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
           ...(journal.size === 0 ? {} : { LastEntry: isoTime(journal.lastTime) }),
           ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
         },
+        ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint) }),
         Accounts: accounts.length,
         Backup: await parts.backup(),
         Jobs: jobs(parts.jobs.status()),

@@ -1,5 +1,6 @@
 /** What a server gives to each service when it starts. */
 
+import type { LogTree } from '../audit/tree/contract.ts';
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Region } from '../../core/ids.ts';
@@ -39,6 +40,7 @@ export interface SharedPlatform {
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
     readonly journal: Pick<Journal, 'read'> & AccountLog;
   };
+  readonly tree: LogTree;
   /** A reload of the settings replaces `current`. */
   readonly live: { readonly current: ServiceSettings };
   /** Closes what it was given, in reverse order, when the server stops or fails to start. */

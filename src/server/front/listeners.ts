@@ -1,5 +1,6 @@
 /** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
 
+import { treeOperations } from '../../operator/tree/operations.ts';
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import { backupStatus } from '../../operator/backup/status.ts';
@@ -240,6 +241,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     jobs: runner,
     backup: () => backupStatus(backups),
     clockGuard: guard,
+    tree: services.tree,
     sealedRules: custodians.sealedRules,
     hsms: () => hsmStatus({ cloudHsm, keyStores: services.kms.keyStores, clusterBackups }),
   };
@@ -261,6 +263,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
     putRules(custodians),
     approveSettings(custodians),
     ...host.running.flatMap(({ definition, started }) => definition.operatorOperations(started)),
+    ...treeOperations(services.tree, rows),
     ...orderOperations(services.orders),
     ...bindCustody(bound, server),
     ...(storage.shared ? [storage.shared.operation] : []),

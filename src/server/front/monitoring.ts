@@ -1,5 +1,7 @@
 /** Connects each kind of problem (operator/monitoring/problems.ts) to the part of the server that detects it. */
 
+import { witnessName } from '../../platform/audit/tree/contract.ts';
+import type { TreeStatus } from '../../operator/tree/tree.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../core/clock.ts';
 import { listBackups } from '../../operator/backup/record.ts';
@@ -40,6 +42,7 @@ export interface StoredState extends HsmInventory {
   readonly isReplicationAsynchronous: boolean;
   readonly hasOtherBackup: boolean;
   readonly seal: SealState;
+  readonly tree: TreeStatus;
   readonly volumes: readonly CapturedDisk[];
   /** Undefined if no volume has needed the host yet. */
   readonly volumeHost: Partial<VolumeReply<'status'>> | undefined;
@@ -130,6 +133,9 @@ function detectorsOf(
       return time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
     },
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
+    CheckpointFailing: (stored) => stored?.tree.problem,
+    WitnessDisagrees: (stored) => witnessProblems(stored, true),
+    WitnessFailing: (stored) => witnessProblems(stored, false),
     BackupStale: (stored) =>
       settings.dev || backups.suspension.isDrill()
         ? undefined
@@ -176,6 +182,7 @@ async function readState({ seal, clock, storage, unsealed, services }: Monitored
   return {
     ...(await hsmInventory(services.cloudHsm, services.kms.keyStores)),
     seal: await seal({ call: 'describe' }),
+    tree: await services.tree.status(),
     overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
       .length,
     isReplicationAsynchronous: (await storage.postgres?.isReplicationAsynchronous()) ?? false,
@@ -195,6 +202,13 @@ async function volumeHostStatus({ volumeHost }: Services): Promise<StoredState['
     delay(HOST_WAIT_MS, silent, { ref: false }),
   ]);
 }
+
+const witnessProblems = (stored: StoredState | undefined, isDisagreement: boolean) =>
+  listed(
+    (stored?.tree.checkpoint?.witnesses ?? [])
+      .filter(({ problem, disagrees = false }) => problem !== undefined && disagrees === isDisagreement)
+      .map(({ key, problem }) => `${witnessName(key)}: ${problem}`),
+  );
 
 function staleBackup({ backedUp }: StoredState, oldest: number): string | undefined {
   if (backedUp === 0) return 'no complete backup is recorded';

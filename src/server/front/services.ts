@@ -1,5 +1,6 @@
 /** The services behind the front's APIs. */
 
+import { openServerTree } from './tree.ts';
 import type { Call } from '../../core/call.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { endRestore, finishRestore } from '../../operator/backup/restore/finish.ts';
@@ -100,6 +101,7 @@ export async function startServices(
   });
   const { lastTimeFound } = audit;
   const guard = new ClockGuard({ rows, lastTime: () => lastTimeFound });
+  const tree = await openServerTree(opening, storage, unsealed);
   const deferred: (() => void)[] = [];
   const shared: SharedPlatform = {
     rows,
@@ -113,6 +115,7 @@ export async function startServices(
     volumeHost,
     authorizer,
     audit,
+    tree,
     live,
     closing,
     erase,
@@ -218,6 +221,7 @@ export async function startServices(
     },
   };
   shared.whileLeading(() => startRotationSchedule(rotation));
+  shared.whileLeading(tree.lead);
   const hostsIdentity = await identityForHosts(settings, rows);
   let isLive = false;
   const goLive = async (): Promise<void> => {
@@ -258,6 +262,7 @@ export async function startServices(
     questions,
     backups,
     orders,
+    tree,
     guard,
     joined,
     runner: { status: () => runner?.status() ?? joined?.election.roster.leader?.value.jobs ?? NO_JOBS },

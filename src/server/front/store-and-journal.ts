@@ -69,7 +69,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
       : fenceCommits(fenceSeal(commits.store, () => sealFence.generation));
   const leader = postgres === undefined ? Leadership.sole() : new Leadership();
   // Whether accounts are suspended is known only once rows can be read.
-  const retention = { isPaused: (): boolean => true, backupNeeds: (): number => 0 };
+  const retention = { isPaused: (): boolean => true, backupNeeds: (): number => 0, treeNeeds: (): number => 0 };
   const report = (error: Error) => log.warn('the journal needs attention', { error });
   const parts = { ...identity, store, report };
   const inFiles =
@@ -80,6 +80,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
           segmentBytes,
           ...(retentionDays > 0 && { retentionDays }),
           isRetentionPaused: () => retention.isPaused(),
+          needed: () => retention.treeNeeds(),
         })
       : undefined;
   const opened: Audit =
@@ -89,7 +90,7 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
       journal: assertDefined(shared, 'journal').journal,
       leader,
       liveNodes: async (rows) => new Set((await liveNodes(rows)).map(({ id }) => id)),
-      backupNeeds: () => retention.backupNeeds(),
+      needed: () => Math.min(retention.backupNeeds(), retention.treeNeeds()),
       retentionDays: () =>
         retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined,
     });

@@ -114,7 +114,7 @@ export const loopbackNetwork: Parser<string> = (raw) => {
 };
 
 /** A YAML list, or a text with items separated by commas. */
-function list(raw: unknown, allowed: string): readonly string[] {
+export function list(raw: unknown, allowed: string): readonly string[] {
   if (raw === '') return [];
   const items = typeof raw === 'string' ? raw.split(',').map((item) => item.trim()) : raw;
   if (!Array.isArray(items)) throw new NotAllowed(allowed);

@@ -5,6 +5,7 @@
  * JSON.
  */
 
+import { witnessesRow } from './witnesses.ts';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { backupProblems, backupRows } from './backup.ts';
@@ -175,6 +176,7 @@ export const settingRows: readonly SettingRow[] = [
     needsApproval: true,
     isShared: true,
   }),
+  witnessesRow,
   row('domainKeyRotationDays', {
     takes: '<days>',
     description: 'age at which the key that wraps all stored keys is replaced; 0 for manual rotation only',

@@ -1,5 +1,6 @@
 /** The type of the parsed settings. The table in settings.ts defines their names, sources and defaults. */
 
+import type { Witness } from '../../platform/audit/tree/contract.ts';
 import type { Level } from '../../core/log.ts';
 import type { ServiceSettings } from '../../platform/service/platform.ts';
 import type { DeclaredFact } from './facts.ts';
@@ -66,6 +67,7 @@ export interface Settings extends ServiceSettings {
   readonly journalBudget: number;
   /** 0: events are kept for ever. */
   readonly journalRetentionDays: number;
+  readonly witnesses: readonly Witness[];
   /** 0: the domain key is only rotated manually. */
   readonly domainKeyRotationDays: number;
   readonly jsonValues: number;

@@ -1,4 +1,5 @@
 /** The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's view. */
+import { ACCOUNT_DIGEST } from '../../platform/audit/tree/digest.ts';
 import { accountInArn } from '../../core/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../core/json.ts';
 import type { ParsedEvent } from '../../platform/audit/entry.ts';
@@ -8,6 +9,8 @@ export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
   const { type, name, errorCode, shared } = event.envelope;
   // A gap in a key's counter would reveal an order whose notice is delayed.
   if (name === 'CounterSessionClosed') return undefined;
+  // Digests serve verification, and would add an event to every minute of a search.
+  if (name === ACCOUNT_DIGEST && type === 'LockholmEvent') return undefined;
   if (name === 'CallsThrottled') return withoutThrottledResources(event);
   // One action of the operator can concern several accounts, and each has a copy of the whole event.
   if (type === 'LockholmEvent') return withoutForeignResources(event, undefined);

@@ -34,6 +34,8 @@ export interface JournalOptions {
   readonly retentionDays?: number;
   /** While this returns true, retention removes nothing. */
   readonly isRetentionPaused?: () => boolean;
+  /** Returns an index from which entries are still needed, besides that of `keepFrom`. */
+  readonly needed?: () => number;
   readonly clock?: Clock;
   /** Called when old segments could not be removed. Removing is retried. */
   readonly report?: (error: Error) => void;
@@ -118,6 +120,8 @@ export class FileJournal implements ServerJournal {
   readonly #expiry: NodeJS.Timeout;
   /** Bytes of a torn write that were truncated when the journal was opened. */
   readonly torn: Sizes;
+  /** Called with each durable write. The concatenated leaf hashes are valid only during the call. */
+  onWrite: ((first: number, events: readonly EncodedEvent[], leaves: Buffer) => void) | undefined;
 
   constructor(folder: string, options: JournalOptions, recovered: Recovered, writer: SegmentWriter) {
     this.#folder = folder;
@@ -304,6 +308,7 @@ export class FileJournal implements ServerJournal {
     const { events } = batch;
     let index = this.size - events.length;
     this.#lastEvent = events.at(-1);
+    this.onWrite?.(index, events, batch.chunk.leaves);
     for (const event of events) {
       if (this.#listeners.size > 0) this.#notify({ ...event, index });
       index += 1;
@@ -338,8 +343,9 @@ export class FileJournal implements ServerJournal {
     const { retentionDays, clock = systemClock, report = process.emitWarning } = this.#options;
     if (retentionDays === undefined || this.#options.isRetentionPaused?.()) return;
     const limit = Math.min(clock.now(), this.lastTime + DAY_MS) - retentionDays * DAY_MS;
+    const needed = Math.min(this.#keepFrom, this.#options.needed?.() ?? Infinity);
     const kept = this.#closed.findIndex(
-      ({ first, count, lastTime }) => lastTime >= limit || first + count > this.#keepFrom,
+      ({ first, count, lastTime }) => lastTime >= limit || first + count > needed,
     );
     const old = this.#closed.splice(0, kept === -1 ? this.#closed.length : kept);
     try {

@@ -16,7 +16,7 @@ export interface LeaderWorkParts {
   readonly recordMissing: (missingEntries: number) => Promise<void>;
   /** Returns undefined while nothing may be removed. */
   readonly retentionDays: () => number | undefined;
-  readonly backupNeeds?: () => number;
+  readonly needed?: () => number;
   readonly report: (error: Error) => void;
   readonly tickMs: number;
 }
@@ -41,7 +41,7 @@ export const journalWork =
       const needed = Math.min(
         await writer.write(),
         await declarations.store(),
-        parts.backupNeeds?.() ?? Infinity,
+        parts.needed?.() ?? Infinity,
       );
       const days = parts.retentionDays();
       if (days === undefined) return;

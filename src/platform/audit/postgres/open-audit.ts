@@ -30,8 +30,8 @@ export interface SharedAuditOptions {
   readonly clock: Clock;
   /** Returns undefined while nothing may be removed. */
   readonly retentionDays: () => number | undefined;
-  /** Returns the index from which the backup still needs the entries. */
-  readonly backupNeeds?: () => number;
+  /** Returns the index from which the backup or the tree still needs the entries. */
+  readonly needed?: () => number;
   readonly report: (error: Error) => void;
   /** Milliseconds between the leader's rounds; default 1,000. */
   readonly tickMs?: number;

@@ -2,7 +2,8 @@
 
 import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import { type Row, StoreError } from '../contract.ts';
+import { existsSync } from 'node:fs';
+import { DATABASE_WAIT_MS, type Row, StoreError } from '../contract.ts';
 import { decodeRow } from '../row-content.ts';
 import type { Rows } from '../rows-contract.ts';
 import { diagnose } from './failures.ts';
@@ -44,9 +45,10 @@ export function inspectStore(path: string, thorough: boolean): StoreFacts {
 /** Reads rows without checking their MACs, so they may be used for advice only. */
 export type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
 
-/** Opens a store that `inspectStore` has accepted. */
-export function openUnverifiedRows(path: string): UnverifiedRows {
-  const db = openImmutable(path);
+/** Opens a store that `inspectStore` has accepted. With `isLive`, a server may be using it, or was killed. */
+export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows {
+  const hasLog = isLive && existsSync(`${path}-wal`);
+  const db = hasLog ? new DatabaseSync(path, { readOnly: true, timeout: DATABASE_WAIT_MS }) : openImmutable(path);
   const reads = new Reads(db);
   return {
     async get(table, id) {

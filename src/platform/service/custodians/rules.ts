@@ -1,5 +1,6 @@
 /** The rules of a server's custodians: docs/formats/approvals.md. */
 
+import type { Witness } from '../../audit/tree/contract.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { defineTable } from '../../database/table.ts';
@@ -39,6 +40,9 @@ export interface Rules {
   readonly actions: Readonly<Partial<Record<CoveredAction, Quorum>>>;
   /** The longest delay of a tenant's notice of a legal order. With 0, notice is always immediate. */
   readonly maxNoticeDelayDays: number;
+  /** Both or neither. An approved action waits until so many of the witnesses have cosigned a checkpoint. */
+  readonly witnesses?: readonly Witness[];
+  readonly cosignatures?: number;
 }
 
 export interface RulesRecord {

@@ -38,6 +38,8 @@ export interface Coverage<Input> {
    * `run`, and the request is refused if the sentences have changed.
    */
   describe(input: Input): MaybePromise<Description>;
+  /** Set only for the action that repairs a log which witnesses can no longer cosign. */
+  readonly isUnwitnessed?: true;
   /** Returns the rules that the action puts in force. Every key that is new in them must sign too. */
   newRules?(input: Input): Promise<Rules>;
 }

@@ -1,5 +1,6 @@
 -- No column changes. An older Lockholm would ignore the tables below, and new members of keys and clusters.
 -- attachment-slot: the places that attached volumes take within the limit of their account.
+-- log-tree, log-tile: the Merkle tree over the journal, and its newest checkpoint.
 -- console-key: the console's sign-in links and sessions.
 -- node, leader, ended-seal, node-host, shared-settings: the nodes of a database in PostgreSQL.
 -- xks-proxy, xks-credential: the proxies that external key stores of AWS KMS call, and their credentials.

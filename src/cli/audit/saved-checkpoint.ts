@@ -1,0 +1,49 @@
+/** The checkpoint that `audit verify` saved last time: docs/formats/log-tree.md, "Saved checkpoints". */
+import { resolve } from 'node:path';
+import { type Checkpoint, openCheckpoint } from '../../core/tlog/checkpoint.ts';
+import { TlogError } from '../../core/tlog/merkle.ts';
+import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../core/tlog/note.ts';
+import { readFileIfExists } from '../../platform/database/durable-file.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { writePrivateFile } from '../user-state.ts';
+
+/** The log contradicts a checkpoint, or lacks a signature. Status 1 means that it could not be checked. */
+export const EXIT_LOG_WRONG = 3;
+
+export interface SavedCheckpoint extends Checkpoint {
+  readonly key: VerifierKey;
+}
+
+/** Returns undefined if there is no such file. Rejects with Failure if it is damaged. */
+export async function loadSaved(path: string): Promise<SavedCheckpoint | undefined> {
+  const text = await readFileIfExists(path);
+  if (text === undefined) return undefined;
+  try {
+    const end = text.indexOf('\n');
+    const key = parseVerifierKey('log', text.slice(0, end));
+    return { ...openCheckpoint(text.slice(end + 1), key), key };
+  } catch (error) {
+    if (!(error instanceof TlogError)) throw error;
+    throw new Failure(`${path} is not a saved checkpoint: ${error.message}.`, undefined, error);
+  }
+}
+
+export const save = (path: string, key: VerifierKey, note: string): Promise<void> =>
+  writePrivateFile(resolve(path), `${key.text}\n${note}`);
+
+/** Parses the value of `--key` or `--witness`. */
+export function keyOption(type: VerifierKey['type'], text: string): VerifierKey {
+  try {
+    return parseVerifierKey(type, text);
+  } catch (error) {
+    throw new Failure(`${text} is refused: ${(error as Error).message}.`, EXIT_USAGE, error);
+  }
+}
+
+/** Returns when each witness cosigned. Throws TlogError unless all of them have. */
+export const checkWitnesses = (note: Note, witnesses: readonly VerifierKey[]) =>
+  witnesses.map((witness) => {
+    const found = findCosignature(note, witness);
+    if (found === undefined) throw new TlogError('mismatch', `${witness.name} has not cosigned the checkpoint`);
+    return { Name: witness.name, Cosigned: new Date(found.time).toISOString() };
+  });

@@ -1,0 +1,53 @@
+/** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
+import { existsSync } from 'node:fs';
+import { journalPath, storePath } from '../../operator/data-files.ts';
+import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
+import { TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree/rows.ts';
+import type { StoredLog } from '../../platform/audit/tree/verify.ts';
+import { Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
+import { findNode, readJournal } from './journal.ts';
+
+/** Nothing in it is verified. */
+export interface OpenedLog extends StoredLog, Disposable {
+  readonly record: TreeRecord | undefined;
+}
+
+const decode = (hashes: unknown) => (typeof hashes === 'string' ? Buffer.from(hashes, 'base64') : undefined);
+
+export async function openStoredLog(data: string): Promise<OpenedLog> {
+  const read = (from: number) => readJournal(data, { from });
+  const ask = await findNode(data);
+  if (ask !== undefined) {
+    const { Record } = await callOperator<{ Record: string }>(data, 'ReadTree', {});
+    const record: TreeRecord | undefined = JSON.parse(Record) ?? undefined;
+    const firstRetained = async () => (await ask({ From: 0, To: 0 })).First;
+    return { record, read, firstRetained, readTile: tilesOfNode(data, record?.prefix), [Symbol.dispose]() {} };
+  }
+  if (!existsSync(storePath(data)))
+    throw new Failure(`${data} has neither a database nor a running node. Name the server's data folder with --data.`);
+  const { openUnverifiedRows } = await import('../../platform/database/sqlite/inspect.ts');
+  const rows = openUnverifiedRows(storePath(data), true);
+  const record = (await rows.get(treeTable, TREE_ROW))?.value;
+  return {
+    record,
+    read,
+    firstRetained: async () => (await readRetentionStart(journalPath(data))).first,
+    readTile: (level, index) =>
+      rows.get(tileTable, tileId(record?.prefix ?? '', level, index)).then((row) => decode(row?.value.hashes)),
+    [Symbol.dispose]: rows[Symbol.dispose],
+  };
+}
+
+/** Each call adds an entry to the journal, so it fetches a page of tiles. */
+function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
+  const pages = new Map<number, Readonly<Record<string, string>>>();
+  return async (Level, Index) => {
+    const id = tileId(Prefix, Level, Index);
+    if (pages.get(Level)?.[id] === undefined) {
+      const page = await callOperator<{ Tiles: Record<string, string> }>(data, 'ReadTiles', { Prefix, Level, Index });
+      pages.set(Level, page.Tiles);
+    }
+    return decode(pages.get(Level)?.[id]);
+  };
+}

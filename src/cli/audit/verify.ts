@@ -1,0 +1,131 @@
+import { hash } from 'node:crypto';
+import { resolve } from 'node:path';
+import type { Command } from 'commander';
+import { openCheckpoint } from '../../core/tlog/checkpoint.ts';
+import { TlogError } from '../../core/tlog/merkle.ts';
+import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog/note.ts';
+import { TileTree } from '../../core/tlog/tiles.ts';
+import { JournalError } from '../../platform/audit/contract.ts';
+import { verifyEntries } from '../../platform/audit/tree/verify.ts';
+import { Failure } from '../failure.ts';
+import { print, printFacts, printJson } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { percent, progressLine } from '../progress.ts';
+import { statePath } from '../user-state.ts';
+import { checkWitnesses, EXIT_LOG_WRONG, keyOption, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
+import { openStoredLog } from './stored-log.ts';
+
+export interface VerifyOptions {
+  readonly data: string;
+  readonly json?: boolean;
+  readonly quiet?: boolean;
+  readonly state?: string;
+  readonly key?: string;
+  readonly witness?: readonly string[];
+}
+
+const LIMITS =
+  'This does not show that an entry is true, or that everything was logged. A log that was put back or rewritten with its\n' +
+  'checkpoints is detected only by a witness or a saved checkpoint. Objects and their locks are not covered.';
+
+export function registerVerify(audit: Command): void {
+  const command = audit
+    .command('verify')
+    .description('check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong')
+    .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
+    .option('--key <key>', 'the key of the log (default: the saved one; the first run trusts the server)')
+    .option('--witness <key>', 'require the cosignature of this witness; can be repeated', (key: string, keys: string[] = []) => [...keys, key])
+    .option('--quiet', 'print nothing unless the check fails');
+  addServerOptions(command).action(async (options: VerifyOptions) => {
+    const result = await verifyAsOperator(options);
+    if (options.json) printJson(result);
+    else if (!options.quiet) printResult(result);
+  });
+}
+
+async function verifyAsOperator(options: VerifyOptions) {
+  // The file is not named after the log, because a changed database could then pose as a new one.
+  const State = options.state ?? statePath('checkpoints', hash('sha256', resolve(options.data)).slice(0, 16));
+  const witnesses = (options.witness ?? []).map((text) => keyOption('witness', text));
+  const given = options.key === undefined ? undefined : keyOption('log', options.key);
+  const saved = await loadSaved(State);
+  try {
+    const { note, key, ...result } = await verifyLog(options.data, given ?? saved?.key, saved, witnesses);
+    await save(State, key, note);
+    return { ...result, Key: key.text, State };
+  } catch (error) {
+    if (!(error instanceof TlogError || (error instanceof JournalError && error.code === 'corrupt'))) throw error;
+    const kept = saved === undefined ? '' : `\nThe saved checkpoint ${State} is unchanged.`;
+    throw new Failure(`The log is WRONG: ${error.message}${kept}\nSee docs/operate/verify-log.md.`, EXIT_LOG_WRONG, error);
+  }
+}
+
+async function verifyLog(
+  data: string,
+  trusted: VerifierKey | undefined,
+  saved: SavedCheckpoint | undefined,
+  witnesses: readonly VerifierKey[],
+) {
+  using log = await openStoredLog(data);
+  const { first = 0, checkpoint: signed } = log.record ?? {};
+  if (signed === undefined) {
+    if (saved) throw new TlogError('mismatch', `it has no checkpoint, but had one of ${saved.size} entries`);
+    throw new Failure('The log has no checkpoint yet. Wait a minute, or run: lockholm audit checkpoint');
+  }
+  const key = trusted ?? parseVerifierKey('log', String(signed.key));
+  const checkpoint = openCheckpoint(String(signed.note), key);
+  const Witnesses = checkWitnesses(checkpoint.note, witnesses);
+  const tree = await TileTree.open(checkpoint, first, log.readTile);
+  await tree.requireBlank();
+  const progress = progressLine();
+  const entries = await verifyEntries(tree, first, log, (index) =>
+    progress.show(`checking entry ${index} of ${tree.size} (${percent(index, tree.size)})`),
+  ).finally(progress.end);
+  if (saved !== undefined)
+    await tree.requireExtends(saved).catch((error: unknown) => {
+      if (!(error instanceof TlogError)) throw error;
+      const cause = saved.origin === checkpoint.origin ? '' : '. A restore or `audit new-log` has begun a new log since';
+      throw new TlogError('mismatch', `it does not extend the saved checkpoint: ${error.message}${cause}`);
+    });
+  return {
+    note: signed.note,
+    key: verifierKey('log', checkpoint.origin, key.publicKey),
+    Origin: checkpoint.origin,
+    Size: tree.size,
+    Root: tree.root.toString('base64'),
+    Witnesses,
+    Extends: saved && { Origin: saved.origin, Size: saved.size },
+    Checked: entries.checked,
+    Times: entries.times?.map((time) => new Date(time).toISOString()),
+    GoneBeforeTree: first,
+    Removed: entries.removed,
+    ErasedBodies: entries.erasedBodies,
+    Later: entries.later,
+  };
+}
+
+function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): void {
+  const { Extends, Times, Witnesses } = result;
+  const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
+  printFacts([
+    ['key', result.Key],
+    ['checkpoint', `${result.Size} entries, root ${result.Root}`],
+    ['witnesses', ...Witnesses.map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
+    ['verified', `${result.Checked} entries${Times ? `, from ${Times.join(' to ')}` : ''}`],
+    [
+      'not checked',
+      ...counted(result.GoneBeforeTree, 'entries that were gone before the tree was built'),
+      ...counted(result.Removed, 'entries that retention has removed; their hashes are intact'),
+      ...counted(result.ErasedBodies, 'bodies that were erased'),
+      ...counted(result.Later, 'entries after the checkpoint'),
+    ],
+    [
+      'extends',
+      Extends === undefined
+        ? 'nothing, because no checkpoint was saved before'
+        : `the saved checkpoint of ${Extends.Size} entries${Extends.Origin === result.Origin ? '' : `, from the earlier log ${Extends.Origin}`}`,
+    ],
+    ['saved in', result.State],
+  ]);
+  print(`\n${LIMITS}`);
+}

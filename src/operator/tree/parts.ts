@@ -1,0 +1,23 @@
+import type { Engine } from '../../engine/protocol/messages.ts';
+import type { ServerJournal } from '../../platform/audit/contract.ts';
+import type { Witness } from '../../platform/audit/tree/contract.ts';
+import type { Leaves } from '../../platform/audit/tree/leaves.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import type { EventParts } from '../server-event.ts';
+
+export interface TreeParts extends EventParts {
+  readonly journal: ServerJournal;
+  readonly leaves: Leaves;
+  readonly rows: Rows;
+  /** The same rows with next to no cache. Tiles would fill it, and are seldom read twice. */
+  readonly treeRows: Rows;
+  readonly engine: Engine;
+  readonly data: string;
+  /** Returns the witnesses of the settings. */
+  readonly witnesses: () => readonly Witness[];
+  readonly report: (error: Error) => void;
+  /** Milliseconds between checkpoints; default 60,000. */
+  readonly intervalMs?: number;
+  /** Milliseconds that a witness has to answer; default 5,000. */
+  readonly witnessWaitMs?: number;
+}

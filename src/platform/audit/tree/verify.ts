@@ -1,0 +1,80 @@
+/** Compares a whole journal with its tree, in constant memory. */
+import { hash } from 'node:crypto';
+import { HASH_SIZE, TlogError } from '../../../core/tlog/merkle.ts';
+import { type ReadTile, TILE_WIDTH, type TileTree } from '../../../core/tlog/tiles.ts';
+import type { JournalEntry } from '../contract.ts';
+import { entryTime, envelopeIncludes, leafHash } from '../entry.ts';
+
+export interface StoredLog {
+  readonly readTile: ReadTile;
+  /** Yields the entries from an index on, or from the oldest that there is. */
+  read(from: number): AsyncIterable<JournalEntry>;
+  /** Returns the index before which retention has removed the entries. */
+  firstRetained(): Promise<number>;
+}
+
+export interface VerifiedEntries {
+  readonly checked: number;
+  /** Entries that retention has removed. Only their hashes were checked. */
+  readonly removed: number;
+  readonly erasedBodies: number;
+  /** The times of the first and the last entry that was checked, in milliseconds since the epoch. */
+  readonly times: readonly [number, number] | undefined;
+  /** Entries after the end of the tree. */
+  readonly later: number;
+}
+
+/**
+ * Checks every tile, and every entry from `first` on. Rejects with TlogError or JournalError, which name the first that
+ * is wrong. `progress` is called with an index.
+ */
+export async function verifyEntries(
+  tree: TileTree,
+  first: number,
+  log: StoredLog,
+  progress: (index: number) => void,
+): Promise<VerifiedEntries> {
+  const counts = { checked: 0, removed: 0, erasedBodies: 0, later: 0 };
+  let next = first;
+  let tile: { index: number; hashes: Buffer } = { index: -1, hashes: Buffer.alloc(0) };
+  let [oldest, newest]: (JournalEntry | undefined)[] = [];
+  const loadTile = async (index: number) => {
+    tile = { index, hashes: await tree.tile(0, index) };
+    progress(index * TILE_WIDTH);
+  };
+  const skipRemoved = async (end: number) => {
+    const retained = Math.max(next, await log.firstRetained());
+    if (retained < end) throw new TlogError('mismatch', `entry ${retained} is missing from the journal`);
+    for (let index = Math.floor(next / TILE_WIDTH); index * TILE_WIDTH < end; index += 1) await loadTile(index);
+    counts.removed += end - next;
+    next = end;
+  };
+  for await (const entry of log.read(first)) {
+    if (entry.index >= tree.size) {
+      counts.later += 1;
+      continue;
+    }
+    if (entry.index < next) throw new TlogError('mismatch', `entry ${entry.index} is in the journal twice`);
+    if (entry.index > next) await skipRemoved(entry.index);
+    if (tile.index !== Math.floor(next / TILE_WIDTH)) await loadTile(Math.floor(next / TILE_WIDTH));
+    checkEntry(entry, tile.hashes);
+    if (entry.body.length === 0) counts.erasedBodies += 1;
+    [oldest, newest] = [oldest ?? entry, entry];
+    counts.checked += 1;
+    next += 1;
+  }
+  // Retention keeps the last entry of a tree, so that no claim of retention can hide a shortened journal.
+  if (next < tree.size && newest === undefined && (await log.firstRetained()) > next)
+    throw new TlogError('mismatch', `the journal has none of the ${tree.size} entries of the checkpoint`);
+  if (next < tree.size) throw new TlogError('mismatch', `entry ${next} is missing from the journal`);
+  return { ...counts, times: oldest && newest && [entryTime(oldest), entryTime(newest)] };
+}
+
+function checkEntry(entry: JournalEntry, hashes: Buffer): void {
+  const { index, envelope, body } = entry;
+  const at = (index % TILE_WIDTH) * HASH_SIZE;
+  if (hashes.compare(leafHash(envelope), 0, HASH_SIZE, at, at + HASH_SIZE) !== 0)
+    throw new TlogError('mismatch', `entry ${index} is not the one that the checkpoint covers`);
+  if (body.length > 0 && !envelopeIncludes(entry, `"body":"${hash('sha256', body, 'hex')}"`))
+    throw new TlogError('mismatch', `the body of entry ${index} does not match its envelope`);
+}
