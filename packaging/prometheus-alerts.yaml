@@ -253,6 +253,33 @@ groups:
           description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
             the reason. The server then catches up. While it cannot be written, new key material is refused and changes
             are in no backup.
+      - alert: LockholmCheckpointFailing
+        expr: lockholm_problem{kind="CheckpointFailing"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No checkpoints of the log are signed, so later changes to it could not be detected.
+          description: Run `lockholm audit verify`. If the journal or the database was changed or put back, treat it as an
+            intrusion. Restore a backup, or accept the journal as it is with `lockholm audit new-log`.
+      - alert: LockholmWitnessDisagrees
+        expr: lockholm_problem{kind="WitnessDisagrees"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: A witness claims to have cosigned a log that this one does not extend.
+          description: Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
+            checkpoint that you saved, and ask the other witnesses.
+      - alert: LockholmWitnessFailing
+        expr: lockholm_problem{kind="WitnessFailing"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A witness does not cosign the checkpoints. Approved actions may be refused.
+          description: Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. The server
+            retries each minute.
       - alert: LockholmBackupStale
         expr: lockholm_problem{kind="BackupStale"} == 1
         for: 30m

@@ -1,10 +1,10 @@
+import type { Command } from 'commander';
 import { registerCheckpoint } from './audit/checkpoint.ts';
 import { registerNewLog } from './audit/new-log.ts';
-import { registerVerify } from './audit/verify.ts';
-import type { Command } from 'commander';
 import { registerOperator } from './audit/operator.ts';
 import { registerShow } from './audit/show.ts';
 import { registerTail } from './audit/tail.ts';
+import { registerVerify } from './audit/verify.ts';
 import { registerWho } from './audit/who.ts';
 
 export function registerAudit(program: Command): void {

@@ -1,7 +1,7 @@
-import { checkpointLines } from './audit/checkpoint.ts';
 import type { Command } from 'commander';
 import { DAY_MS } from '../core/clock.ts';
 import type { Status } from '../operator/operations/get-status.ts';
+import { checkpointLines } from './audit/checkpoint.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import { callOperator } from './operator-client.ts';

@@ -85,7 +85,9 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   // Forging a row needs the database, where the seal opens everything. Both are replaced together.
   rowKey: 'seal',
   formerRowKey: 'seal',
-  materialIdKey: { harmless: 'It confirms a guess of a whole key, and yields the log’s key, which only signs.' },
+  materialIdKey: {
+    harmless: 'It confirms a guess of a whole key, and yields the log’s key, which only signs.',
+  },
   fingerprintKey: { harmless: 'It only confirms a guess of a whole key.' },
 };
 

@@ -1,6 +1,11 @@
 /** The key that signs checkpoints: docs/formats/log-tree.md, "The log's key". */
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, sign } from 'node:crypto';
-import { checkpointText, parseCheckpoint, statementMessage, statementPurposes } from '../core/tlog/checkpoint.ts';
+import {
+  checkpointText,
+  parseCheckpoint,
+  statementMessage,
+  statementPurposes,
+} from '../core/tlog/checkpoint.ts';
 import type { Domain } from './domain.ts';
 import type { Handlers } from './lanes/lane.ts';
 import { EngineError } from './protocol/messages.ts';
@@ -33,7 +38,8 @@ export const logKeyUses = (domain: Domain): Handlers<'signCheckpoint' | 'signSta
   signStatement({ purpose, digest }) {
     const key = deriveLogKey(domain.state.materialIdKey);
     const known = statementPurposes.find((each) => each === purpose);
-    if (known === undefined || digest.length !== 32) throw new EngineError('refused', 'the statement is malformed');
+    if (known === undefined || digest.length !== 32)
+      throw new EngineError('refused', 'the statement is malformed');
     return { signature: sign(null, statementMessage(known, digest), key) };
   },
 });

@@ -1,6 +1,5 @@
 /** The parts of the server that the operator's operations use. */
 
-import type { ServerTree } from './tree/tree.ts';
 import type { Clock } from '../core/clock.ts';
 import type { Declared } from '../custody/declarations.ts';
 import type { Engine } from '../engine/protocol/messages.ts';
@@ -14,6 +13,7 @@ import type { GateParts } from './custodians/gate.ts';
 import type { EngineState } from './engine-watch.ts';
 import type { Problem } from './monitoring/problems.ts';
 import type { CallSeal } from './seal/state.ts';
+import type { ServerTree } from './tree/tree.ts';
 
 export interface OperatorParts extends GateParts {
   readonly engine: Engine;

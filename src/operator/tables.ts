@@ -1,8 +1,8 @@
 /** All tables of a server. */
 
-import { tileTable, treeTable } from '../platform/audit/tree/rows.ts';
 import { declarationTable } from '../custody/declarations.ts';
 import { nodeHostTable } from '../custody/node-hosts.ts';
+import { tileTable, treeTable } from '../platform/audit/tree/rows.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import { consoleKeyTable } from '../platform/auth/console-sessions.ts';

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { verifierKey } from '../../src/core/tlog/note.ts';
 import { flag } from '../../src/server/settings/parsers.ts';
 import { NotAllowed } from '../../src/server/settings/problems.ts';
 import {
@@ -11,6 +12,8 @@ import {
   settingRows,
 } from '../../src/server/settings/settings.ts';
 import { file, folder, load, problems } from './settings-fixture.ts';
+
+const witness = (name: string) => `${verifierKey('witness', name, Buffer.alloc(32)).text} https://${name}`;
 
 test('defaults need no file', () => {
   assert.deepEqual(load(), {
@@ -33,6 +36,7 @@ test('defaults need no file', () => {
     journalBudget: 1024 ** 3,
     journalSegmentSize: 256 * 1024 * 1024,
     journalRetentionDays: 0,
+    witnesses: [],
     domainKeyRotationDays: 30,
     objects: null,
     objectsEndpoint: null,
@@ -123,6 +127,7 @@ test('a flag overrides a variable, which overrides the file, for every setting',
     journalBudget: ['1MiB', '2 MiB', '3145728'],
     journalSegmentSize: ['1MiB', '2 MiB', '3145728'],
     journalRetentionDays: ['1', '2', '3'],
+    witnesses: [witness('file'), witness('variable'), witness('flag')],
     domainKeyRotationDays: ['1', '2', '3'],
     objects: ['s3://file', 's3://variable/a', 's3://flag/a/b'],
     objectsEndpoint: ['http://h:1', 'http://h:2', 'https://h'],

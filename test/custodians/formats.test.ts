@@ -51,7 +51,10 @@ const refusals: Record<string, [object, RegExp]> = {
   'list a name twice': [withPerson({ name: 'ana' }), /listed twice/],
   'list a key twice': [withPerson({ sshKey: `${person('ana').sshKey} another comment` }), /same key/],
   'have an RSA key': [withPerson({ sshKey: 'ssh-rsa AAAAB3NzaC1yc2E=' }), /ed25519/],
-  'have a witness without its key': [{ witnesses: [{ key: 'witness.example', url: 'https://witness.example' }], cosignatures: 1 }, /verifier key/],
+  'have a witness without its key': [
+    { witnesses: [{ key: 'witness.example', url: 'https://witness.example' }], cosignatures: 1 },
+    /verifier key/,
+  ],
   'ask for cosignatures without witnesses': [{ cosignatures: 1 }, /how many of the "witnesses"/],
 };
 for (const [name, [change, reason]] of Object.entries(refusals))

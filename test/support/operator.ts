@@ -104,7 +104,10 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
     hsms: async () => ({ HsmClusters: [], KeyStores: [] }),
     jobs: runner,
     clockGuard: guard,
-    tree: { status: async () => ({ checkpoint: undefined, problem: undefined }), beforeAction: async () => {} },
+    tree: {
+      status: async () => ({ checkpoint: undefined, problem: undefined }),
+      beforeAction: async () => {},
+    },
     sealedRules: () => 0,
   };
   const pipeline = new Pipeline({

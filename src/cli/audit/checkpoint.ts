@@ -23,6 +23,8 @@ export function registerCheckpoint(audit: Command): void {
 export const checkpointLines = ({ Size, Root, Signed, Witnesses }: CheckpointFacts): readonly string[] => [
   `${Size} entries, signed ${Signed}, root ${Root}`,
   ...Witnesses.map(({ Key, Problem }) =>
-    Problem === undefined ? `cosigned by ${witnessName(Key)}` : `NOT cosigned by ${witnessName(Key)}: ${Problem}`,
+    Problem === undefined
+      ? `cosigned by ${witnessName(Key)}`
+      : `NOT cosigned by ${witnessName(Key)}: ${Problem}`,
   ),
 ];

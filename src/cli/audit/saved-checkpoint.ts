@@ -44,6 +44,7 @@ export function keyOption(type: VerifierKey['type'], text: string): VerifierKey 
 export const checkWitnesses = (note: Note, witnesses: readonly VerifierKey[]) =>
   witnesses.map((witness) => {
     const found = findCosignature(note, witness);
-    if (found === undefined) throw new TlogError('mismatch', `${witness.name} has not cosigned the checkpoint`);
+    if (found === undefined)
+      throw new TlogError('mismatch', `${witness.name} has not cosigned the checkpoint`);
     return { Name: witness.name, Cosigned: new Date(found.time).toISOString() };
   });

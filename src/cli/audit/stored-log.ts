@@ -22,10 +22,18 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
     const { Record } = await callOperator<{ Record: string }>(data, 'ReadTree', {});
     const record: TreeRecord | undefined = JSON.parse(Record) ?? undefined;
     const firstRetained = async () => (await ask({ From: 0, To: 0 })).First;
-    return { record, read, firstRetained, readTile: tilesOfNode(data, record?.prefix), [Symbol.dispose]() {} };
+    return {
+      record,
+      read,
+      firstRetained,
+      readTile: tilesOfNode(data, record?.prefix),
+      [Symbol.dispose]() {},
+    };
   }
   if (!existsSync(storePath(data)))
-    throw new Failure(`${data} has neither a database nor a running node. Name the server's data folder with --data.`);
+    throw new Failure(
+      `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
+    );
   const { openUnverifiedRows } = await import('../../platform/database/sqlite/inspect.ts');
   const rows = openUnverifiedRows(storePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
@@ -34,7 +42,9 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
     read,
     firstRetained: async () => (await readRetentionStart(journalPath(data))).first,
     readTile: (level, index) =>
-      rows.get(tileTable, tileId(record?.prefix ?? '', level, index)).then((row) => decode(row?.value.hashes)),
+      rows
+        .get(tileTable, tileId(record?.prefix ?? '', level, index))
+        .then((row) => decode(row?.value.hashes)),
     [Symbol.dispose]: rows[Symbol.dispose],
   };
 }
@@ -45,7 +55,11 @@ function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
   return async (Level, Index) => {
     const id = tileId(Prefix, Level, Index);
     if (pages.get(Level)?.[id] === undefined) {
-      const page = await callOperator<{ Tiles: Record<string, string> }>(data, 'ReadTiles', { Prefix, Level, Index });
+      const page = await callOperator<{ Tiles: Record<string, string> }>(data, 'ReadTiles', {
+        Prefix,
+        Level,
+        Index,
+      });
       pages.set(Level, page.Tiles);
     }
     return decode(pages.get(Level)?.[id]);

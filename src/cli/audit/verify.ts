@@ -12,7 +12,14 @@ import { print, printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
-import { checkWitnesses, EXIT_LOG_WRONG, keyOption, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
+import {
+  checkWitnesses,
+  EXIT_LOG_WRONG,
+  keyOption,
+  loadSaved,
+  type SavedCheckpoint,
+  save,
+} from './saved-checkpoint.ts';
 import { openStoredLog } from './stored-log.ts';
 
 export interface VerifyOptions {
@@ -31,10 +38,16 @@ const LIMITS =
 export function registerVerify(audit: Command): void {
   const command = audit
     .command('verify')
-    .description('check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong')
+    .description(
+      'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong',
+    )
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
     .option('--key <key>', 'the key of the log (default: the saved one; the first run trusts the server)')
-    .option('--witness <key>', 'require the cosignature of this witness; can be repeated', (key: string, keys: string[] = []) => [...keys, key])
+    .option(
+      '--witness <key>',
+      'require the cosignature of this witness; can be repeated',
+      (key: string, keys: string[] = []) => [...keys, key],
+    )
     .option('--quiet', 'print nothing unless the check fails');
   addServerOptions(command).action(async (options: VerifyOptions) => {
     const result = await verifyAsOperator(options);
@@ -54,9 +67,14 @@ async function verifyAsOperator(options: VerifyOptions) {
     await save(State, key, note);
     return { ...result, Key: key.text, State };
   } catch (error) {
-    if (!(error instanceof TlogError || (error instanceof JournalError && error.code === 'corrupt'))) throw error;
+    if (!(error instanceof TlogError || (error instanceof JournalError && error.code === 'corrupt')))
+      throw error;
     const kept = saved === undefined ? '' : `\nThe saved checkpoint ${State} is unchanged.`;
-    throw new Failure(`The log is WRONG: ${error.message}${kept}\nSee docs/operate/verify-log.md.`, EXIT_LOG_WRONG, error);
+    throw new Failure(
+      `The log is WRONG: ${error.message}${kept}\nSee docs/operate/verify-log.md.`,
+      EXIT_LOG_WRONG,
+      error,
+    );
   }
 }
 
@@ -84,7 +102,8 @@ async function verifyLog(
   if (saved !== undefined)
     await tree.requireExtends(saved).catch((error: unknown) => {
       if (!(error instanceof TlogError)) throw error;
-      const cause = saved.origin === checkpoint.origin ? '' : '. A restore or `audit new-log` has begun a new log since';
+      const cause =
+        saved.origin === checkpoint.origin ? '' : '. A restore or `audit new-log` has begun a new log since';
       throw new TlogError('mismatch', `it does not extend the saved checkpoint: ${error.message}${cause}`);
     });
   return {

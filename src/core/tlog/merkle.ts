@@ -101,7 +101,8 @@ function descend(size: number, end: number, isLast: (node: LeafRange) => boolean
 }
 
 function pairUp(path: readonly LeafRange[], proof: readonly Buffer[]) {
-  const malformed = () => new TlogError('malformed', `this proof must have ${path.length} hashes of 32 bytes`);
+  const malformed = () =>
+    new TlogError('malformed', `this proof must have ${path.length} hashes of 32 bytes`);
   if (proof.length !== path.length) throw malformed();
   return path.map((range, i) => {
     const node = proof[i];

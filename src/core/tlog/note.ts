@@ -55,7 +55,8 @@ export function parseNote(note: string): Note {
   if (/\p{Cc}/u.test(note.replaceAll('\n', ''))) throw malformed('has a control character');
   const end = note.lastIndexOf('\n\n');
   const lines = note.slice(end + 2).split('\n');
-  if (end === -1 || lines.pop() !== '' || lines.length === 0) throw malformed('does not end with a signature');
+  if (end === -1 || lines.pop() !== '' || lines.length === 0)
+    throw malformed('does not end with a signature');
   if (lines.length > SIGNATURES_MAX) throw malformed('has too many signatures');
   const signatures = lines.map((line) => {
     const [dash, name = '', encoded = '', ...more] = line.split(' ');

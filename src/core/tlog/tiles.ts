@@ -183,7 +183,8 @@ export class TileTree implements TreeHead {
 
   async #load(level: number, index: number, width: number): Promise<Buffer> {
     if (width === 0) return NONE;
-    const hashes = index < hashesAt(this.#blank, level + 1) ? blankTile(level) : await this.#read(level, index);
+    const hashes =
+      index < hashesAt(this.#blank, level + 1) ? blankTile(level) : await this.#read(level, index);
     const malformed = (problem: string) => new TlogError('malformed', `tile ${level}/${index} ${problem}`);
     if (hashes === undefined) throw malformed('is missing');
     if (hashes.length % HASH_SIZE !== 0 || hashes.length > TILE_BYTES || hashes.length < width * HASH_SIZE)

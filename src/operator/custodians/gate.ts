@@ -1,12 +1,11 @@
 /** Makes covered operations need approval: docs/decisions/approvals.md. */
 
-import type { ServerTree } from '../tree/tree.ts';
-import { assertDefined } from '../../core/ids.ts';
 import { randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../core/call.ts';
 import { DAY_MS } from '../../core/clock.ts';
 import { ServiceError, validationError } from '../../core/errors.ts';
+import { assertDefined } from '../../core/ids.ts';
 import type { JsonObject } from '../../core/json.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
@@ -32,6 +31,7 @@ import {
 import { isoTime, structure, text } from '../../platform/service/operator/shapes.ts';
 import { rulesRolledBack } from '../domain-keys/errors.ts';
 import { ensureIdentity } from '../identity.ts';
+import type { ServerTree } from '../tree/tree.ts';
 import { quorumFor, refused } from './quorum.ts';
 
 export interface GateParts {

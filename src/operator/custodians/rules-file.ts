@@ -1,9 +1,9 @@
 /** Validates the rules of custodians: docs/formats/approvals.md, "Rules". */
 
 import Type from 'typebox';
-import { checkWitnesses } from '../../platform/audit/tree/witnesses.ts';
 import { messageOf, validationError } from '../../core/errors.ts';
 import { parseSshKey } from '../../core/ssh-signature.ts';
+import { checkWitnesses } from '../../platform/audit/tree/witnesses.ts';
 import {
   approvingRoles,
   coveredActions,
@@ -39,7 +39,9 @@ const schema = Type.Object(
       optionally(Object.keys(coveredActions), optionally(approvingRoles, Type.Integer())),
     ),
     maxNoticeDelayDays: Type.Optional(Type.Integer({ minimum: 0, maximum: 3650 })),
-    witnesses: Type.Optional(Type.Array(Type.Object({ key: shortText, url: shortText }, closed), { minItems: 1 })),
+    witnesses: Type.Optional(
+      Type.Array(Type.Object({ key: shortText, url: shortText }, closed), { minItems: 1 }),
+    ),
     cosignatures: Type.Optional(Type.Integer({ minimum: 0 })),
   },
   closed,

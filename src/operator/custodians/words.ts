@@ -10,7 +10,13 @@ import {
   type Rules,
 } from '../../platform/service/custodians/rules.ts';
 
-export const rulesInWords = ({ people, actions, maxNoticeDelayDays, witnesses = [], cosignatures }: Rules): readonly string[] => [
+export const rulesInWords = ({
+  people,
+  actions,
+  maxNoticeDelayDays,
+  witnesses = [],
+  cosignatures,
+}: Rules): readonly string[] => [
   ...people.map(
     ({ name, roles, sshKey }) => `${name} is ${roles.join(' and ')}, with the key ${sshFingerprint(sshKey)}.`,
   ),

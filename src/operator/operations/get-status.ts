@@ -1,4 +1,3 @@
-import { checkpointShape, describeCheckpoint } from '../tree/operations.ts';
 import type { Declared } from '../../custody/declarations.ts';
 import { type Engine, EngineError } from '../../engine/protocol/messages.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
@@ -18,6 +17,7 @@ import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
 import { backupStatusShape } from '../backup/status.ts';
 import type { OperatorParts, ServerFacts } from '../parts.ts';
 import { hasKeyInClearIn, sealShape } from '../seal/state.ts';
+import { checkpointShape, describeCheckpoint } from '../tree/operations.ts';
 
 export type Status = ValueOf<typeof output>;
 

@@ -1,7 +1,13 @@
 /** Signs the head of the tree, has it cosigned, and stores the result. */
 import { isDeepStrictEqual } from 'node:util';
 import { checkpointText, parseCheckpoint } from '../../core/tlog/checkpoint.ts';
-import { findCosignature, parseNote, parseVerifierKey, signatureLine, verifierKey } from '../../core/tlog/note.ts';
+import {
+  findCosignature,
+  parseNote,
+  parseVerifierKey,
+  signatureLine,
+  verifierKey,
+} from '../../core/tlog/note.ts';
 import type { PublishedCheckpoint, Witness, WitnessState } from '../../platform/audit/tree/contract.ts';
 import { type SignedCheckpoint, type TreeRecord, treeTable } from '../../platform/audit/tree/rows.ts';
 import { requestCosignature, WitnessError } from '../../platform/audit/tree/witnesses.ts';
@@ -13,7 +19,10 @@ const WITNESS_WAIT_MS = 5000;
 
 const headIn = ({ note }: SignedCheckpoint) => parseCheckpoint(parseNote(note).text);
 
-export const publishedOf = ({ first, earlier }: TreeRecord, signed: SignedCheckpoint): PublishedCheckpoint => ({
+export const publishedOf = (
+  { first, earlier }: TreeRecord,
+  signed: SignedCheckpoint,
+): PublishedCheckpoint => ({
   ...signed,
   ...headIn(signed),
   first,
@@ -36,7 +45,9 @@ export async function signCheckpoint(
   const timeout = new AbortController();
   using _ = setTimeout(() => timeout.abort(), parts.witnessWaitMs ?? WITNESS_WAIT_MS);
   const signal = AbortSignal.any([stopping, timeout.signal]);
-  const answers = await Promise.all(witnesses.map((witness) => askWitness(parts, current, witness, note, signal)));
+  const answers = await Promise.all(
+    witnesses.map((witness) => askWitness(parts, current, witness, note, signal)),
+  );
   stopping.throwIfAborted();
   const signed: SignedCheckpoint = {
     note: note + answers.map(({ line }) => line).join(''),
@@ -66,14 +77,19 @@ async function askWitness(
   const { size = 0, time = 0 } = before?.witnesses.find((state) => state.key === key) ?? {};
   try {
     const cosignature =
-      (before?.note.startsWith(note) && findCosignature(parseNote(before.note), parseVerifierKey('witness', key))) ||
+      (before?.note.startsWith(note) &&
+        findCosignature(parseNote(before.note), parseVerifierKey('witness', key))) ||
       (await requestCosignature(witness, { note, tree, oldSize: size, signal }));
     return { line: cosignature.line, state: { key, size: tree.size, time: cosignature.time } };
   } catch (error) {
     if (!(error instanceof WitnessError)) throw error;
     const { conflictingSize: other, message: problem } = error;
     // Another node may just have sent it a longer tree of this log.
-    const isOurs = other !== undefined && other > tree.size && other <= ((await readRecord(treeRows))?.value.size ?? 0);
-    return { line: '', state: { key, size, time, problem, ...(other !== undefined && !isOurs && { disagrees: true }) } };
+    const isOurs =
+      other !== undefined && other > tree.size && other <= ((await readRecord(treeRows))?.value.size ?? 0);
+    return {
+      line: '',
+      state: { key, size, time, problem, ...(other !== undefined && !isOurs && { disagrees: true }) },
+    };
   }
 }

@@ -16,7 +16,11 @@ import type { TreeParts } from './parts.ts';
 export type AccountLeaves = Map<string, Buffer[]>;
 
 /** Adds the entries of a run, from the index `from` on. */
-export function collectLeaves(found: AccountLeaves, { first, hashes, accounts }: LeafRun, from: number): void {
+export function collectLeaves(
+  found: AccountLeaves,
+  { first, hashes, accounts }: LeafRun,
+  from: number,
+): void {
   for (let at = Math.max(0, from - first), end = at; at < accounts.length; at = end) {
     const account = accounts[at] ?? '';
     while (accounts[end] === account) end += 1;

@@ -5,7 +5,14 @@ import { HASH_SIZE, TlogError } from '../../core/tlog/merkle.ts';
 import { type TileTree, TreeEdge } from '../../core/tlog/tiles.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import type { LeafRun } from '../../platform/audit/tree/leaves.ts';
-import { firstNeeded, TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree/rows.ts';
+import {
+  firstNeeded,
+  TREE_ROW,
+  type TreeRecord,
+  tileId,
+  tileTable,
+  treeTable,
+} from '../../platform/audit/tree/rows.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
@@ -37,7 +44,10 @@ export async function beginTree(parts: TreeParts): Promise<void> {
   const facts = { origin, previous: checkpoint?.note ?? null, isContinued };
   await commit(
     parts,
-    joinChanges(treeTable.upsert(TREE_ROW, stored, record), isContinued ? [] : await tileChanges(parts, record, edge)),
+    joinChanges(
+      treeTable.upsert(TREE_ROW, stored, record),
+      isContinued ? [] : await tileChanges(parts, record, edge),
+    ),
     stored === undefined ? [] : [encodeServerEvent(parts, 'LogStarted', facts)],
   );
 }
@@ -93,7 +103,8 @@ export async function extendTree(parts: TreeParts, current: CurrentTree, end: nu
 
 /** Another node may have written newer chains since the head was read. */
 async function requireUnchanged({ treeRows }: TreeParts, stored: Stored<TreeRecord>): Promise<void> {
-  if ((await readRecord(treeRows))?.mac !== stored.mac) throw new StoreError('conflict', 'the tree has grown');
+  if ((await readRecord(treeRows))?.mac !== stored.mac)
+    throw new StoreError('conflict', 'the tree has grown');
 }
 
 function requireEntries({ journal }: TreeParts, { size }: TileTree): void {
@@ -113,10 +124,17 @@ async function skipKnown(tree: TileTree, { first, hashes }: LeafRun): Promise<Bu
 const sizeAndRoot = ({ size, root }: TreeEdge) => ({ size, root: root.toString('base64') });
 
 async function tileChanges({ treeRows }: TreeParts, { prefix }: TreeRecord, edge: TreeEdge) {
-  const tiles = edge.changed.map(({ level, index, hashes }) => ({ id: tileId(prefix, level, index), hashes }));
+  const tiles = edge.changed.map(({ level, index, hashes }) => ({
+    id: tileId(prefix, level, index),
+    hashes,
+  }));
   const stored = await treeRows.getTogether(tiles.map(({ id }) => [tileTable, id] as const));
   return tiles.map(({ id, hashes }) =>
-    tileTable.upsert(id, stored.find((row) => row.id === id), { hashes: hashes.toString('base64') }),
+    tileTable.upsert(
+      id,
+      stored.find((row) => row.id === id),
+      { hashes: hashes.toString('base64') },
+    ),
   );
 }
 

@@ -7,7 +7,14 @@ import { StoreError } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
-import { count, isoTime, listOf, structure, text, type ValueOf } from '../../platform/service/operator/shapes.ts';
+import {
+  count,
+  isoTime,
+  listOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
 import { copyEventTo } from '../custodians/gate.ts';
 import { beginNewLog } from '../identity.ts';
 import { readRecord } from './stored-tree.ts';
@@ -25,7 +32,9 @@ export const checkpointShape = structure({
   /** The signed note, with its cosignatures. */
   Note: text,
   /** `Size` and `Cosigned` are of the last checkpoint that the witness cosigned. */
-  Witnesses: listOf(structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem'])),
+  Witnesses: listOf(
+    structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem']),
+  ),
 });
 export type CheckpointFacts = ValueOf<typeof checkpointShape>;
 

@@ -4,7 +4,15 @@
  */
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { TileTree } from '../../core/tlog/tiles.ts';
-import { firstNeeded, headOf, TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree/rows.ts';
+import {
+  firstNeeded,
+  headOf,
+  TREE_ROW,
+  type TreeRecord,
+  tileId,
+  tileTable,
+  treeTable,
+} from '../../platform/audit/tree/rows.ts';
 import { coalesceRuns } from '../../platform/database/coalesce-runs.ts';
 import { readFileIfExists, replaceFileDurably } from '../../platform/database/durable-file.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
@@ -91,11 +99,17 @@ export class StoredTree {
     try {
       this.#seen ??= new Map(Object.entries(JSON.parse(text)));
     } catch {
-      throw new TlogError('malformed', `${path} is damaged: run lockholm audit verify, then remove that file`);
+      throw new TlogError(
+        'malformed',
+        `${path} is damaged: run lockholm audit verify, then remove that file`,
+      );
     }
     return this.#seen;
   }
 }
 
 const replaced = (size: number, how: string): TlogError =>
-  new TlogError('mismatch', `this node has seen a tree of ${size} entries, which the database no longer has: ${how}`);
+  new TlogError(
+    'mismatch',
+    `this node has seen a tree of ${size} entries, which the database no longer has: ${how}`,
+  );

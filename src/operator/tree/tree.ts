@@ -6,7 +6,12 @@ import { TaskQueue } from '../../core/task-queue.ts';
 import type { StatementPurpose } from '../../core/tlog/checkpoint.ts';
 import type { TileTree } from '../../core/tlog/tiles.ts';
 import { repeat } from '../../platform/audit/postgres/leader-work.ts';
-import { type LogTree, type PublishedCheckpoint, type Witness, witnessName } from '../../platform/audit/tree/contract.ts';
+import {
+  type LogTree,
+  type PublishedCheckpoint,
+  type Witness,
+  witnessName,
+} from '../../platform/audit/tree/contract.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { LeaderWork } from '../../platform/database/leader.ts';
@@ -93,7 +98,9 @@ export class ServerTree implements LogTree {
       throw notWitnessed(cosignatures, `there is no checkpoint: ${messageOf(error)}`);
     });
     const asked = checkpoint.witnesses.filter(({ key }) => witnesses.some((witness) => witness.key === key));
-    const failures = asked.flatMap(({ key, problem }) => (problem ? [`${witnessName(key)}: ${problem}`] : []));
+    const failures = asked.flatMap(({ key, problem }) =>
+      problem ? [`${witnessName(key)}: ${problem}`] : [],
+    );
     const count = asked.length - failures.length;
     if (count < cosignatures) throw notWitnessed(cosignatures, `has ${count} (${failures.join('; ')})`);
   }
@@ -123,7 +130,11 @@ export class ServerTree implements LogTree {
     await this.#queue.idle();
   }
 
-  #publish(hasDigests: boolean, more: readonly Witness[] = [], term?: AbortSignal): Promise<PublishedCheckpoint> {
+  #publish(
+    hasDigests: boolean,
+    more: readonly Witness[] = [],
+    term?: AbortSignal,
+  ): Promise<PublishedCheckpoint> {
     const { journal, rows, witnesses } = this.#parts;
     const signal = AbortSignal.any([this.#stopping.signal, ...(term ? [term] : [])]);
     const addAll = async (withDigests: boolean) => {
@@ -157,7 +168,9 @@ export class ServerTree implements LogTree {
   }
 
   async #step(end: number, hasDigests: boolean): Promise<number> {
-    const next = await retryConflicts(async () => extendTree(this.#parts, await this.#current(), end, hasDigests));
+    const next = await retryConflicts(async () =>
+      extendTree(this.#parts, await this.#current(), end, hasDigests),
+    );
     await this.#stored.load();
     return next;
   }

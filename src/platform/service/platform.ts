@@ -1,6 +1,5 @@
 /** What a server gives to each service when it starts. */
 
-import type { LogTree } from '../audit/tree/contract.ts';
 import type { Call } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { Region } from '../../core/ids.ts';
@@ -11,6 +10,7 @@ import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
 import type { AccountLog, Journal } from '../audit/contract.ts';
 import type { Audit } from '../audit/open-audit.ts';
+import type { LogTree } from '../audit/tree/contract.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
 import type { ClockGuard } from '../database/clock-guard.ts';

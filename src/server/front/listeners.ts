@@ -1,6 +1,5 @@
 /** Starts the listeners: the API on its port, and the operator's service on its socket. Both use one pipeline. */
 
-import { treeOperations } from '../../operator/tree/operations.ts';
 import { lockholmVersion } from '../../cli/version.ts';
 import { HOME_REGION } from '../../core/ids.ts';
 import { backupStatus } from '../../operator/backup/status.ts';
@@ -25,6 +24,7 @@ import { recordDeclarations } from '../../operator/record-declarations.ts';
 import { sealOperations } from '../../operator/seal/operations.ts';
 import { operatorService } from '../../operator/service.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
+import { treeOperations } from '../../operator/tree/operations.ts';
 import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';

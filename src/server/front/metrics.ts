@@ -71,14 +71,18 @@ const rows: Readonly<Record<string, Row>> = {
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state?.backedUp ? Math.max(0, clock.now() - state.backedUp) / 1000 : Number.POSITIVE_INFINITY,
   ),
-  checkpoint_size: single('Entries that the newest checkpoint covers.', ({ state }) => state?.tree.checkpoint?.size ?? 0),
+  checkpoint_size: single(
+    'Entries that the newest checkpoint covers.',
+    ({ state }) => state?.tree.checkpoint?.size ?? 0,
+  ),
   checkpoint_timestamp_seconds: single(
     'When the newest checkpoint was signed. An idle server signs none.',
     ({ state }) => (state?.tree.checkpoint?.time ?? 0) / 1000,
   ),
   checkpoint_cosignatures: single(
     'Witnesses that have cosigned the newest checkpoint.',
-    ({ state }) => state?.tree.checkpoint?.witnesses.filter(({ problem }) => problem === undefined).length ?? 0,
+    ({ state }) =>
+      state?.tree.checkpoint?.witnesses.filter(({ problem }) => problem === undefined).length ?? 0,
   ),
   certificate_expiry_timestamp_seconds: by(
     'use',

@@ -1,7 +1,5 @@
 /** Connects each kind of problem (operator/monitoring/problems.ts) to the part of the server that detects it. */
 
-import { witnessName } from '../../platform/audit/tree/contract.ts';
-import type { TreeStatus } from '../../operator/tree/tree.ts';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../core/clock.ts';
 import { listBackups } from '../../operator/backup/record.ts';
@@ -10,6 +8,8 @@ import { journalPath, objectsPath } from '../../operator/data-files.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
 import type { SealState } from '../../operator/seal/state.ts';
+import type { TreeStatus } from '../../operator/tree/tree.ts';
+import { witnessName } from '../../platform/audit/tree/contract.ts';
 import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
 import { isReviewOverdue, listActions } from '../../platform/service/custodians/actions.ts';
 import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';

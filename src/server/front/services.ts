@@ -1,6 +1,5 @@
 /** The services behind the front's APIs. */
 
-import { openServerTree } from './tree.ts';
 import type { Call } from '../../core/call.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import { endRestore, finishRestore } from '../../operator/backup/restore/finish.ts';
@@ -38,6 +37,7 @@ import { identityForHosts } from './hsm-hosts.ts';
 import type { JoinedNode } from './node.ts';
 import { refusedServices } from './postgres.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
+import { openServerTree } from './tree.ts';
 import type { Unsealed } from './unseal.ts';
 import { remoteVolumeHost } from './volume-host.ts';
 

@@ -69,7 +69,11 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
       : fenceCommits(fenceSeal(commits.store, () => sealFence.generation));
   const leader = postgres === undefined ? Leadership.sole() : new Leadership();
   // Whether accounts are suspended is known only once rows can be read.
-  const retention = { isPaused: (): boolean => true, backupNeeds: (): number => 0, treeNeeds: (): number => 0 };
+  const retention = {
+    isPaused: (): boolean => true,
+    backupNeeds: (): number => 0,
+    treeNeeds: (): number => 0,
+  };
   const report = (error: Error) => log.warn('the journal needs attention', { error });
   const parts = { ...identity, store, report };
   const inFiles =

@@ -5,7 +5,6 @@
  * JSON.
  */
 
-import { witnessesRow } from './witnesses.ts';
 import { levels } from '../../core/log.ts';
 import { isLoopback } from '../../core/loopback.ts';
 import { backupProblems, backupRows } from './backup.ts';
@@ -43,6 +42,7 @@ import {
 import { nodesProblems, storeProblems, storeRows } from './store.ts';
 import type { Settings } from './values.ts';
 import { volumeProblems, volumeRows } from './volumes.ts';
+import { witnessesRow } from './witnesses.ts';
 import { xksProblems, xksRows } from './xks.ts';
 import { xksAllowList } from './xks-allow-list.ts';
 

@@ -1,7 +1,7 @@
 /** The type of the parsed settings. The table in settings.ts defines their names, sources and defaults. */
 
-import type { Witness } from '../../platform/audit/tree/contract.ts';
 import type { Level } from '../../core/log.ts';
+import type { Witness } from '../../platform/audit/tree/contract.ts';
 import type { ServiceSettings } from '../../platform/service/platform.ts';
 import type { DeclaredFact } from './facts.ts';
 import type { HsmHostSetting } from './hsm-hosts.ts';

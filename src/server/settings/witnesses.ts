@@ -6,7 +6,8 @@ import { list, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row } from './row.ts';
 
-const ALLOWED = 'for each witness its verifier key, a space and its URL, as a YAML list or separated by commas';
+const ALLOWED =
+  'for each witness its verifier key, a space and its URL, as a YAML list or separated by commas';
 
 const witnesses: Parser<readonly Witness[]> = (raw) => {
   const all = list(raw, ALLOWED).map((item) => {

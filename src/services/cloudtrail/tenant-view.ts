@@ -1,8 +1,9 @@
 /** The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's view. */
-import { ACCOUNT_DIGEST } from '../../platform/audit/tree/digest.ts';
+
 import { accountInArn } from '../../core/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../core/json.ts';
 import type { ParsedEvent } from '../../platform/audit/entry.ts';
+import { ACCOUNT_DIGEST } from '../../platform/audit/tree/digest.ts';
 
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {

@@ -38,11 +38,7 @@ export const journalWork =
       suspects = orphans.difference(suspects);
     };
     const store = async () => {
-      const needed = Math.min(
-        await writer.write(),
-        await declarations.store(),
-        parts.needed?.() ?? Infinity,
-      );
+      const needed = Math.min(await writer.write(), await declarations.store(), parts.needed?.() ?? Infinity);
       const days = parts.retentionDays();
       if (days === undefined) return;
       await confirm();

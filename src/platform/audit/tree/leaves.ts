@@ -41,7 +41,12 @@ export class Leaves {
         if (this.#recent.push(run) > RECENT_RUNS) this.#recent.shift();
       }
       const part = events.slice(at, at + RUN - run.accounts.length);
-      hashes.copy(run.hashes, run.accounts.length * HASH_SIZE, at * HASH_SIZE, (at + part.length) * HASH_SIZE);
+      hashes.copy(
+        run.hashes,
+        run.accounts.length * HASH_SIZE,
+        at * HASH_SIZE,
+        (at + part.length) * HASH_SIZE,
+      );
       for (const event of part) run.accounts.push(digestAccount(event));
       at += part.length;
     }

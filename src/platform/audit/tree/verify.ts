@@ -45,7 +45,8 @@ export async function verifyEntries(
   const skipRemoved = async (end: number) => {
     const retained = Math.max(next, await log.firstRetained());
     if (retained < end) throw new TlogError('mismatch', `entry ${retained} is missing from the journal`);
-    for (let index = Math.floor(next / TILE_WIDTH); index * TILE_WIDTH < end; index += 1) await loadTile(index);
+    for (let index = Math.floor(next / TILE_WIDTH); index * TILE_WIDTH < end; index += 1)
+      await loadTile(index);
     counts.removed += end - next;
     next = end;
   };

@@ -13,9 +13,13 @@ const TRIES = 3;
 export function checkWitnesses(witnesses: readonly Witness[]): void {
   const malformed = (problem: string) => new TlogError('malformed', problem);
   if (witnesses.length > MAX_WITNESSES) throw malformed(`there may be at most ${MAX_WITNESSES} witnesses`);
-  const keys = new Set(witnesses.map(({ key }) => parseVerifierKey('witness', key).publicKey.toString('hex')));
+  const keys = new Set(
+    witnesses.map(({ key }) => parseVerifierKey('witness', key).publicKey.toString('hex')),
+  );
   if (keys.size < witnesses.length) throw malformed('two witnesses have the same key');
-  if (!witnesses.every(({ url }) => /^https?:\/\/[!-~]+$/.test(url) && !/[?#@]/.test(url) && URL.canParse(url)))
+  if (
+    !witnesses.every(({ url }) => /^https?:\/\/[!-~]+$/.test(url) && !/[?#@]/.test(url) && URL.canParse(url))
+  )
     throw malformed('the URL of a witness must be http or https, without a password or a query');
 }
 
@@ -53,9 +57,11 @@ export async function requestCosignature(witness: Witness, submission: Submissio
     if (status === 422)
       throw new WitnessError(`it has cosigned another history of the first ${oldSize} entries`, 0);
     if (status !== 409) throw new WitnessError(`it answered with the status ${status}`);
-    if (!/^(?:0|[1-9][0-9]{0,18})\n$/.test(text)) throw new WitnessError('its reply 409 does not have a size');
+    if (!/^(?:0|[1-9][0-9]{0,18})\n$/.test(text))
+      throw new WitnessError('its reply 409 does not have a size');
     oldSize = Number(text);
-    if (oldSize > tree.size) throw new WitnessError(`it has cosigned a longer log, of ${oldSize} entries`, oldSize);
+    if (oldSize > tree.size)
+      throw new WitnessError(`it has cosigned a longer log, of ${oldSize} entries`, oldSize);
   }
   throw new WitnessError('it keeps refusing the size that it names itself', 0);
 }

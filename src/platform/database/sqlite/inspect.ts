@@ -1,8 +1,8 @@
 /** Inspects a database that no server is using, such as a backup, without writing any file. */
 
+import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import { existsSync } from 'node:fs';
 import { DATABASE_WAIT_MS, type Row, StoreError } from '../contract.ts';
 import { decodeRow } from '../row-content.ts';
 import type { Rows } from '../rows-contract.ts';
@@ -48,7 +48,9 @@ export type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
 /** Opens a store that `inspectStore` has accepted. With `isLive`, a server may be using it, or was killed. */
 export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows {
   const hasLog = isLive && existsSync(`${path}-wal`);
-  const db = hasLog ? new DatabaseSync(path, { readOnly: true, timeout: DATABASE_WAIT_MS }) : openImmutable(path);
+  const db = hasLog
+    ? new DatabaseSync(path, { readOnly: true, timeout: DATABASE_WAIT_MS })
+    : openImmutable(path);
   const reads = new Reads(db);
   return {
     async get(table, id) {
