@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, test } from 'node:test';
+import { kinds } from '../../src/hsm/files/objects.ts';
 import type { Change } from '../../src/hsm/files/vault.ts';
 import { JoinInbox } from '../../src/hsm/members/replica.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
@@ -150,7 +151,9 @@ test('a wrapped key is not returned if a member disconnects before it has record
   const alice = await cluster.login(first);
   const make = (usage: number) => alice.call('generateKey', { label: 'k', usage, extractable: true });
   const [{ handle }, { handle: wrappingHandle }] = [(await make(0)).key, (await make(2)).key];
-  peer.onChanges = () => peer.link.close();
+  peer.onChanges = (changes) => {
+    if (changes.some(({ kind }) => kind === kinds.export.number)) peer.link.close();
+  };
   assert.equal(
     await refusal(alice.call('wrapKey', { handle, wrappingHandle, mechanism: 2 })),
     'members-down',
