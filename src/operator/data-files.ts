@@ -6,6 +6,8 @@ export const JOURNAL_FOLDER = 'journal';
 export const storePath = (data: string): string => join(data, 'lockholm.db');
 /** It exists while a node on PostgreSQL runs. Commands present its content to read the journal. */
 export const journalTokenPath = (data: string): string => join(data, 'journal-token');
+/** The last commit that a node on PostgreSQL has seen (docs/formats/store-postgres.md). */
+export const lastCommitPath = (data: string): string => join(data, 'last-commit');
 export const journalPath = (data: string): string => join(data, JOURNAL_FOLDER);
 /** The files of stored objects (docs/formats/stored-object.md). */
 export const objectsPath = (data: string): string => join(data, 'objects');

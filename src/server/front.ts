@@ -18,6 +18,8 @@ import { EnginePairs } from './front/engines.ts';
 import { Front } from './front/front.ts';
 import { createHsmHosts } from './front/hsm-hosts.ts';
 import { LiveSettings } from './front/live-settings.ts';
+import { isOutage } from './front/outage.ts';
+import { waitForDatabase } from './front/postgres.ts';
 import { SealClient } from './front/seal.ts';
 import { exitWithParent, FATAL_EXIT, listenToSupervisor } from './ipc.ts';
 import { freezeSettings, type Settings } from './settings/settings.ts';
@@ -82,13 +84,17 @@ async function drain(): Promise<void> {
   process.exit(0);
 }
 
+// A first start fails instead of waiting, because its settings may be wrong.
+const waitsForOutage = settings.store !== null && supervisor.wasReady();
 try {
+  if (waitsForOutage) await waitForDatabase(settings.store, settings, log);
   front = await Front.start(live, { pairs, hsmHost, volumeHost, seal: seal.call, halt }, log);
   if (front !== undefined) supervisor.ready(front.addresses);
 } catch (thrown) {
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);
   log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
+  if (waitsForOutage && isOutage(error)) process.exit(1);
   if (refusal) await supervisor.refused((error as Error).message);
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
 }

@@ -10,7 +10,7 @@ export { exitWithParent } from '../engine/protocol/parent.ts';
 
 /**
  * Messages to the front. A new socket replaces any older one to the same process.
- * - `settings`: always the first message.
+ * - `settings`: always the first message. `wasReady` is true if an earlier front of this server has served clients.
  * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
  * - `silent`: whether the engine has stopped answering.
  * - `hsm-host`, `volume-host`: carries a socket to that host.
@@ -20,7 +20,7 @@ export { exitWithParent } from '../engine/protocol/parent.ts';
  * - `drain`: finish pending requests, accept no new ones, then exit with 0.
  */
 export type ToFront =
-  | { readonly type: 'settings'; readonly settings: JsonObject }
+  | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
   | { readonly type: 'engine'; readonly lane: Lane; readonly restarts: number }
   | { readonly type: 'silent'; readonly lane: Lane; readonly silent: boolean }
   | { readonly type: 'hsm-host' }
@@ -84,9 +84,12 @@ export interface FrontChannel {
 /** Handles the messages of the supervisor. MUST be called once, before the first await of the front's main module. */
 export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
   const settings = Promise.withResolvers<JsonObject>();
+  let wasReady = false;
   process.on('message', (message: ToFront, socket: unknown) => {
-    if (message.type === 'settings') settings.resolve(message.settings);
-    else if (message.type === 'ping') send({ type: 'pong' });
+    if (message.type === 'settings') {
+      wasReady = message.wasReady;
+      settings.resolve(message.settings);
+    } else if (message.type === 'ping') send({ type: 'pong' });
     else if (message.type === 'drain') channel.drain();
     else if (message.type === 'reloaded') channel.reloaded(message.reloaded);
     else if (message.type === 'seal') channel.seal(message.id, message.answer);
@@ -102,6 +105,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
   };
   return {
     settings: settings.promise,
+    wasReady: () => wasReady,
     pairLost: (lane) => send({ type: 'pair-lost', lane }),
     hsmHostWanted: () => send({ type: 'hsm-host-wanted' }),
     volumeHostWanted: () => send({ type: 'volume-host-wanted' }),
@@ -114,6 +118,8 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
 
 export interface SupervisorChannel {
   readonly settings: Promise<JsonObject>;
+  /** Whether an earlier front has served clients. It is known once the settings are. */
+  wasReady(): boolean;
   pairLost(lane: Lane): void;
   hsmHostWanted(): void;
   volumeHostWanted(): void;

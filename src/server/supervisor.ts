@@ -219,7 +219,7 @@ class Running implements Supervisor {
       env,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     });
-    const first: ToFront = { type: 'settings', settings: this.#settings };
+    const first: ToFront = { type: 'settings', settings: this.#settings, wasReady: this.#wasReady };
     // Sending to a front that just ended fails here, before its `exit` event.
     front.send(first, undefined, {}, () => undefined);
     this.#liveness.watch();

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
@@ -25,8 +26,8 @@ await requirePrograms('postgres', 'pgbouncer', 'openssl');
 const postgres = await startPostgres();
 after(() => postgres.destroy());
 
-async function open(t: TestContext, url: string, keepChanges?: number) {
-  const store = await openPostgresStore(parsePostgresUrl(url), keepChanges ? { keepChanges } : {});
+async function open(t: TestContext, url: string, options?: Parameters<typeof openPostgresStore>[1]) {
+  const store = await openPostgresStore(parsePostgresUrl(url), options);
   t.after(() => store.close());
   return store;
 }
@@ -115,27 +116,60 @@ test('a commit waits for a database that restarts', async (t) => {
   assert.deepEqual(ids(await store.scan('key', '', { limit: 9 })), ['a', 'b']);
 });
 
+/** Runs `work`, and then replaces the database by a copy from before it. */
+async function loseCommitsOf(work: () => Promise<unknown>): Promise<void> {
+  await postgres.stop();
+  execFileSync('cp', ['-a', postgres.data, `${postgres.data}-standby`]);
+  await postgres.start();
+  await work();
+  await postgres.stop();
+  rmSync(postgres.data, { recursive: true });
+  renameSync(`${postgres.data}-standby`, postgres.data);
+  await postgres.start();
+}
+
 test('lost commits are detected, even after another node has reused their positions', async (t) => {
   const url = await postgres.createDatabase();
   const [reader, writer] = [await open(t, url), await open(t, url)];
   await writer.commit({ put: [row('kept')] });
-  await postgres.stop();
-  execFileSync('cp', ['-a', postgres.data, `${postgres.data}-standby`]);
-  await postgres.start();
-  await writer.commit({ put: [row('lost')] });
-  assert.equal(await reader.position(), '2');
-  await postgres.stop();
-  execFileSync('mv', [postgres.data, `${postgres.data}-primary`]);
-  execFileSync('mv', [`${postgres.data}-standby`, postgres.data]);
-  await postgres.start();
+  await loseCommitsOf(async () => {
+    await writer.commit({ put: [row('lost')] });
+    assert.equal(await reader.position(), '2');
+  });
   const newcomer = await open(t, url);
   for (const id of ['x', 'y']) await newcomer.commit({ put: [row(id)] });
 
-  await assert.rejects(reader.position(), /has lost acknowledged commits/);
   await assert.rejects(writer.commit({ put: [row('late')] }), isCode('corrupt'));
+  await assert.rejects(reader.position(), /has lost acknowledged commits/);
   await assert.rejects(reader.get('key', 'kept'), isCode('corrupt'));
-  assert.equal((await reader.database.failed).code, 'corrupt');
+  assert.equal((await reader.failed).code, 'corrupt');
   assert.deepEqual(ids(await newcomer.scan('key', '', { limit: 9 })), ['kept', 'x', 'y']);
+  await assert.rejects(newcomer.position(), /which a node has seen/);
+});
+
+test('a loss is found from the file of a stopped node, and refused by all until it is accepted', async (t) => {
+  const [url, other] = [await postgres.createDatabase(), await postgres.createDatabase()];
+  const [file, second] = [postgres.writeFile('first-node', ''), postgres.writeFile('second-node', '')];
+  const sleeper = await open(t, url);
+  await loseCommitsOf(async () => {
+    for (const path of [file, second]) {
+      const store = await open(t, url, { file: path });
+      await store.commit({ put: [row(basename(path))] });
+      await store.close();
+    }
+    await sleeper.position();
+  });
+  const lost = readFileSync(file, 'utf8').trim().split(' ')[3] ?? '';
+  const namesIt = new RegExp(`lacks commit ${lost}.*--accept-lost-commit`);
+  await open(t, other, { file: postgres.writeFile('moved-node', readFileSync(file, 'utf8')) });
+  await assert.rejects(open(t, url, { file }), namesIt);
+  await assert.rejects(open(t, url), namesIt);
+  await assert.rejects(open(t, url, { acceptLoss: crypto.randomUUID() }), namesIt);
+
+  await open(t, url, { acceptLoss: lost });
+  await assert.rejects(sleeper.position(), isCode('corrupt'));
+  await sleeper.failed;
+  await open(t, url, { file: second });
 });
 
 test('a standby is not read until it is promoted', async (t) => {
@@ -161,7 +195,7 @@ test('a standby is not read until it is promoted', async (t) => {
 
 test('a node that slept through the pruning of the feed must drop its cache, and continues', async (t) => {
   const url = await postgres.createDatabase();
-  const [sleeper, writer] = [await open(t, url), await open(t, url, 10)];
+  const [sleeper, writer] = [await open(t, url), await open(t, url, { keepChanges: 10 })];
   await Promise.all(Array.from({ length: 1000 }, (_, i) => writer.commit({ put: [row(`r/${i}`)] })));
   await assert.rejects(sleeper.changes('0', 10), isCode('pruned'));
   assert.equal(await sleeper.position(), '1000');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -66,21 +66,28 @@ export async function useStore(
   }
 }
 
+/** Where a store lives that keeps its data when it stops. The port comes from `findPorts`. */
+export interface StorePlace {
+  readonly folder: string;
+  readonly port: number;
+}
+
 /** Starts a Lockholm as the store. It needs no other program. */
-export async function startLockholmStore(): Promise<TestStore> {
-  const server = await startServer();
+export async function startLockholmStore(kept?: StorePlace): Promise<TestStore> {
+  const server = await startServer(kept && { data: kept.folder, listen: `127.0.0.1:${kept.port}` });
   return useStore(server.endpoint, server.credentialsFile, () => server.stop());
 }
 
 /** Starts SeaweedFS. The file needs `await requirePrograms('weed')`. */
-export async function startSeaweedFs(): Promise<TestStore> {
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-seaweedfs-'));
+export async function startSeaweedFs(kept?: StorePlace): Promise<TestStore> {
+  const folder = kept?.folder ?? mkdtempSync(join(tmpdir(), 'lockholm-seaweedfs-'));
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
   const [id, secret] = ['upstream', randomUUID()];
   const file = join(folder, 'credentials');
   writeFileSync(file, `[default]\naws_access_key_id = ${id}\naws_secret_access_key = ${secret}\n`, {
     mode: 0o600,
   });
-  const port = await findPorts();
+  const port = kept?.port ?? (await findPorts());
   const ports = ['s3', 'master', 'volume', 'filer'].map((part, i) => `-${part}.port=${port + i}`);
   const args = [
     'server',
@@ -89,6 +96,7 @@ export async function startSeaweedFs(): Promise<TestStore> {
     '-ip.bind=127.0.0.1',
     '-s3',
     '-s3.port.iceberg=0',
+    '-volume.preStopSeconds=0',
   ];
   const sizes = ['-master.volumeSizeLimitMB=1024', '-volume.max=100', '-master.raftHashicorp'];
   const child = spawn('weed', [...args, ...ports, ...sizes], {
@@ -99,14 +107,14 @@ export async function startSeaweedFs(): Promise<TestStore> {
   const exited = once(child, 'exit');
   process.once('exit', () => child.kill('SIGKILL'));
   return useStore(`http://127.0.0.1:${port}`, file, async () => {
-    child.kill('SIGKILL');
+    child.kill(kept ? 'SIGTERM' : 'SIGKILL');
     await exited;
-    rmSync(folder, { recursive: true, force: true });
+    if (!kept) rmSync(folder, { recursive: true, force: true });
   });
 }
 
 /** Returns the first of four free ports. SeaweedFS also uses those 10,000 above. All are below the ephemeral range. */
-async function findPorts(): Promise<number> {
+export async function findPorts(): Promise<number> {
   const isFree = (port: number) =>
     new Promise<boolean>((resolve) => {
       const server = createServer().on('error', () => resolve(false));

@@ -1,7 +1,7 @@
 /** Runs a real PostgreSQL for a test file. The file must first call `await requirePrograms('postgres')`. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,6 +19,8 @@ export const unprivileged: { uid?: number; gid?: number } =
 
 export interface TestPostgres {
   readonly port: number;
+  /** The URL of the database `postgres`, with the password. */
+  readonly url: string;
   /** The data directory. */
   readonly data: string;
   /** Creates an empty database, and returns its URL with the password. */
@@ -31,6 +33,19 @@ export interface TestPostgres {
   start(settings?: Readonly<Record<string, string>>): Promise<void>;
   /** Stops the server and removes its data. */
   destroy(): Promise<void>;
+}
+
+/** What differs from a new server in a temporary folder. */
+export interface PostgresPlace {
+  /** It is created if needed, and the data of an earlier server in it is used. */
+  readonly folder?: string;
+  /** The data directory, if it is not in the folder. */
+  readonly data?: string;
+  /** The folder of PostgreSQL's programs. */
+  readonly programs?: string;
+  readonly password?: string;
+  /** The URL of a primary to replicate. */
+  readonly standbyOf?: string;
 }
 
 /** Runs one statement on a connection of its own. */
@@ -69,20 +84,25 @@ export async function unusedPort(): Promise<number> {
 }
 
 /** Starts a server that does not sync to disk. Share it among the tests of a file, with a database for each. */
-export async function startPostgres(settings: Readonly<Record<string, string>> = {}): Promise<TestPostgres> {
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-postgres-'));
+export async function startPostgres(
+  settings: Readonly<Record<string, string>> = {},
+  place: PostgresPlace = {},
+): Promise<TestPostgres> {
+  const { folder = mkdtempSync(join(tmpdir(), 'lockholm-postgres-')), data = join(folder, 'data') } = place;
+  const { programs = postgresFolder(), password = POSTGRES_PASSWORD, standbyOf } = place;
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
   const own = (path: string) => chownSync(path, unprivileged.uid ?? -1, unprivileged.gid ?? -1);
   own(folder);
-  const [data, port] = [join(folder, 'data'), await unusedPort()];
+  const port = await unusedPort();
   const options = { ...unprivileged, cwd: folder, env: { LC_ALL: 'C' } };
-  const urlOf = (database: string) =>
-    `postgres://lockholm:${POSTGRES_PASSWORD}@127.0.0.1:${port}/${database}`;
+  const urlOf = (database: string) => `postgres://lockholm:${password}@127.0.0.1:${port}/${database}`;
   let child: ChildProcess | undefined;
   const kill = () => child?.kill('SIGQUIT');
   process.on('exit', kill);
 
   const postgres: TestPostgres = {
     port,
+    url: urlOf('postgres'),
     data,
     async createDatabase() {
       return createDatabase(urlOf('postgres'));
@@ -108,7 +128,7 @@ export async function startPostgres(settings: Readonly<Record<string, string>> =
       const args = Object.entries({ ...base, ...settings, ...more }).map(
         ([name, value]) => `--${name}=${value}`,
       );
-      child = spawn(join(postgresFolder(), 'postgres'), ['-D', data, ...args], {
+      child = spawn(join(programs, 'postgres'), ['-D', data, ...args], {
         ...options,
         stdio: ['ignore', 'ignore', 'pipe'],
       });
@@ -117,24 +137,20 @@ export async function startPostgres(settings: Readonly<Record<string, string>> =
     async destroy() {
       await postgres.stop('immediate');
       process.off('exit', kill);
-      rmSync(folder, { recursive: true, force: true });
+      for (const path of [data, folder]) rmSync(path, { recursive: true, force: true });
     },
   };
-  const password = postgres.writeFile('password', POSTGRES_PASSWORD);
-  const args = [
-    '-D',
-    data,
-    '-U',
-    'lockholm',
-    '--pwfile',
-    password,
-    '-A',
-    'scram-sha-256',
-    '-E',
-    'UTF8',
-    '--no-sync',
-  ];
-  await promisify(execFile)(join(postgresFolder(), 'initdb'), args, options);
+  const run = (program: string, ...args: string[]) =>
+    promisify(execFile)(
+      join(programs, program),
+      ['-D', data, ...args, ...(settings.fsync === 'on' ? [] : ['--no-sync'])],
+      options,
+    );
+  if (standbyOf !== undefined) await run('pg_basebackup', '-d', standbyOf, '-R', '-c', 'fast');
+  else if (!existsSync(data)) {
+    const file = postgres.writeFile('password', password);
+    await run('initdb', '-U', 'lockholm', '--pwfile', file, '-A', 'scram-sha-256', '-E', 'UTF8');
+  }
   await postgres.start();
   return postgres;
 }

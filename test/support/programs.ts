@@ -51,6 +51,7 @@ const sources = {
   e2fsck: { command: 'apt-get install e2fsprogs' },
   fio: { command: 'apt-get install fio' },
   git: { command: 'apt-get install git', conda: 'git' },
+  haproxy: { command: 'apt-get install haproxy', file: '/usr/sbin/haproxy' },
   helm: { command: 'install micromamba, then npm run test:system', conda: 'kubernetes-helm=4.2' },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },

@@ -57,8 +57,10 @@ export async function startServer(options: ServerOptions = {}): Promise<TestServ
   return startAlternatingNodes(DATABASE, { ...options, args: [...args, ...objectFlags(randomUUID(), args)] });
 }
 
-/** Starts exactly one `lockholm serve`. */
-export async function startProcess(options: ServerOptions): Promise<TestServer> {
+/** Starts exactly one `lockholm serve`. `exited` resolves with its exit code. */
+export async function startProcess(
+  options: ServerOptions,
+): Promise<TestServer & { readonly exited: Promise<number> }> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
   const remove = () => {
     if (options.data === undefined) rmSync(folder, { recursive: true, force: true });
@@ -87,6 +89,7 @@ export async function startProcess(options: ServerOptions): Promise<TestServer> 
       configFile: join(data, 'config'),
       pid: child.pid ?? 0,
       logged: () => log,
+      exited: exited.then(([code]) => code ?? 1),
       async stop() {
         child.kill('SIGTERM');
         await exited;

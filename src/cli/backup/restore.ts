@@ -69,7 +69,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       const postgres =
         store === null
           ? undefined
-          : closing.adopt(await connect(store, storePasswordFile), (open) => open.close());
+          : closing.adopt(await connect(store, storePasswordFile, inPlace), (open) => open.close());
       const seal = settings.seal(settingFlags(self));
       const client = isBucketUrl(folder) ? openClient(folder, self, settings) : undefined;
       const repository = client && bucketRepository(client, await openCipher(self, settings));
@@ -127,9 +127,10 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     });
 }
 
-const connect = (url: string, passwordFile: string | null) =>
+/** A restore in place is the operator's answer to lost commits. */
+const connect = (url: string, passwordFile: string | null, inPlace = false) =>
   connectToStore(url, passwordFile, async (address) =>
-    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address),
+    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address, { acceptLoss: inPlace ? 'any' : null }),
   );
 
 function parseInstant(given: string): number {

@@ -63,7 +63,7 @@ export class Front {
       started: systemClock.now(),
     };
     const storage = await openStoreAndJournal(opening);
-    void storage.postgres?.database.failed.then(halt);
+    void storage.postgres?.failed.then(halt);
     await lockRotation(opening, storage);
     const unsealed = await unseal(opening, pairs, storage);
     const state = await seal({ call: 'describe' });

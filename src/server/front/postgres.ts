@@ -3,11 +3,14 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';
 import { awaitsRestore } from '../../operator/backup/restore/target-store.ts';
+import { lastCommitPath } from '../../operator/data-files.ts';
+import { isOutage } from './outage.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { answerProbes } from '../probes.ts';
 import type { Settings } from '../settings/settings.ts';
 
 const POLL_MS = 500;
+const AWAITS_DATABASE = 'the front waits for the database';
 const AWAITS_UPGRADE = 'the database has the schema of an earlier release: run lockholm upgrade';
 const AWAITS_RESTORE =
   'the restore of this database is not complete: start a node with the --data that lockholm backup restore was given';
@@ -33,8 +36,25 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
   const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
   return await connectToStore(url, settings.storePasswordFile, (address) =>
-    openPostgresStore(address, { whileOlder: waiting.pause }),
+    openPostgresStore(address, { whileOlder: waiting.pause, file: lastCommitPath(settings.data), acceptLoss: settings.acceptLostCommit }),
   );
+}
+
+/** Resolves when the database answers, even with a refusal. */
+export async function waitForDatabase(url: string, settings: Settings, log: Log): Promise<void> {
+  const { Database } = await import('../../platform/database/postgres/database.ts');
+  using waiting = waitingFor(AWAITS_DATABASE, settings, log);
+  const ask = () =>
+    connectToStore(url, settings.storePasswordFile, (address) => {
+      const database = new Database(address);
+      return database.query('SELECT lockholm.require_primary()', [], POLL_MS).finally(() => database.close());
+    });
+  for (let logged = ''; ; await waiting.pause()) {
+    const error: Error | undefined = await ask().then(() => undefined, (thrown) => thrown);
+    if (error === undefined || !isOutage(error)) return;
+    if (error.message !== logged) log.error('the database does not answer', { reason: error.message });
+    logged = error.message;
+  }
 }
 
 /** Waits while `awaitsRestore`, and rejects like it. */

@@ -22,6 +22,13 @@ const optionalDatabase: Parser<string | null> = (raw, folder) => {
   return url.href;
 };
 
+const optionalCommit: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  if (!/^[0-9a-f-]{36}$/.test(String(raw)))
+    throw new NotAllowed('it must be the id that the error has named');
+  return String(raw);
+};
+
 export const storeRows: readonly SettingRow[] = [
   row('store', {
     takes: '<url>',
@@ -37,6 +44,13 @@ export const storeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'the password in the URL',
     parse: optionalPath,
+  }),
+  row('acceptLostCommit', {
+    takes: '<id>',
+    description: 'use the database of --store although it has lost this commit, which an error has named',
+    default: '',
+    defaultText: 'none',
+    parse: optionalCommit,
   }),
   row('nodes', {
     takes: '<number>',

@@ -11,6 +11,8 @@ export interface Settings extends ServiceSettings {
   /** The URL of a PostgreSQL database, which may contain a password; null for SQLite. */
   readonly store: string | null;
   readonly storePasswordFile: string | null;
+  /** The id of a commit that the database has lost, with which the operator lets nodes use it again. */
+  readonly acceptLostCommit: string | null;
   /** The number of nodes that this `lockholm serve` runs. */
   readonly nodes: number;
   readonly listen: ListenAddress;

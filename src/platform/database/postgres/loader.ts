@@ -74,7 +74,8 @@ export const markRestored = (
     // A node that is only frozen has seen a mark that is now gone, so it stops.
     await transaction.query('DELETE FROM lockholm.commit_mark');
     await transaction.query(
-      `WITH head AS (UPDATE lockholm.head SET mark = gen_random_uuid() RETURNING mark, position)
+      `WITH head AS (UPDATE lockholm.head SET mark = gen_random_uuid(), lost = '{}', accepted = accepted + 1
+         RETURNING mark, position)
        INSERT INTO lockholm.commit_mark SELECT mark, position, '[]' FROM head`,
     );
     await recordRestore(transaction, restore);

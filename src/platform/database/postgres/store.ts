@@ -19,13 +19,10 @@ import type { PostgresAddress } from './address.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
 import { openCut, type PostgresCut } from './cut.ts';
 import { Database, type Queryable } from './database.ts';
-import { ensureSchema, readSchema } from './migrate.ts';
 
-/** Identifies a group of commits. */
-interface Mark {
-  readonly position: string;
-  readonly mark: string;
-}
+import { ensureSchema, readSchema } from './migrate.ts';
+import { type Mark, Witness, type WitnessOptions } from './witness.ts';
+
 interface Head extends Mark {
   readonly pruned: string;
   readonly schema: number;
@@ -42,26 +39,27 @@ const CHANGES = `
     9223372036854775807)
   WHERE ${ON_PRIMARY} AND $1 BETWEEN h.pruned AND h.position ORDER BY c.position, c.n`;
 
-export interface PostgresOptions {
+export interface PostgresOptions extends WitnessOptions {
   readonly keepChanges?: number;
   /** If the database has an older schema, this is awaited, and then the schema is read again. */
   readonly whileOlder?: () => Promise<void>;
 }
 
-/** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema` or `unavailable`. */
+/** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema`, `corrupt` or `unavailable`. */
 export async function openPostgresStore(
   address: PostgresAddress,
-  { keepChanges = KEEP_CHANGES, whileOlder }: PostgresOptions = {},
+  { keepChanges = KEEP_CHANGES, whileOlder, ...options }: PostgresOptions = {},
 ): Promise<PostgresStore> {
   const database = new Database(address);
+  let store: PostgresStore | undefined;
   try {
     await ensureSchema(database);
     while (whileOlder !== undefined && (await readSchema(database)) < newestSchema()) await whileOlder();
-    const store = new PostgresStore(database, keepChanges);
+    store = new PostgresStore(database, await Witness.open(database, address, options), keepChanges);
     await store.position();
     return store;
   } catch (error) {
-    await database.close();
+    await (store ?? database).close();
     throw error;
   }
 }
@@ -69,13 +67,16 @@ export async function openPostgresStore(
 export class PostgresStore implements Store {
   /** The pool, for the tables that are not rows. Closing the store closes it. */
   readonly database: Database;
+  /** Resolves if the database has lost commits or has another schema. The node must then stop. */
+  readonly failed: Promise<StoreError>;
   readonly #schema = newestSchema();
   readonly #keepChanges: number;
   readonly #commits = new CommitQueue((changes) => this.#commitGroup(changes));
-  /** The last commit that this node has seen. The database must never lose it. */
-  #seen: Mark | undefined;
+  readonly #witness: Witness;
 
-  constructor(database: Database, keepChanges: number) {
+  constructor(database: Database, witness: Witness, keepChanges: number) {
+    this.failed = witness.failed;
+    this.#witness = witness;
     this.database = database;
     this.#keepChanges = keepChanges;
   }
@@ -182,12 +183,12 @@ export class PostgresStore implements Store {
   }
 
   close(): Promise<void> {
-    return this.#commits.between(() => this.database.close());
+    return this.#commits.between(() => this.database.close().finally(() => this.#witness.close()));
   }
 
   async #readHead(database: Queryable): Promise<Head> {
     const sql = 'SELECT * FROM lockholm.checked_head($1, $2, $3)';
-    return this.#see(only(await database.query<Head>(sql, this.#expectedHead())));
+    return this.#witness.see(only(await database.query<Head>(sql, this.#expectedHead())));
   }
 
   /** If the answer is lost, the pool sends the statement again, and the database finds the group by its mark. */
@@ -196,16 +197,12 @@ export class PostgresStore implements Store {
       'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6)',
       [...this.#expectedHead(), randomUUID(), changes, this.#keepChanges],
     );
-    return this.#see(only(found)).outcomes;
+    return this.#witness.see(only(found)).outcomes;
   }
 
   #expectedHead(): readonly unknown[] {
-    return [this.#schema, this.#seen?.position, this.#seen?.mark];
-  }
-
-  #see<T extends Mark>(found: T): T {
-    if (this.#seen === undefined || BigInt(found.position) > BigInt(this.#seen.position)) this.#seen = found;
-    return found;
+    const { seen } = this.#witness;
+    return [this.#schema, seen?.position, seen?.mark];
   }
 }
 

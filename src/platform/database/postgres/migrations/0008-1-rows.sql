@@ -44,7 +44,10 @@ CREATE TABLE lockholm.head (
   schema   integer NOT NULL,
   position bigint  NOT NULL,
   pruned   bigint  NOT NULL,
-  mark     uuid    NOT NULL
+  mark     uuid    NOT NULL,
+  id       uuid    NOT NULL DEFAULT gen_random_uuid(),
+  lost     uuid[]  NOT NULL DEFAULT '{}',
+  accepted integer NOT NULL DEFAULT 0
 );
 INSERT INTO lockholm.head VALUES (true, 0, 0, 0, gen_random_uuid());
 INSERT INTO lockholm.commit_mark SELECT mark, 0, '[]' FROM lockholm.head;
@@ -70,9 +73,12 @@ BEGIN
   IF latest.schema <> node_schema THEN
     RAISE 'it has schema %, and this node needs schema %', latest.schema, node_schema USING ERRCODE = 'LH001';
   END IF;
+  IF latest.lost <> '{}' THEN
+    RAISE 'it lacks commit %, which a node has seen', latest.lost[1] USING ERRCODE = 'LH002';
+  END IF;
   IF seen_mark <> latest.mark AND seen_position >= latest.pruned THEN
     IF NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = seen_mark) THEN
-      RAISE 'it lacks commit %, which this node has seen', seen_position USING ERRCODE = 'LH002';
+      RAISE 'it lacks commit %, which this node has seen', seen_mark USING ERRCODE = 'LH002';
     END IF;
   END IF;
   RETURN latest;

@@ -1,0 +1,122 @@
+/**
+ * Remembers the last commit that a node has seen, so that its loss is detected, and records a loss in the database, so
+ * that all nodes refuse it. Format: docs/formats/store-postgres.md, "Lost commits".
+ */
+import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
+import type { StoreError } from '../contract.ts';
+import type { PostgresAddress } from './address.ts';
+import { Database } from './database.ts';
+
+/** Identifies a group of commits. */
+export interface Mark {
+  readonly position: string;
+  readonly mark: string;
+}
+
+/** Identifies a database, and counts the losses that its operator has accepted. */
+interface History {
+  readonly id: string;
+  readonly accepted: number;
+}
+
+export interface WitnessOptions {
+  /** The file in which the last commit outlasts the process. */
+  readonly file?: string;
+  /** The mark of a lost commit that the operator accepts, or `any` for a restore in place. */
+  readonly acceptLoss?: string | null;
+}
+
+const LINE = /^([0-9a-f-]{36}) (\d{10}) (\d{18}) ([0-9a-f-]{36})\n$/;
+
+const ACCEPT = `UPDATE lockholm.head SET lost = '{}', accepted = accepted + 1 
+  WHERE $1::text = ANY (lost::text[]) OR ($1 = 'any' AND lost <> '{}')`;
+/** A node that slept through an acceptance reports a loss that the operator already knows. */
+const RECORD = `UPDATE lockholm.head SET lost = lost || $3::uuid
+  WHERE id = $1 AND accepted <= $2 AND $3 <> ALL (lost) AND NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $3)`;
+
+export class Witness {
+  /** Resolves like `Database.failed`, but only after a loss was recorded. */
+  readonly failed: Promise<StoreError>;
+  readonly #history: History;
+  #seen: Mark | undefined;
+  #file: number | undefined;
+  #recording: Promise<void> | undefined;
+
+  private constructor(
+    database: Database,
+    address: PostgresAddress,
+    history: History,
+    file: string | undefined,
+  ) {
+    this.#history = history;
+    if (file !== undefined) this.#load(file);
+    this.failed = database.failed.then(async (error) => {
+      if (error.code === 'corrupt') this.#recording = this.#record(address);
+      await this.#recording;
+      return error;
+    });
+  }
+
+  /** Rejects with StoreError, or if the file cannot be opened. */
+  static async open(database: Database, address: PostgresAddress, { file, acceptLoss }: WitnessOptions) {
+    if (acceptLoss) await database.query(ACCEPT, [acceptLoss]);
+    const [history = { id: '', accepted: 0 }] = await database.query<History>(
+      'SELECT id, accepted FROM lockholm.head WHERE lockholm.require_primary()',
+    );
+    return new Witness(database, address, history, file);
+  }
+
+  /** The last commit that this node has seen. The database must never lose it. */
+  get seen(): Mark | undefined {
+    return this.#seen;
+  }
+
+  see<T extends Mark>(found: T): T {
+    if (this.#seen !== undefined && BigInt(found.position) <= BigInt(this.#seen.position)) return found;
+    this.#seen = found;
+    this.#save(found);
+    return found;
+  }
+
+  async close(): Promise<void> {
+    await this.#recording;
+    if (this.#file !== undefined) closeSync(this.#file);
+    this.#file = undefined;
+  }
+
+  /** Ignores a line that is damaged, belongs to another database, or is older than the last accepted loss. */
+  #load(path: string): void {
+    this.#file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
+    const [, id, accepted, position = '', mark = ''] = LINE.exec(readFileSync(this.#file, 'latin1')) ?? [];
+    if (id === this.#history.id && Number(accepted) >= this.#history.accepted)
+      this.#seen = { position: String(BigInt(position)), mark };
+  }
+
+  /** The line has a fixed length and is not synced, so this costs one system call. */
+  #save({ position, mark }: Mark): void {
+    if (this.#file === undefined) return;
+    const { id, accepted } = this.#history;
+    try {
+      writeSync(
+        this.#file,
+        `${id} ${String(accepted).padStart(10, '0')} ${position.padStart(18, '0')} ${mark}\n`,
+        0,
+      );
+    } catch {
+      // A node must keep serving if its own disk fails.
+    }
+  }
+
+  /** The failed pool refuses all statements, so this uses another. If it fails, the next start finds the loss again. */
+  async #record(address: PostgresAddress): Promise<void> {
+    if (this.#seen === undefined) return;
+    const { id, accepted } = this.#history;
+    try {
+      await using closing = new AsyncDisposableStack();
+      const database = closing.adopt(new Database(address), (open) => open.close());
+      await database.query(RECORD, [id, accepted, this.#seen.mark]);
+    } catch {
+      // The node stops with the error that reports the loss.
+    }
+  }
+}
