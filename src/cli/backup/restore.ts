@@ -130,7 +130,9 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
 /** A restore in place is the operator's answer to lost commits. */
 const connect = (url: string, passwordFile: string | null, inPlace = false) =>
   connectToStore(url, passwordFile, async (address) =>
-    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address, { acceptLoss: inPlace ? 'any' : null }),
+    (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address, {
+      acceptLoss: inPlace ? 'any' : null,
+    }),
   );
 
 function parseInstant(given: string): number {

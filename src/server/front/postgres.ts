@@ -4,10 +4,10 @@ import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';
 import { awaitsRestore } from '../../operator/backup/restore/target-store.ts';
 import { lastCommitPath } from '../../operator/data-files.ts';
-import { isOutage } from './outage.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import { answerProbes } from '../probes.ts';
 import type { Settings } from '../settings/settings.ts';
+import { isOutage } from './outage.ts';
 
 const POLL_MS = 500;
 const AWAITS_DATABASE = 'the front waits for the database';
@@ -36,7 +36,11 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
   const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
   return await connectToStore(url, settings.storePasswordFile, (address) =>
-    openPostgresStore(address, { whileOlder: waiting.pause, file: lastCommitPath(settings.data), acceptLoss: settings.acceptLostCommit }),
+    openPostgresStore(address, {
+      whileOlder: waiting.pause,
+      file: lastCommitPath(settings.data),
+      acceptLoss: settings.acceptLostCommit,
+    }),
   );
 }
 
@@ -50,7 +54,10 @@ export async function waitForDatabase(url: string, settings: Settings, log: Log)
       return database.query('SELECT lockholm.require_primary()', [], POLL_MS).finally(() => database.close());
     });
   for (let logged = ''; ; await waiting.pause()) {
-    const error: Error | undefined = await ask().then(() => undefined, (thrown) => thrown);
+    const error: Error | undefined = await ask().then(
+      () => undefined,
+      (thrown) => thrown,
+    );
     if (error === undefined || !isOutage(error)) return;
     if (error.message !== logged) log.error('the database does not answer', { reason: error.message });
     logged = error.message;
