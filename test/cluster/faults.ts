@@ -121,7 +121,9 @@ export async function whileLosingAnswers({ nodes }: Site, work: () => Promise<un
 
 const loseAnswers: Fault = async (site, load) => {
   await whileLosingAnswers(site, () => load.progress().then(() => load.progress()));
-  assert.deepEqual(load.failed, []);
+  // Changes of one key's grants compete with each other, with or without this fault.
+  const failed = load.failed.filter((error) => !error.includes('Throttling'));
+  assert.deepEqual(failed, []);
 };
 
 const moveClock: Fault = async (site, load) => {

@@ -36,7 +36,8 @@ const CALLS_AROUND_FAULT = 8;
 const WAIT_MS = 120_000;
 /** A retry gets these if its first attempt took effect. */
 const REPEATED = /^(?:NotFoundException|InvalidGrantIdException|NoSuchEntity|EntityAlreadyExists)$/;
-const WRONG_CLOCK = /expired|not yet current|RequestTimeTooSkewed/;
+/** A wrong clock or contention causes these, in any state. An SDK adopts a node's wrong clock until its next refusal. */
+const TRANSIENT = /expired|not yet current|RequestTimeTooSkewed|Throttling/;
 
 /** Resolves with the first result of `find` that is truthy. */
 export async function until<T>(
@@ -110,7 +111,11 @@ export class Checker {
     const lost: string[] = [];
     const registers = loads.flatMap((load) => load.registers).values();
     const check = async (client: Client) => {
-      for (const register of registers) lost.push(...(await findContradiction(register, client)));
+      for (const register of registers) {
+        const read = () => findContradiction(register, client);
+        const retry = (error: Error) => (TRANSIENT.test(`${error}`) ? read() : Promise.reject(error));
+        lost.push(...(await read().catch(retry)));
+      }
     };
     await Promise.all([...clients, ...clients].map(check));
 
@@ -237,8 +242,7 @@ export class Load implements Round {
     error: Error & { $metadata?: { httpStatusCode?: number } },
   ): void {
     const text = `${operation}: ${error.name}: ${error.message}`;
-    const isRefusal =
-      Math.floor((error.$metadata?.httpStatusCode ?? 0) / 100) === 4 && !WRONG_CLOCK.test(text);
+    const isRefusal = Math.floor((error.$metadata?.httpStatusCode ?? 0) / 100) === 4 && !TRANSIENT.test(text);
     const isRepeated = client.retries && REPEATED.test(error.name);
     (isRefusal && !isRepeated ? this.stale : this.failed).push(text);
     const trouble = { client, since: Number.NEGATIVE_INFINITY };
