@@ -6,6 +6,7 @@ import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { Election } from '../../src/platform/database/election.ts';
 import { fenceCommits, Leadership, outsideTerm, type Term } from '../../src/platform/database/leader.ts';
 import { LEASE_MS, liveNodes } from '../../src/platform/database/nodes.ts';
+import { withRowLock } from '../../src/platform/database/row-lock.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
 import { withCommit } from '../../src/platform/database/with-commit.ts';
@@ -18,7 +19,7 @@ async function setUp(t: TestContext) {
   const authenticator = new HmacAuthenticator();
   const database = { time: Date.UTC(2026, 0, 1) };
   async function node(name: string) {
-    const state = { offset: 0, beforeTakeover: async () => {} };
+    const state = { offset: 0, beforeTakeover: async () => {}, stopped: Promise.resolve() };
     const store = fenceCommits(
       withCommit(opened.store, async (change) => {
         if (change.put?.[0]?.table === 'leader') await state.beforeTakeover();
@@ -30,7 +31,7 @@ async function setUp(t: TestContext) {
     const terms: Term[] = [];
     leadership.whileLeading((term) => {
       terms.push(term);
-      return () => undefined;
+      return () => state.stopped;
     });
     const election = new Election({
       node: name,
@@ -160,4 +161,34 @@ test('a node with the keys of an earlier seal cannot commit', async (t) => {
   for (let i = 0; i < 2; i++) await endGeneration(a.rows, 1);
   await assert.rejects(earlier.commit(write('after')), { code: 'unavailable', message: /seal was rotated/ });
   await later.commit(write('after'));
+});
+
+test('a node whose earlier work does not stop lets another node lead', async (t) => {
+  const { a, b } = await setUp(t);
+  a.state.stopped = new Promise(() => undefined);
+  for (const offset of [61_000, 0]) {
+    a.state.offset = offset;
+    await a.election.beat();
+  }
+  await b.election.beat();
+  assert.deepEqual([a.leadership.isLeading, b.leadership.isLeading], [false, true]);
+});
+
+test('a node that was frozen with a lock changes nothing, and timers that outlive a lock still commit', async (t) => {
+  const { database, a, b } = await setUp(t);
+  const released = Promise.withResolvers<void>();
+  let later: Promise<void> | undefined;
+  const frozen = withRowLock(a.rows, 'lock', 'a', async () => {
+    await a.rows.commit(write('before'));
+    database.time += LEASE_MS;
+    await b.election.beat();
+    await withRowLock(b.rows, 'lock', 'b', async () => {
+      later = released.promise.then(() => b.rows.commit(write('later')));
+    });
+    await a.rows.commit(write('after'));
+  });
+  await assert.rejects(frozen, /another has taken lock/);
+  assert.equal(await b.rows.get(settingTable, 'after'), undefined);
+  released.resolve();
+  await later;
 });

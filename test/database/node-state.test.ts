@@ -9,7 +9,10 @@ import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
 import { JobRunner, schedule } from '../../src/platform/database/job-runner.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { settingTable } from '../../src/platform/database/table.ts';
+import { withCommit } from '../../src/platform/database/with-commit.ts';
 import type { Platform } from '../../src/platform/service/platform.ts';
+import { Grants } from '../../src/services/kms/grants.ts';
+import type { KeyRecord } from '../../src/services/kms/key.ts';
 import { keyStoreRowId } from '../../src/services/kms/key-store.ts';
 import { startKms } from '../../src/services/kms/start.ts';
 import { PinnedRows } from '../../src/services/s3/model/pinned-rows.ts';
@@ -126,4 +129,41 @@ test('KMS drops opened tokens and closes the pool of a key store when another no
   assert.equal(close.mock.callCount(), 0);
   await setState('DISCONNECTING');
   assert.equal(close.mock.callCount(), 1);
+});
+
+test('the late answer to a commit does not hide a later change by another node', async () => {
+  const rows = await openRows(
+    withCommit(store, async (change) => {
+      const result = await store.commit(change);
+      await overwriteRow(other, 'setting', 'late', { state: 'disabled' });
+      await rows.get(settingTable, 'late');
+      await rows.refresh();
+      return result;
+    }),
+    authenticator,
+  );
+  await rows.commit(settingTable.insert('late', { state: 'enabled' }));
+  await rows.refresh();
+  assert.deepEqual((await rows.get(settingTable, 'late'))?.value, { state: 'disabled' });
+});
+
+test('a slow read does not hide a grant that another node has created meanwhile', async () => {
+  const [read, answer] = [Promise.withResolvers<[string, string]>(), Promise.withResolvers<void>()];
+  const slow = withCommit(store, (change) => store.commit(change));
+  slow.get = async (table, id) => {
+    const row = await store.get(table, id);
+    read.resolve([table, id]);
+    await answer.promise;
+    return row;
+  };
+  const grants = new Grants(await openRows(slow, authenticator));
+  const key = { account: ACCOUNT, region: REGION, id: 'key' } as KeyRecord;
+  const earlier = grants.ofGrantee(key, 'grantee');
+  await overwriteRow(other, ...(await read.promise), { grants: ['new'] });
+  await overwriteRow(other, 'grant', `${ACCOUNT}/${REGION}/key/new`, {});
+  const changedKey = { ...key };
+  const later = grants.ofGrantee(changedKey, 'grantee');
+  answer.resolve();
+  await Promise.all([earlier, later]);
+  assert.equal((await grants.ofGrantee(changedKey, 'grantee')).length, 1);
 });

@@ -9,7 +9,8 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { Decrypter, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { readArchive } from '../../src/cli/orders/archive.ts';
+import { readArchive, waitForArchive } from '../../src/cli/orders/archive.ts';
+import { describeOrder } from '../../src/cli/orders/show.ts';
 import { systemClock } from '../../src/core/clock.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/core/ids.ts';
 import { JsonLog } from '../../src/core/log.ts';
@@ -294,7 +295,11 @@ test('an approval is spent once, and any node exports and discards the archive o
     ...{ AccountId, Authority: 'Example Court', Law: 'US', Basis: 'a warrant' },
     ...{ DocumentHash: '0'.repeat(64), Recipient, Scope: ['s3://papers/'] },
   });
+  await sql(database, 'ALTER TABLE lockholm.order_archive ADD CONSTRAINT broken CHECK (false)');
   await runApproved(follower.data, 'ProduceOrder', order);
+  await assert.rejects(waitForArchive(follower.data, order.OrderId), /broken.*The server retries/);
+  await sql(database, 'ALTER TABLE lockholm.order_archive DROP CONSTRAINT broken');
+  await until(async () => (await describeOrder(follower.data, order.OrderId)).State === 'produced');
   const decrypter = new Decrypter();
   decrypter.addIdentity(identity);
   const archive = Buffer.concat(await Array.fromAsync(readArchive(follower.data, order.OrderId)));

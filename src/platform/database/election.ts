@@ -50,6 +50,7 @@ const HEARTBEAT_MS = LEASE_MS / 5;
 const MAX_CLOCK_OFFSET_MS = 60_000;
 /** `status` shows a dead node for this long. */
 const DEAD_KEPT_MS = 3_600_000;
+const NOBODY = 'nobody';
 
 export class Election {
   readonly #parts: ElectionParts;
@@ -127,7 +128,8 @@ export class Election {
     if (this.#term?.mac !== term?.mac) this.#endTerm('another node has taken over');
     if (this.#isClockOff) return this.#endTerm('its clock is wrong');
     if (this.#term !== undefined) return this.#removeDead();
-    if (this.#ending !== undefined || !(await this.#takeOver(term))) return;
+    if (this.#ending !== undefined) return this.#resign(term);
+    if (!(await this.#takeOver(term))) return;
     term = await this.#updateRoster(time);
     if (term?.value.node === this.#parts.node) this.#beginTerm(term);
   });
@@ -199,6 +201,13 @@ export class Election {
       () => true,
       (error: unknown) => ignoreConflict(error) ?? false,
     );
+  }
+
+  /** This node cannot lead until its earlier work has stopped, and its heartbeats would keep the others from leading. */
+  async #resign(term: TermRow | undefined): Promise<void> {
+    const { rows, node } = this.#parts;
+    if (term?.value.node === node)
+      await rows.commit(leaderTable.update(term, { node: NOBODY })).catch(ignoreConflict);
   }
 
   #expectSilent(term: TermRow | undefined): RowsChange {

@@ -33,8 +33,24 @@ export interface Leader {
   whileLeading(work: LeaderWork): () => Promise<void>;
 }
 
-/** The row that names the leader, as it is during a term. */
-const currentTerm = new AsyncLocalStorage<RowState | undefined>();
+/** The row that commits require, and the error message for when it has changed. */
+interface Held {
+  row: RowState | undefined;
+  readonly lost: string;
+}
+
+const currentTerm = new AsyncLocalStorage<Held | undefined>();
+const DEPOSED = 'this node is no longer the leader';
+
+/** Runs `work` as if in a term, which lasts while the store has `row`. Timers that outlive the work are not affected. */
+export async function whileHolding(row: RowState, lost: string, work: () => Promise<void>): Promise<void> {
+  const held: Held = { row, lost };
+  try {
+    await currentTerm.run(held, work);
+  } finally {
+    held.row = undefined;
+  }
+}
 
 /** Runs `work` without the caller's term. Use it for what the leader's work may start, but every node needs. */
 export const outsideTerm = <T>(work: () => T): T => currentTerm.run(undefined, work);
@@ -42,21 +58,20 @@ export const outsideTerm = <T>(work: () => T): T => currentTerm.run(undefined, w
 /** Returns a store whose commits require the term in which they are made, if there is one. */
 export function fenceCommits(store: Store): Store {
   return withCommit(store, async (change) => {
-    const term = currentTerm.getStore();
+    const { row: term, lost } = currentTerm.getStore() ?? {};
     if (term === undefined) return store.commit(change);
     try {
       return await store.commit({ ...change, expect: [...(change.expect ?? []), term] });
     } catch (error) {
       // Callers retry or ignore conflicts, so the loss of the term must be another error.
-      if (isConflict(error)) await requireTerm(store, term);
+      if (isConflict(error)) await requireTerm(store, term, lost);
       throw error;
     }
   });
 }
 
-async function requireTerm(store: Pick<Store, 'get'>, term: RowState): Promise<void> {
-  if (!isInState(await store.get(term.table, term.id), term))
-    throw new StoreError('unavailable', 'this node is no longer the leader');
+async function requireTerm(store: Pick<Store, 'get'>, term: RowState, lost = DEPOSED): Promise<void> {
+  if (!isInState(await store.get(term.table, term.id), term)) throw new StoreError('unavailable', lost);
 }
 
 type Fence = Omit<Term, 'signal'>;
@@ -91,7 +106,7 @@ export class Leadership implements Leader {
   /** Begins a term, which lasts while the store has the row `term`. The previous term MUST have ended. */
   begin(store: Pick<Store, 'get'>, term: RowState): void {
     const fence: Fence = {
-      run: (work) => currentTerm.run(term, work),
+      run: (work) => currentTerm.run({ row: term, lost: DEPOSED }, work),
       confirm: () => requireTerm(store, term),
     };
     this.#fence = fence;

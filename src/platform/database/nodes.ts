@@ -13,6 +13,8 @@ export interface NodeFacts {
   readonly isPlainHttp: boolean;
   /** Present while it runs the jobs. */
   readonly jobs?: JobStatus;
+  /** Present while it runs the jobs: the progress of legal orders, by id. */
+  readonly orders?: Readonly<Record<string, { readonly bytes: number; readonly failure?: string }>>;
 }
 
 /** Times are milliseconds since the epoch, on the database's clock. */

@@ -137,16 +137,19 @@ export async function startListening(
     sharedAddresses: [...LOOPBACK, ...settings.trustedProxies],
   };
   const caller = operatorCaller(process.getuid?.() ?? 0, OPERATOR_ACCOUNT);
-  const initialise = async (): Promise<void> => {
-    if (settings.init === null) return;
+  const applyInit = async (init: string): Promise<void> => {
     // An init file acts as the root of any account, so it could open a tenant's data to another.
     if ((await loadRules(unsealed.custodians)) !== undefined) return;
     if (services.backups.suspension.accounts.length > 0)
       return log.warn('the init file is not applied while accounts are suspended');
     const { applyInitFile } = await import('./init.ts');
-
+    await applyInitFile(init, opening, { rows, pipeline, host, region, ensureAccount: ensure });
+  };
+  const initialise = async (): Promise<void> => {
     const { init } = settings;
-    const apply = () => applyInitFile(init, opening, { rows, pipeline, host, region, ensureAccount: ensure });
+    if (init === null) return;
+    // Custodians may be established while a node waits, so it looks for them once it has the lock.
+    const apply = () => applyInit(init);
     await (storage.postgres === undefined ? apply() : withRowLock(rows, 'init-lock', storage.node, apply));
   };
   const dev = settings.dev && [

@@ -62,11 +62,11 @@ const rows: Readonly<Record<string, Row>> = {
   engine_restarts_total: by('lane', 'Restarts of an engine.', ({ unsealed }) =>
     unsealed.watch.states().map(({ lane, restarts }) => [lane, restarts]),
   ),
-  disk_free_bytes: by('folder', 'Free space on the disk under a folder.', ({ settings }) =>
-    measureDisks(settings).map(({ id, bytes }) => [id, bytes]),
+  disk_free_bytes: by('folder', 'Free space on the disk under a folder.', (server) =>
+    measureDisks(server).map(({ id, bytes }) => [id, bytes]),
   ),
-  disk_size_bytes: by('folder', 'Size of the disk under a folder.', ({ settings }) =>
-    measureDisks(settings).map(({ id, total }) => [id, total]),
+  disk_size_bytes: by('folder', 'Size of the disk under a folder.', (server) =>
+    measureDisks(server).map(({ id, total }) => [id, total]),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state?.backedUp ? Math.max(0, clock.now() - state.backedUp) / 1000 : Number.POSITIVE_INFINITY,

@@ -14,7 +14,6 @@ import { DiskSpaceMonitor, type FreeSpace, freeSpace } from '../../platform/data
 import { isReviewOverdue, listActions } from '../../platform/service/custodians/actions.ts';
 import { type HsmInventory, hsmInventory } from '../../services/cloudhsm/index.ts';
 import type { VolumeReply } from '../../volume-host/messages.ts';
-import type { Settings } from '../settings/settings.ts';
 import type { Tls } from '../tls/tls.ts';
 import type { Services } from './services.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
@@ -142,7 +141,7 @@ function detectorsOf(
         : stored && staleBackup(stored, clock.now() - staleMs),
     HsmUnavailable: (stored) => idsWhere(stored?.hsms, ({ isFaulty }) => isFaulty),
     DiskLow: () =>
-      idsWhere(measureDisks(settings), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
+      idsWhere(measureDisks(server), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
     CertificateRejected: () => tls?.rejection ?? xksTls?.rejection,
     CertificateExpiring: () =>
       tls?.validity.warning(clock.now()) ??
@@ -215,13 +214,17 @@ function staleBackup({ backedUp }: StoredState, oldest: number): string | undefi
   return backedUp < oldest ? `the newest is of ${new Date(backedUp).toISOString()}` : undefined;
 }
 
-/** Measures the disk under each folder that exists. A node of several has none of them. */
-export const measureDisks = ({ data, store }: Settings): readonly (FreeSpace & { readonly id: string })[] =>
-  Object.entries(
-    store === null ? { database: data, journal: journalPath(data), objects: objectsPath(data) } : {},
-  )
-    .map(([id, folder]) => ({ id, ...freeSpace(folder) }))
-    .filter(({ total }) => Number.isFinite(total));
+/** Measures the disk under each folder that exists. A node of several has only the database, if its size is declared. */
+export const measureDisks = ({
+  settings: { data },
+  services: { databaseSpace },
+}: Pick<Monitored, 'settings' | 'services'>): readonly (FreeSpace & { readonly id: string })[] =>
+  (databaseSpace === undefined
+    ? Object.entries({ database: data, journal: journalPath(data), objects: objectsPath(data) }).map(
+        ([id, folder]) => ({ id, ...freeSpace(folder) }),
+      )
+    : [{ id: 'database', ...databaseSpace.free }]
+  ).filter(({ total }) => Number.isFinite(total));
 
 const listed = (names: readonly string[]): string | undefined => names.join(', ') || undefined;
 

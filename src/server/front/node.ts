@@ -6,7 +6,7 @@ import { isLoopback } from '../../core/loopback.ts';
 import { recordNodeHost } from '../../custody/node-hosts.ts';
 import { machineOf } from '../../operator/custody-sources.ts';
 import { Election } from '../../platform/database/election.ts';
-import type { JobStatus } from '../../platform/database/job-runner.ts';
+import type { NodeFacts } from '../../platform/database/nodes.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
@@ -28,8 +28,8 @@ export async function joinNodes(
     host: hostname(),
     isPlainHttp: tlsCert === null && !isLoopback(listen.host),
   };
-  /** The services replace `jobs`, which returns a status while this node runs them. */
-  const report = { jobs: (): JobStatus | undefined => undefined };
+  /** The services replace `work`, which has members while this node runs the jobs. */
+  const report = { work: (): Pick<NodeFacts, 'jobs' | 'orders'> => ({}) };
   const election = new Election({
     node: name,
     rows,
@@ -38,10 +38,7 @@ export async function joinNodes(
     clock,
     log,
     databaseTime: () => postgres.now(),
-    facts() {
-      const jobs = report.jobs();
-      return { ...facts, ...(jobs && { jobs }) };
-    },
+    facts: () => ({ ...facts, ...report.work() }),
   });
   closing.defer(() => election.stop());
   await election.start();

@@ -9,6 +9,7 @@ import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.t
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
 import { archivesInDatabase, archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { orderJobs } from '../../operator/orders/index.ts';
+import type { OrderParts } from '../../operator/orders/parts.ts';
 import { addressMatcher, clientOf } from '../../platform/api/http/trusted-proxies.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Pipeline } from '../../platform/api/pipeline.ts';
@@ -22,6 +23,8 @@ import { freeSpace } from '../../platform/database/disk-space.ts';
 import { createEraser } from '../../platform/database/eraser.ts';
 import type { JobHandler, JobStatus } from '../../platform/database/job-runner.ts';
 import { JobRunner } from '../../platform/database/job-runner.ts';
+import { isAlive } from '../../platform/database/nodes.ts';
+import { DatabaseSpace } from '../../platform/database/postgres/space.ts';
 import { ServiceHost } from '../../platform/service/host.ts';
 import type { SharedPlatform } from '../../platform/service/platform.ts';
 import { cloudHsmService } from '../../services/cloudhsm/index.ts';
@@ -77,10 +80,13 @@ export async function startServices(
   // Removals wait for the backup to start, because the last run may have left content to copy.
   const removals = Promise.withResolvers<() => Promise<boolean>>();
 
+  const databaseSpace =
+    storage.postgres &&
+    closing.use(new DatabaseSpace(storage.postgres.database, () => live.current.storeSize));
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.journalBudget,
-    // PostgreSQL does not report its free space.
-    freeBytes: () => (storage.postgres === undefined ? freeSpace(journalPath(data)).bytes : Infinity),
+    // Each node sees only its part of a flood, so it counts only its part of the space.
+    freeBytes: () => (databaseSpace?.free ?? freeSpace(journalPath(data))).bytes / countNodes(joined),
     clock,
     log,
   });
@@ -172,13 +178,16 @@ export async function startServices(
     guard,
     suspension,
   });
+  const progress: OrderParts['progress'] = new Map();
   const orders = {
     ...events,
     rows,
     archives: storage.postgres ? archivesInDatabase(storage.postgres.database) : archivesInFolder(data),
     services: host.running,
     keys: new OrderKeys(kms, clock),
-    progress: new Map(),
+    progress,
+    progressOf: (id: string) =>
+      runner === undefined ? joined?.election.roster.leader?.value.orders?.[id] : progress.get(id),
     wakeJobs: shared.wakeJobs,
   };
   const handlers: Record<string, JobHandler> = {
@@ -203,6 +212,7 @@ export async function startServices(
       beforeRun: catchUp?.run,
       log: warn,
     });
+    progress.clear();
     [runner, wake] = [own, () => void term.run(() => own.poll())];
     own.start();
     return () => {
@@ -210,7 +220,9 @@ export async function startServices(
       return own.stop();
     };
   });
-  if (joined !== undefined) joined.report.jobs = () => runner?.status();
+  if (joined !== undefined)
+    joined.report.work = () =>
+      runner ? { jobs: runner.status(), orders: Object.fromEntries(progress) } : {};
   const rotation = {
     ...events,
     domain,
@@ -253,6 +265,7 @@ export async function startServices(
     pipeline,
     catchUp,
     budget,
+    databaseSpace,
     kms,
     cloudHsm,
     volumeHost,
@@ -269,6 +282,11 @@ export async function startServices(
     erase,
     erasureProblem,
   };
+}
+
+function countNodes(joined: JoinedNode | undefined): number {
+  const roster = joined?.election.roster;
+  return roster?.nodes.filter(({ value }) => isAlive(value, roster.time)).length || 1;
 }
 
 /** A node with a wrong clock would honour expired sessions and end retentions early. The operator can still ask it. */

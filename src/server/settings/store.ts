@@ -1,7 +1,7 @@
 /** The settings that make a server one node of several: docs/operate/several-nodes.md. */
 import { resolve } from 'node:path';
 import { parsePostgresUrl } from '../../platform/database/postgres/address.ts';
-import { integer, optionalPath, type Parser } from './parsers.ts';
+import { integer, optionalPath, type Parser, size } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
@@ -51,6 +51,14 @@ export const storeRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: optionalCommit,
+  }),
+  row('storeSize', {
+    takes: '<size>',
+    description: 'the room that the database of --store has, to throttle floods and warn before it is full',
+    default: '0',
+    defaultText: 'not known',
+    parse: size('0', '1048576GiB'),
+    reloads: true,
   }),
   row('nodes', {
     takes: '<number>',

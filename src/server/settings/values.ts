@@ -13,6 +13,8 @@ export interface Settings extends ServiceSettings {
   readonly storePasswordFile: string | null;
   /** The id of a commit that the database has lost, with which the operator lets nodes use it again. */
   readonly acceptLostCommit: string | null;
+  /** The bytes that the database has room for; 0 if that is not known. */
+  readonly storeSize: number;
   /** The number of nodes that this `lockholm serve` runs. */
   readonly nodes: number;
   readonly listen: ListenAddress;

@@ -128,7 +128,11 @@ export class Grants {
   }
 
   async #loadGrantee(key: KeyRecord, grantee: string): Promise<readonly GrantRecord[]> {
-    const stored = await this.#rows.get(granteeTable, granteeRowId(key, grantee));
+    const rowId = granteeRowId(key, grantee);
+    // `get` may join a read that is older than `key`, so an absence is confirmed before it is cached.
+    const stored =
+      (await this.#rows.get(granteeTable, rowId)) ??
+      (await this.#rows.getTogether([[granteeTable, rowId]]))[0];
     if (stored === undefined) {
       this.#cacheNoGrants(key, grantee);
       return [];

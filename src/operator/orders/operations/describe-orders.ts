@@ -101,9 +101,9 @@ const describeTally = ({ content, statements, bytes }: Tally, Sha256: string) =>
   Sha256,
 });
 
-async function describe({ progress, archives }: OrderParts, value: Order): Promise<OrderDescription> {
+async function describe({ progressOf, archives }: OrderParts, value: Order): Promise<OrderDescription> {
   const { terms, list, noticeDue, noticed, rejection, archive } = value;
-  const running = value.state === 'approved' ? progress.get(terms.id) : undefined;
+  const running = value.state === 'approved' ? progressOf(terms.id) : undefined;
   const IsStored = archive !== undefined && (await archives.has(archiveName(value)));
   return {
     OrderId: terms.id,

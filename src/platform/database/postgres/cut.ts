@@ -5,6 +5,8 @@ import type { Queryable, Transaction } from './database.ts';
 
 const PAGE_ROWS = 200;
 
+const KEEP_ALIVE =
+  'SET LOCAL tcp_keepalives_idle = 30; SET LOCAL tcp_keepalives_interval = 10; SET LOCAL tcp_keepalives_count = 6';
 const ALL =
   'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row ORDER BY tbl, id';
 const CHANGED = `
@@ -20,6 +22,8 @@ export async function openCut(
   { query, rollback }: Transaction,
   head: { readonly position: string; readonly pruned: string; readonly schema: number },
 ): Promise<PostgresCut> {
+  // The snapshot keeps PostgreSQL from removing dead rows, so it must end soon after a node's machine has vanished.
+  await query(KEEP_ALIVE);
   const cursors = new Set<string>();
   return {
     position: head.position,
