@@ -50,7 +50,7 @@ const HEARTBEAT_MS = LEASE_MS / 5;
 const MAX_CLOCK_OFFSET_MS = 60_000;
 /** `status` shows a dead node for this long. */
 const DEAD_KEPT_MS = 3_600_000;
-const NOBODY = 'nobody';
+const VACANT = 'vacant';
 
 export class Election {
   readonly #parts: ElectionParts;
@@ -207,7 +207,7 @@ export class Election {
   async #resign(term: TermRow | undefined): Promise<void> {
     const { rows, node } = this.#parts;
     if (term?.value.node === node)
-      await rows.commit(leaderTable.update(term, { node: NOBODY })).catch(ignoreConflict);
+      await rows.commit(leaderTable.update(term, { node: VACANT })).catch(ignoreConflict);
   }
 
   #expectSilent(term: TermRow | undefined): RowsChange {
