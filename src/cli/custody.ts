@@ -4,6 +4,7 @@ import { registerDeclare } from './custody/declare.ts';
 import { registerExplain } from './custody/explain.ts';
 import { registerReceipt } from './custody/receipt-add.ts';
 import { registerReport } from './custody/report.ts';
+import { registerVerify } from './custody/verify.ts';
 
 export function registerCustody(program: Command): void {
   const custody = program
@@ -11,6 +12,7 @@ export function registerCustody(program: Command): void {
     .description('who could read what a key protects, by which path, and what would stop them');
   registerAsk(custody);
   registerReport(custody);
+  registerVerify(custody);
   registerDeclare(custody);
   registerExplain(custody);
   registerReceipt(custody);

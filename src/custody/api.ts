@@ -4,6 +4,8 @@ import { validationError } from '../core/errors.ts';
 import type { Path } from '../core/shapes/lockholm.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
 import { TooManyWays } from './evaluate/fixpoint.ts';
+import type { ReportTree } from './report/checkpoint.ts';
+import { signPage } from './report/signed.ts';
 import { SubjectError } from './report/found-subject.ts';
 import { packReport } from './report/packed.ts';
 import type { ExplainedPath, Reporter } from './report/reporter.ts';
@@ -13,7 +15,8 @@ export const PAGE = 200;
 
 export type SharedApi = Pick<CustodyApi, 'AskCustody' | 'ExplainCustody' | 'ReportCustody'>;
 
-export function custodyApi(reporter: Reporter): SharedApi {
+/** `account` is the tenant whose view the reporter has, or undefined for the operator. */
+export function custodyApi(reporter: Reporter, tree: ReportTree, account?: string): SharedApi {
   const asked = (isStopped: boolean) => (isStopped ? reporter.whenStopped() : reporter);
   return {
     async AskCustody({ Who, Subject, Stopped = false, WhatIf = [], WithDiagrams = false }) {
@@ -51,7 +54,9 @@ export function custodyApi(reporter: Reporter): SharedApi {
     async ReportCustody({ Subject, After, Stopped = false }) {
       const page = Subject === undefined ? asked(Stopped).page(After, PAGE) : asked(Stopped).about(Subject);
       const { next, ...report } = await page.catch(refuseUnknown);
-      return { Report: JSON.stringify(packReport(report)), Next: next };
+      const Report = JSON.stringify(packReport(report));
+      const scope = { account, subject: Subject, after: After, next };
+      return { Report, Next: next, ...(report.validAt.checkpoint && (await signPage(tree, Report, scope))) };
     },
   };
 }

@@ -38,6 +38,10 @@ export interface Given {
   readonly sources?: Partial<Sources>;
 }
 
+const checkpoint = { origin: '', size: 0, root: Buffer.alloc(32), note: '', key: '', time: 0, first: 0 };
+const published = async () => ({ ...checkpoint, witnesses: [], earlier: [] });
+const tree = { newest: published, publish: published, sign: async () => Buffer.alloc(64) };
+
 export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporter {
   const declared = given.declared ?? commandOnly;
   return new Reporter({
@@ -58,6 +62,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
+    tree,
     ...given.sources,
   });
 }

@@ -143,7 +143,7 @@ test('nothing that another tenant does changes a tenant’s report or errors', a
     const people = await Array.fromAsync(['rivel', `arn:aws:iam::${ids.rival}:role/spy`], (who) =>
       remote('ask', who, 'payroll'),
     );
-    return { report: { ...report, ...validAt, time: '' }, errors, people };
+    return { report: { ...report, ...validAt, time: '', checkpoint: '' }, errors, people };
   };
   const earlier = await view();
   await createKey('rival', 'merger');

@@ -14,6 +14,7 @@ import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
+import { Checkpoint } from './checkpoint.tsx';
 import { Text } from './log.tsx';
 
 const reviews: Readonly<Record<ReviewStatus, readonly [StatusIndicatorProps.Type, string]>> = {
@@ -76,6 +77,7 @@ export function OperatorPage() {
       description="What the operator’s staff have done with approval. Root on the server’s machine can act without it, and without a trace."
     >
       <Loaded query={rules}>{({ Rules }) => <RulesNotice rules={Rules} />}</Loaded>
+      <Checkpoint />
       <ResourceTable
         title="Legal orders"
         list={newestFirst(orders)}

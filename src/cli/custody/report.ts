@@ -3,19 +3,21 @@ import type { Command } from 'commander';
 import { printable } from '../../core/printable.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { reportPage } from '../../custody/html/page.ts';
-import { mergedAssumptions } from '../../custody/report/assumptions.ts';
+import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
+import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
 import { withDistinctAliases } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
 import { replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { print, printJson } from '../output.ts';
+import { print, printJson, printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 import { reportText } from './text.ts';
 
 interface Options extends CustodyOptions {
   readonly html?: string;
+  readonly signed?: string;
   readonly failIf: readonly string[];
   readonly details?: true;
 }
@@ -33,6 +35,7 @@ export function registerReport(custody: Command): void {
     .description('who can read it, and who would notice: one screen')
     .option('--details', 'also show each question separately, history, cost, declarations')
     .option('--html <file>', 'write the report as a self-contained HTML page')
+    .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
     .option(
       '--fail-if <condition>',
       "exit with 3 if this condition is met: 'ACTOR QUESTION ANSWER', such as 'operator-as-one material alone'; may be repeated",
@@ -65,14 +68,15 @@ function parseFailIf(text: string): Condition {
   }
 }
 
-/** Fetches all pages and merges them into one report, which has the timestamp of the last page. */
-async function fetchReport(options: CustodyOptions, subject: string | undefined): Promise<Report> {
+async function fetchReport(options: Options, subject: string | undefined): Promise<Report> {
   const line = progressLine();
   const pages: Report[] = [];
+  const answers: ReportCustodyResponse[] = [];
   try {
     for (let after: string | undefined; ; ) {
       const answer = await callCustody(options, 'ReportCustody', { Subject: subject, After: after });
       pages.push(unpackReport(JSON.parse(answer.Report) as PackedReport));
+      if (options.signed !== undefined) answers.push(answer);
       if (answer.Next === undefined) break;
       after = answer.Next;
       line.show(
@@ -82,14 +86,15 @@ async function fetchReport(options: CustodyOptions, subject: string | undefined)
   } finally {
     line.end();
   }
-  const last = pages.at(-1);
-  if (last === undefined) throw new Failure('The server answered without a report: see its log.');
-  return {
-    ...last,
-    subjects: pages.flatMap(({ subjects }) => subjects),
-    omitted: pages.flatMap(({ omitted }) => omitted),
-    unknown: mergedAssumptions(pages.flatMap(({ unknown }) => unknown)),
-  };
+  if (options.signed !== undefined) await saveSigned(resolve(options.signed), answers);
+  return mergePages(pages);
+}
+
+async function saveSigned(path: string, answers: readonly ReportCustodyResponse[]): Promise<void> {
+  if (answers.some(({ Signature }) => Signature === undefined))
+    throw new Failure('The server did not sign the report. The operator finds the reason with: lockholm audit verify');
+  await replaceFileDurably(path, signedReportFile(answers), 0o600);
+  printNotice(`The signed report was written to ${path}. To check it: lockholm custody verify FILE`);
 }
 
 /** Throws a Failure if a condition holds. A subject that could not be evaluated also fails, as it may hide a breach. */

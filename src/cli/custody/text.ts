@@ -1,5 +1,6 @@
 /** Formats the custody report for a terminal. */
 import { namesOf } from '../../custody/report/answer-rows.ts';
+import { witnessSentence } from '../../custody/report/checkpoint.ts';
 import { crosswalk } from '../../custody/report/crosswalk.ts';
 import { legend, notices, receivers, validity } from '../../custody/report/footer.ts';
 import { groupAlike } from '../../custody/report/overview.ts';
@@ -51,6 +52,7 @@ export function reportText(
 const ending = (report: Report, width: number, target: Target): readonly string[] =>
   [
     ...assumedWords(report, Boolean(target.profile || target.endpointUrl)),
+    ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt.checkpoint)] : []),
     `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
       ? 'For one subject: lockholm custody report NAME. Everything: --details'

@@ -10,6 +10,7 @@ import type { KnownBackup } from '../collect/sources.ts';
 import { allPrices, classicCosts } from '../cost/cost.ts';
 import { type Fact, factText } from '../facts.ts';
 import { assumptionsOf } from './assumptions.ts';
+import { describeLog } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from './report.ts';
 import type { ReporterParts } from './reporter.ts';
@@ -23,14 +24,15 @@ export async function assemblePage(
   const { machine, history, backups } = collector;
   await journal.catchUp();
   const entries = journal.size;
+  const log = await describeLog(parts.tree);
   return {
     format: REPORT_FORMAT,
     version: REPORT_VERSION,
-    validAt: { time: toIsoTime(now()), journalEntries: entries, logHead: await headOf(journal, entries) },
+    validAt: { time: toIsoTime(now()), journalEntries: entries, logHead: await headOf(journal, entries), ...(log.checkpoint && { checkpoint: log.checkpoint }) },
     host: machine.host,
     endpoint: machine.endpoint,
     stopped: parts.isStopped === true,
-    warnings,
+    warnings: [...warnings, ...log.warnings],
     custodians: await custodianNotes(collector, parts),
     subjects,
     backups: backupsOf(backups),

@@ -1,4 +1,5 @@
 /** The legend and closing notices, shared by the HTML and terminal reports. */
+import { witnessSentence } from './checkpoint.ts';
 import type { Report } from './report.ts';
 import { received } from './words.ts';
 
@@ -26,9 +27,11 @@ export const notices: readonly string[] = [
   'Confidential: it names people and the easiest ways in.',
 ];
 
-/** States the time and the journal head for which the report is valid. */
-export function validity({ validAt: { time, journalEntries, logHead } }: Report): string {
-  return `Valid at ${time}${logHead === '' ? '' : `; journal: ${journalEntries} entries, head ${logHead}`}.`;
+/** States the time, the journal head and the checkpoint for which the report is valid. */
+export function validity({ validAt: { time, journalEntries, logHead, checkpoint } }: Report): string {
+  const [origin, size, root] = checkpoint?.note.split('\n') ?? [];
+  const named = checkpoint ? ` Checkpoint: ${origin}, size ${size}, root ${root}.` : '';
+  return `Valid at ${time}${logHead === '' ? '' : `; journal: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(checkpoint)}`;
 }
 
 /** Principals that received plaintext or data keys, summed over the subjects. */

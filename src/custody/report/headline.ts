@@ -44,6 +44,8 @@ function readAccessSentence(actor: string, { ability, by, ways }: ReadAccess, wh
   }
 }
 
+export const ONLY_IN_LOG = 'Only the server’s own log would show it.';
+
 /** Returns a sentence about who would notice, or none if the answer is "no" or "not known". */
 export function detectionSentences({ ability, seenBy }: ReadAccess): readonly string[] {
   if (ability === 'no' || ability === 'not known') return [];
@@ -51,7 +53,7 @@ export function detectionSentences({ ability, seenBy }: ReadAccess): readonly st
   if (seenBy === 'the tenant independently') return ['You would notice.'];
   return seenBy === undefined
     ? ['It cannot happen without you.']
-    : ['Only the server’s own log would show it.'];
+    : [ONLY_IN_LOG];
 }
 
 /** Warns if an unknown party may have the material, because it was imported from or exported to an unknown place. */

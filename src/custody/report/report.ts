@@ -129,10 +129,26 @@ export interface Omitted {
   readonly empty: boolean;
 }
 
+/** The newest checkpoint of the log when a report was made. */
+export interface ReportCheckpoint {
+  /** The signed note, with its cosignatures. */
+  readonly note: string;
+  /** The log's verifier key. */
+  readonly key: string;
+  /** The names of the witnesses that cosigned it. */
+  readonly witnesses: readonly string[];
+}
+
 export interface Report {
   readonly format: typeof REPORT_FORMAT;
   readonly version: typeof REPORT_VERSION;
-  readonly validAt: { readonly time: string; readonly journalEntries: number; readonly logHead: string };
+  readonly validAt: {
+    readonly time: string;
+    readonly journalEntries: number;
+    readonly logHead: string;
+    /** Absent if the log's tree is damaged. */
+    readonly checkpoint?: ReportCheckpoint;
+  };
   readonly host: string;
   readonly endpoint: string;
   /** Whether the report assumes that the host is switched off: custody/stopped-server.ts. */

@@ -26,6 +26,7 @@ import { supposedSentences, supposeHsms, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
+import { noticedWithWitnesses, type ReportTree } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { diskNotes } from './disk-subjects.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
@@ -43,6 +44,7 @@ import { shortName } from './words.ts';
 
 export interface ReporterParts extends Sources {
   readonly journal: Pick<Journal, 'size' | 'read' | 'catchUp'>;
+  readonly tree: ReportTree;
   /** Whether to answer as if this machine were switched off. */
   readonly isStopped?: boolean;
   readonly whatIf?: readonly WhatIf[];
@@ -304,6 +306,7 @@ export class Reporter {
         };
         return diagramsOf({ ...drawn, calls: collected.paths, changes: (await advice?.changes()) ?? [] });
       },
+      noticed: await noticedWithWitnesses(answer.noticed, this.#parts.tree),
       notes: [
         ...this.#warnings(collector),
         ...collected.readNotes,

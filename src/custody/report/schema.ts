@@ -107,6 +107,7 @@ export function reportSchema(): object {
         time,
         journalEntries: count,
         logHead: Type.String({ pattern: '^(?:[0-9a-f]{64})?$' }),
+        checkpoint: Type.Optional(object({ note: text, key: text, witnesses: list(text) })),
       }),
       host: text,
       endpoint: text,

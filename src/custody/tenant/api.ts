@@ -17,7 +17,7 @@ import { aboutWords, assumedWords, exposureLines, shortName } from '../report/wo
 export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
   const reporter = new Reporter(sources);
   return {
-    ...custodyApi(reporter),
+    ...custodyApi(reporter, sources.tree, account),
     CompareEncryption: () => compareEncryption(sources, account).catch(refuseUnknown),
     ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
 

@@ -77,7 +77,8 @@ export async function tenantSources(
     },
     checksNoSignatures: all.checksNoSignatures,
     receipts: async (topic) => receiptsFor(account, await all.receipts(topic)),
-    // The journal's size would show how busy the other tenants are.
+    // A tenant learns the journal's size only from the checkpoint, which is public.
+    tree: all.tree,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     admit: (found, collected) => {
       requireJudgeable(found, collected);

@@ -18,6 +18,8 @@ const bound = { binding: bytes, token: bytes } as const;
  * owner (algorithms/recipient/envelope.ts).
  */
 const forRecipient = { recipient: optional(bytes) } as const;
+/** A legal order's use gets no number, because a gap in the tenant's numbers would reveal it before its notice. */
+const forOrder = { uncounted: optional(flag) } as const;
 
 const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both', Request, Reply>(
   code: Code,
@@ -44,7 +46,7 @@ export const messages = {
   decrypt: define(
     11,
     'fast',
-    struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag }),
+    struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag, ...forOrder }),
     struct({ plaintext: secret, counter: u64 }),
   ),
   /** The plaintext stays in the engine. */
@@ -151,7 +153,7 @@ export const messages = {
   rsaDecrypt: define(
     74,
     'slow',
-    struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag }),
+    struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag, ...forOrder }),
     struct({ plaintext: secret, counter: u64 }),
   ),
   /**

@@ -26,7 +26,7 @@ export function orderEvent(
   { terms, noticed }: Order,
   name: `Order${string}`,
   details: JsonObject,
-  more: Partial<Pick<EventFacts, 'resources' | 'uses'>> = {},
+  more: Partial<Pick<EventFacts, 'resources'>> = {},
 ): EncodedEvent {
   const home = { account: OPERATOR_ACCOUNT, region };
   return encodeEvent({

@@ -23,10 +23,10 @@ export async function* readItem(
   if (listed.withheld) throw new ItemWithheld(listed.withheld);
   const keys = new Set<string>();
   const decrypt: Decrypt = async (ciphertext) => {
-    const { plaintext, use } = await parts.keys.decrypt(order.terms.account, ciphertext);
-    keys.add(use.keyArn);
+    const { plaintext, keyArn } = await parts.keys.decrypt(order.terms.account, ciphertext);
+    keys.add(keyArn);
     await parts.journal.append(
-      orderEvent(parts, order, 'OrderKeyUsed', {}, { resources: [use.keyArn], uses: [use] }),
+      orderEvent(parts, order, 'OrderKeyUsed', {}, { resources: [keyArn] }),
     );
     return plaintext;
   };

@@ -43,7 +43,7 @@ export function bindCustody(parts: CustodyParts, server: ServerFacts): readonly 
     tenantApi(await tenantSources(sources, account), account),
   );
   const reporter = new Reporter(sources.all);
-  return [...custodyOperations(custodyApi(reporter)), listAccess(reporter)];
+  return [...custodyOperations(custodyApi(reporter, sources.all.tree)), listAccess(reporter)];
 }
 
 function sourcesOf(
@@ -101,6 +101,7 @@ function sourcesOf(
     checksNoSignatures: () => settings.dev,
     hsm: new Clusters(clusters),
     journal: audit.journal,
+    tree: services.tree,
   };
   return { all, clusters, pace: new Pacer().wait };
 }

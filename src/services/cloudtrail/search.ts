@@ -3,9 +3,11 @@ import { ServiceError } from '../../core/errors.ts';
 import { FairQueue } from '../../core/fair-queue.ts';
 import type { AccountId } from '../../core/ids.ts';
 import { makePageToken, parsePageToken } from '../../core/paging.ts';
-import type { AccountLog, AccountRange } from '../../platform/audit/contract.ts';
+import type { AccountLog, AccountRange, JournalEntry } from '../../platform/audit/contract.ts';
 import { type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
-import { tenantView } from './tenant-view.ts';
+import type { ListLogEntriesRequest, ListLogEntriesResponse, LogEntry } from '../../core/shapes/lockholm.ts';
+import { isDigest, isDigested } from '../../platform/audit/tree/digest.ts';
+import { hashedView, tenantView } from './tenant-view.ts';
 
 export interface SearchRequest {
   /** Both are inclusive, in milliseconds since the epoch. */
@@ -65,15 +67,9 @@ export class LogSearch {
     await this.#log.catchUp();
     const { size } = this.#log;
     const range = rangeOf(account, request, size);
-    const next = await this.#inTurn(account, async () => {
-      const end = performance.now() + PAGE_MS;
-      for await (const { index, entry } of this.#log.readAccount(range)) {
-        const [before, after] = range.newestFirst ? [index + 1, index] : [index, index + 1];
-        const event = entry && tenantView(parseEvent(entry));
-        if (event && visitor(event, entry.body.length) === 'full') return before;
-        if (performance.now() >= end) return after;
-      }
-      return undefined;
+    const next = await this.#scan(range, (entry) => {
+      const event = tenantView(parseEvent(entry));
+      return event && visitor(event, entry.body.length);
     });
     return {
       FollowToken: makePageToken(listing(account, false), size),
@@ -81,7 +77,39 @@ export class LogSearch {
     };
   }
 
-  async #inTurn<T>(account: AccountId, work: () => Promise<T>): Promise<T> {
+  /** Returns one page of digests, or of the entries that they cover. Rejects with ThrottlingException. */
+  async entries(account: AccountId, { From, To, Digests }: ListLogEntriesRequest): Promise<ListLogEntriesResponse> {
+    await this.#log.catchUp();
+    const to = Math.min(To, this.#log.size);
+    if (From >= to) return { Entries: [] };
+    const [Entries, isWanted] = [[] as LogEntry[], Digests ? isDigest : isDigested];
+    let size = 0;
+    const range = { ...rangeOf(account, { OldestFirst: true }, to), from: From };
+    const Next = await this.#scan(range, (entry) => {
+      if (size >= PAGE_BYTES) return 'full';
+      if (!isWanted(entry)) return undefined;
+      size += entry.envelope.length + entry.body.length;
+      Entries.push(hashedView(entry));
+      return undefined;
+    });
+    return { Entries, ...(Next !== undefined && { Next }) };
+  }
+
+  /** Returns the position at which the next page continues, or undefined at the end of the range. */
+  #scan(range: AccountRange & { account: AccountId }, visitor: (entry: JournalEntry) => 'full' | undefined) {
+    return this.inTurn(range.account, async () => {
+      const end = performance.now() + PAGE_MS;
+      for await (const { index, entry } of this.#log.readAccount(range)) {
+        const [before, after] = range.newestFirst ? [index + 1, index] : [index, index + 1];
+        if (entry && visitor(entry) === 'full') return before;
+        if (performance.now() >= end) return after;
+      }
+      return undefined;
+    });
+  }
+
+  /** Runs bounded work on the log when it is the account's turn. Rejects with ThrottlingException. */
+  async inTurn<T>(account: AccountId, work: () => Promise<T>): Promise<T> {
     const open = this.#open.get(account) ?? 0;
     if (open >= PER_ACCOUNT) throw new ServiceError('ThrottlingException', 'Rate exceeded');
     this.#open.set(account, open + 1);
@@ -96,7 +124,7 @@ export class LogSearch {
 const listing = (account: AccountId, newestFirst: boolean): string =>
   `${newestFirst ? 'earlier' : 'later'} events of ${account}`;
 
-function rangeOf(account: AccountId, request: SearchRequest, size: number): AccountRange {
+function rangeOf(account: AccountId, request: SearchRequest, size: number) {
   const { StartTime: since = Number.NEGATIVE_INFINITY, EndTime: until = Number.POSITIVE_INFINITY } = request;
   if (since > until)
     throw new ServiceError('InvalidTimeRangeException', 'The start time must not be after the end time.');

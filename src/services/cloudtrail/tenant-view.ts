@@ -2,8 +2,10 @@
 
 import { accountInArn } from '../../core/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../core/json.ts';
-import type { ParsedEvent } from '../../platform/audit/entry.ts';
 import { ACCOUNT_DIGEST } from '../../platform/audit/tree/digest.ts';
+import type { LogEntry } from '../../core/shapes/lockholm.ts';
+import type { JournalEntry } from '../../platform/audit/contract.ts';
+import { isOwnEvent, type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
 
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
@@ -20,6 +22,17 @@ export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
   if (errorCode !== undefined && shared === undefined)
     return withoutForeignResources(event, event.body?.requestParameters);
   return event;
+}
+
+/** Returns the hashed bytes of a digest, or of an entry that digests cover. A body is shown whole or not at all. */
+export function hashedView(entry: JournalEntry): LogEntry {
+  const own = isOwnEvent(entry) ? parseEvent(entry) : undefined;
+  const isShown = entry.body.length > 0 && (own === undefined || tenantView(own) === own);
+  return {
+    Index: entry.index,
+    Envelope: Buffer.from(entry.envelope).toString(),
+    ...(isShown && { Body: Buffer.from(entry.body).toString('base64') }),
+  };
 }
 
 function withoutForeignResources(event: ParsedEvent, requestParameters: JsonObject | undefined): ParsedEvent {

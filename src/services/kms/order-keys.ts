@@ -3,7 +3,6 @@
  * approved order may call `decrypt`. It never reaches an HSM, an XKS proxy or a key of another account.
  */
 
-import type { KeyUse } from '../../core/call.ts';
 import type { Clock } from '../../core/clock.ts';
 import type { EncryptionContext } from '../../core/encryption-context.ts';
 import { type AccountId, parseKeyId, parseKmsArn } from '../../core/ids.ts';
@@ -75,8 +74,8 @@ export class OrderKeys {
     return 'reason' in found ? found : undefined;
   }
 
-  /** The caller MUST journal `use` before it uses the plaintext. Rejects with ItemWithheld. */
-  async decrypt(account: AccountId, given: GivenCiphertext): Promise<{ plaintext: Uint8Array; use: KeyUse }> {
+  /** The caller MUST journal the use before it uses the plaintext. Rejects with ItemWithheld. */
+  async decrypt(account: AccountId, given: GivenCiphertext): Promise<{ plaintext: Uint8Array; keyArn: string }> {
     const { EncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT', EncryptionContext: context } = given;
     const found = await this.#find(account, given.KeyId, materialIdOf(given) ?? '');
     if ('reason' in found) throw new ItemWithheld(found);
@@ -90,8 +89,8 @@ export class OrderKeys {
       false,
     );
     try {
-      const { reply, use } = await this.#kms.backend.use(material, request);
-      return { plaintext: reply.plaintext, use };
+      const { reply, use } = await this.#kms.backend.use(material, { ...request, uncounted: true });
+      return { plaintext: reply.plaintext, keyArn: use.keyArn };
     } catch (error) {
       const isInvalid = error instanceof EngineError && error.code === 'invalid-ciphertext';
       throw isInvalid ? new ItemWithheld(statements.undecryptable) : error;

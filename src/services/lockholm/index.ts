@@ -12,6 +12,7 @@ import { ec2Service, getVolumeConnection } from '../ec2/index.ts';
 import { countEvents, listEvents } from './events.ts';
 import { operation } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
+import { getCheckpoint, getLogProof, listLogEntries } from './proofs.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
 import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
@@ -35,7 +36,7 @@ export const lockholmService = defineService({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,
-  start: async ({ rows, engine, use, clock, sessionKeys, live, peers }: Platform) => ({
+  start: async ({ rows, engine, use, clock, sessionKeys, live, peers, audit, tree }: Platform) => ({
     consoleSessions: new ConsoleSessions({
       rows,
       engine,
@@ -45,6 +46,8 @@ export const lockholmService = defineService({
       isShared: peers !== undefined,
     }),
     rows,
+    journal: audit.journal,
+    tree,
     questions: new Questions(),
     ec2: await use(ec2Service),
     search: await use(cloudTrailService),
@@ -60,6 +63,9 @@ export const lockholmService = defineService({
   operations: [
     countEvents,
     listEvents,
+    getCheckpoint,
+    listLogEntries,
+    getLogProof,
     getRootRecipient,
     putRootRecipient,
     getCustodianRules,
@@ -80,6 +86,9 @@ export const lockholmService = defineService({
   effects: {
     CountEvents: 'none',
     ListEvents: 'none',
+    GetCheckpoint: 'none',
+    ListLogEntries: 'none',
+    GetLogProof: 'none',
     GetRootRecipient: 'none',
     // The caller can open the next root access key that the custodians create.
     PutRootRecipient: 'account',
@@ -100,12 +109,13 @@ export const lockholmService = defineService({
     ExplainCustody: 'none',
     ReportCustody: 'none',
   },
-  // The others would give a session a new link, a volume's content, or the next root access key.
+  // The console checks no proofs. The others would give a new link, a volume's content, or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
     ...[
       'CountEvents',
       'ListEvents',
+      'GetCheckpoint',
       'GetCustodianRules',
       'GetRootRecipient',
       'ListOperatorActions',

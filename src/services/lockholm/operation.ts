@@ -2,6 +2,7 @@ import type * as model from '../../core/shapes/lockholm.ts';
 import type { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
+import type { Platform } from '../../platform/service/platform.ts';
 import type { LogSearch } from '../cloudtrail/index.ts';
 import type { Ec2 } from '../ec2/index.ts';
 import type { Questions } from './questions.ts';
@@ -12,6 +13,8 @@ interface Parts {
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;
   readonly search: LogSearch;
+  readonly journal: Platform['audit']['journal'];
+  readonly tree: Platform['tree'];
 }
 
 export const operation = operationsOf<typeof model, Parts>();

@@ -43,9 +43,7 @@ export class Order {
   /** Copies the folder of the running server, and starts another server on the copy. */
   static async serve({ server, file, copyTo }: OrderParts): Promise<Order> {
     const folder = await SeizedFolder.take(server.data, copyTo);
-    // Use another port, so that the copied HSMs cannot connect to the originals.
-    const copy = await serve({ data: copyTo, env: { LOCKHOLM_HSM_PORT: String(await freePort()) } });
-    return new Order(folder, file, clientsOf(server), copy);
+    return new Order(folder, file, clientsOf(server), await serveCopy(copyTo));
   }
 
   async against(arrangement: Arrangement, hsm?: HsmTarget): Promise<Served> {
@@ -98,6 +96,10 @@ const beyond = (hsms: boolean): readonly string[] => [
   'starting changed software',
   ...(hsms ? ['asking the customer for a password, or guessing it'] : []),
 ];
+
+/** Starts a server on a copy. Its HSMs get another port, so that they cannot connect to the originals. */
+export const serveCopy = async (data: string): Promise<Server> =>
+  serve({ data, env: { LOCKHOLM_HSM_PORT: String(await freePort()) } });
 
 /** Returns a port of this machine that is free at the moment. */
 function freePort(): Promise<number> {

@@ -14,6 +14,8 @@ import { fact, line, step } from '../screen.ts';
 import { lockholm, type Server } from '../server.ts';
 import type { Tenant } from '../tenant/tenant.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
+import { coverUp } from './cover-up.ts';
+import { SeizedFolder } from './seized-folder.ts';
 
 interface Parts {
   readonly server: Server;
@@ -22,11 +24,13 @@ interface Parts {
   readonly folder: string;
 }
 
-/** Throws unless the warrant yields the file under every key but the one in HSMs, and the tenant's log shows it. */
+/** Throws unless the warrant yields the file under every key but the one in HSMs, and the tenant's log proves it. */
 export async function followWarrant(parts: Parts): Promise<void> {
   const { data } = parts.server;
   await establishCustodians(data);
   step('the rules: a disclosure needs two of three custodians, and counsel');
+  const earlier = join(parts.folder, 'before-the-warrant');
+  await SeizedFolder.take(data, earlier);
   const identity = await generateIdentity();
   const id = await openOrder(parts, await identityToRecipient(identity));
   await approveOrder(parts, id);
@@ -35,6 +39,7 @@ export async function followWarrant(parts: Parts): Promise<void> {
   step('the court opens the archive with its own key');
   await showArchive(parts, await decrypter.decrypt(await readFile(orderArchivePath(data, id))));
   await showLog(parts, id);
+  await coverUp(parts.server, earlier, join(parts.folder, 'last-check.json'));
 }
 
 async function openOrder({ server, folder }: Parts, recipient: string): Promise<string> {

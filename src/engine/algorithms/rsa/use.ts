@@ -31,7 +31,7 @@ export function rsaUses(
       const plaintext = await decrypt(token, algorithm, ciphertext);
       if (!check) {
         const given = plaintextFor(recipient, plaintext);
-        return { plaintext: given, counter: session.count(token.binding.materialId) };
+        return { plaintext: given, counter: request.uncounted ? 0 : session.count(token.binding.materialId) };
       }
       plaintext.fill(0);
       return { plaintext: NOTHING, counter: 0 };

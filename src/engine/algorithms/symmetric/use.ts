@@ -24,7 +24,7 @@ export function symmetricUses(
       const plaintext = cipher.decrypt(key, request.ciphertext, request.context);
       if (!request.check) {
         const given = plaintextFor(request.recipient, plaintext);
-        return { plaintext: given, counter: session.count(key.binding.materialId) };
+        return { plaintext: given, counter: request.uncounted ? 0 : session.count(key.binding.materialId) };
       }
       plaintext.fill(0);
       return { plaintext: NOTHING, counter: 0 };

@@ -1,0 +1,56 @@
+/** The newest checkpoint of the server's log, and its witnesses. */
+import Container from '@cloudscape-design/components/container';
+import Header from '@cloudscape-design/components/header';
+import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
+import StatusIndicator from '@cloudscape-design/components/status-indicator';
+import { type LogWitness, lockholm } from '../api/lockholm.ts';
+import { useCall } from '../api/queries.ts';
+import { Loaded } from '../components/loaded.tsx';
+import { Time } from '../components/time.tsx';
+import { Text } from './log.tsx';
+
+export function Checkpoint() {
+  const checkpoint = useCall(lockholm, 'GetCheckpoint', {});
+  return (
+    <Container
+      header={
+        <Header description="This is what the server says. To check it, run lockholm audit verify on your own machine. A witness that the operator runs proves nothing.">
+          Newest checkpoint of the log
+        </Header>
+      }
+    >
+      <Loaded query={checkpoint}>
+        {({ Time: signed, Size, LogKey, Witnesses }) => (
+          <KeyValuePairs
+            columns={2}
+            items={[
+              { label: 'Signed', value: <Time value={signed} /> },
+              { label: 'Entries of all accounts', value: Size.toLocaleString('en') },
+              { label: 'Log key', value: <Text>{LogKey}</Text> },
+              {
+                label: 'Witnesses',
+                value:
+                  Witnesses.length === 0
+                    ? 'None. Only a checkpoint that you saved would reveal a removed entry.'
+                    : Witnesses.map((witness) => <Witness key={witness.Key} witness={witness} size={Size} />),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+    </Container>
+  );
+}
+
+function Witness({ witness, size }: { readonly witness: LogWitness; readonly size: number }) {
+  const [type, words] = witness.Disagrees
+    ? (['error', 'claims to have seen another log'] as const)
+    : witness.Size === size
+      ? (['success', 'has cosigned it'] as const)
+      : (['warning', `has cosigned ${witness.Size.toLocaleString('en')} entries only`] as const);
+  return (
+    <div>
+      <StatusIndicator type={type}>{`${witness.Key.split('+')[0]} ${words}`}</StatusIndicator>
+    </div>
+  );
+}

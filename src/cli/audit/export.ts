@@ -1,0 +1,58 @@
+import { createWriteStream } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { pipeline } from 'node:stream/promises';
+import type { Command } from 'commander';
+import { syncFile } from '../../platform/database/durable-file.ts';
+import { ApiClient } from '../api-client.ts';
+import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
+import { print, printJson, quoteForShell } from '../output.ts';
+import { addServerOptions } from '../program.ts';
+import { progressLine, readableSize } from '../progress.ts';
+import { failCheck } from './trust.ts';
+
+interface Options extends ProfileOptions {
+  readonly state?: string;
+  readonly new?: true;
+  readonly json?: boolean;
+}
+
+export function registerExport(audit: Command): void {
+  const command = audit
+    .command('export')
+    .argument('<file>', 'the file to write')
+    .description('as a tenant, save your log with its checkpoint and proofs, for lockholm audit verify')
+    .option('--state <file>', 'include the proof that the log extends the checkpoint in this file')
+    .option('--new', 'leave out the entries that the last check covered');
+  addServerOptions(addProfileOptions(command)).action(async (file: string, options: Options) => {
+    const bytes = await exportLog(file, options).catch(failCheck);
+    if (options.json) return printJson({ file, bytes });
+    print(`Wrote ${readableSize(bytes)}, not yet verified. To verify: lockholm audit verify ${quoteForShell(file)}`);
+  });
+}
+
+/** It does not verify, so that a tenant can keep the evidence of a failed check. Returns the file's size. */
+async function exportLog(file: string, options: Options): Promise<number> {
+  const [{ fetchEvidence }, { readSaved, savedPath }] = await Promise.all([
+    import('./tenant/fetch.ts'),
+    import('./tenant/saved.ts'),
+  ]);
+  const client = await ApiClient.open(options);
+  const saved = await readSaved(savedPath(options.state, client));
+  const partial = `${file}.${process.pid}.partial`;
+  const output = createWriteStream(partial, { flags: 'wx', mode: 0o600 });
+  const line = progressLine();
+  try {
+    await pipeline(async function* () {
+      for await (const record of fetchEvidence(client, saved, options.new)) {
+        line.show(`Exported ${readableSize(output.bytesWritten)}`);
+        yield `${JSON.stringify(record)}\n`;
+      }
+    }, output);
+    await syncFile(partial);
+    await rename(partial, file);
+    return output.bytesWritten;
+  } finally {
+    line.end();
+    await rm(partial, { force: true });
+  }
+}

@@ -1,0 +1,139 @@
+/** Recomputes an account's digests from its entries, in constant memory. Methods throw TlogError. */
+import { createHash, type Hash, hash } from 'node:crypto';
+import { TlogError } from '../../../core/tlog/merkle.ts';
+import { type Envelope, leafHash, type ParsedEvent, parseEvent } from '../../../platform/audit/entry.ts';
+import { type AccountDigest, isDigest, parseDigest } from '../../../platform/audit/tree/digest.ts';
+import type { ApprovalCheck } from './approvals.ts';
+import type { Entry, Head } from './evidence.ts';
+import type { Saved } from './saved.ts';
+
+/** What a run of entries contains. Times are in ISO 8601. */
+export interface Tally {
+  entries: number;
+  /** The entries that record a legal order. */
+  orders: number;
+  /** The entries without a body, because it may name resources of other accounts. */
+  withoutBody: number;
+  since?: string | undefined;
+  /** The time of the call with the evidence's nonce. */
+  until?: string | undefined;
+}
+
+interface OpenDigest extends AccountDigest {
+  readonly index: number;
+  readonly name: string;
+  readonly leaf: Buffer;
+  readonly sum: Hash;
+  readonly tally: Tally;
+}
+
+const mismatch = (problem: string) => new TlogError('mismatch', problem);
+const newTally = (): Tally => ({ entries: 0, orders: 0, withoutBody: 0 });
+
+/** The operator's actions can concern several accounts, and summaries of throttled calls can name their keys. */
+const mayLackBody = ({ type, name, inBody }: Envelope): boolean =>
+  type === 'LockholmEvent' &&
+  (name === 'CallsThrottled' || (!name.includes('Order') && String(inBody).includes('resources')));
+
+export class DigestChain {
+  /** Counts only entries whose digest matched. */
+  readonly tally = newTally();
+  /** Whether the chain includes the saved digest. */
+  isLinked = false;
+  /** Whether entries after the saved digest, or without one any entries, are too old to be in the evidence. */
+  hasGap = false;
+  readonly #head: Head;
+  readonly #saved: Saved | undefined;
+  readonly #approvals: ApprovalCheck;
+  #open: OpenDigest | undefined;
+
+  constructor(head: Head, saved: Saved | undefined, approvals: ApprovalCheck) {
+    this.#head = head;
+    this.#saved = saved;
+    this.#approvals = approvals;
+  }
+
+  /** Returns the event of an entry, or undefined for a digest. */
+  add(entry: Entry): ParsedEvent | undefined {
+    const bytes = { envelope: Buffer.from(entry.Envelope), body: Buffer.from(entry.Body ?? '', 'base64') };
+    const { event, name } = this.#parse(entry.Index, bytes);
+    const leaf = leafHash(bytes.envelope);
+    if (isDigest(bytes)) {
+      const sum = createHash('sha256');
+      return this.#begin({ ...parseDigest(bytes), index: entry.Index, name, leaf, sum, tally: newTally() });
+    }
+    if (this.#open === undefined) throw mismatch(`no digest covers ${name}: a digest was withheld`);
+    const approval = event.envelope.type === 'LockholmEvent' && event.body?.additionalEventData?.approval;
+    const problem = approval && this.#approvals.findProblem(approval);
+    if (problem) throw mismatch(`the approval in ${name} is wrong: ${problem}`);
+    this.#open.sum.update(leaf);
+    this.#count(this.#open.tally, event);
+    return event;
+  }
+
+  /** Returns the last digest, whose inclusion in the tree proves the whole chain. */
+  end(): Pick<OpenDigest, 'index' | 'leaf' | 'to'> {
+    if (this.#open === undefined) throw mismatch('the server gave no digest of your entries');
+    this.#close(this.#open);
+    return this.#open;
+  }
+
+  #parse(index: number, bytes: { readonly envelope: Buffer; readonly body: Buffer }) {
+    const event = parseOrUndefined(bytes);
+    if (event === undefined) throw new TlogError('malformed', `entry ${index} is malformed`);
+    const { envelope } = event;
+    const name = `entry ${index} (${envelope.name} at ${envelope.time}, event ${envelope.id})`;
+    if (envelope.account !== this.#head.Account) throw mismatch(`${name} belongs to another account`);
+    if (bytes.body.length === 0) {
+      if (!mayLackBody(envelope)) throw mismatch(`the body of ${name} was withheld`);
+    } else if (hash('sha256', bytes.body) !== envelope.body) throw mismatch(`the body of ${name} was changed`);
+    return { event, name };
+  }
+
+  #count(tally: Tally, { envelope: { name, type, time }, body }: ParsedEvent): void {
+    tally.entries += 1;
+    tally.since ??= time;
+    if (body === undefined) tally.withoutBody += 1;
+    if (type === 'LockholmEvent' && name.includes('Order')) tally.orders += 1;
+    if (name === 'GetCheckpoint' && body?.requestParameters?.nonce === this.#head.Nonce) tally.until = time;
+  }
+
+  #begin(digest: OpenDigest): undefined {
+    const before = this.#open;
+    const isChained = before
+      ? digest.previous === before.leaf.toString('hex') && digest.from === before.to
+      : digest.previous === '' || digest.from < this.#head.First;
+    if (!isChained) throw mismatch(`the digest before ${digest.name} was withheld or replaced`);
+    if (before) this.#close(before);
+    else if (digest.previous !== '' && this.#saved === undefined) this.hasGap = true;
+    if (digest.previous === this.#saved?.digest.leaf) this.isLinked = true;
+    this.#open = digest;
+  }
+
+  #close({ name, from, count, hash: expected, sum, tally, leaf }: OpenDigest): void {
+    if (tally.entries === count && sum.digest('hex') === expected) {
+      for (const key of ['entries', 'orders', 'withoutBody'] as const) this.tally[key] += tally[key];
+      this.tally.since ??= tally.since;
+      this.tally.until ??= tally.until;
+    } else if (from < this.#head.First && tally.entries < count) {
+      this.hasGap ||= this.isLinked || this.#saved === undefined;
+    } else {
+      const problem =
+        tally.entries === count
+          ? 'an entry was changed or replaced'
+          : `it covers ${count} entries, but the server gave ${tally.entries}`;
+      throw mismatch(`your entries do not match the digest in ${name}: ${problem}`);
+    }
+    if (leaf.toString('hex') === this.#saved?.digest.leaf) this.isLinked = true;
+  }
+}
+
+function parseOrUndefined(bytes: Parameters<typeof parseEvent>[0]): ParsedEvent | undefined {
+  try {
+    const event = parseEvent(bytes);
+    const { name, time, id } = event.envelope;
+    return [name, time, id].every((text) => typeof text === 'string' && text.length <= 128) ? event : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,132 @@
+/** A tenant's check of its log: docs/decisions/tenant-proofs.md. */
+import { isObject } from '../../../core/json.ts';
+import { type Checkpoint, openCheckpoint } from '../../../core/tlog/checkpoint.ts';
+import { TlogError, verifyConsistency, verifyInclusion } from '../../../core/tlog/merkle.ts';
+import { parseVerifierKey, type VerifierKey } from '../../../core/tlog/note.ts';
+import type { ParsedEvent } from '../../../platform/audit/entry.ts';
+import { Failure } from '../../failure.ts';
+import { requireCosignatures, type Trust } from '../trust.ts';
+import { ApprovalCheck } from './approvals.ts';
+import { DigestChain, type Tally } from './chain.ts';
+import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+import type { Saved } from './saved.ts';
+
+export interface Expected extends Trust {
+  readonly saved: Saved | undefined;
+  /** Whether to continue after a restore, or after entries expired unchecked. */
+  readonly acceptsLoss: boolean;
+  /** Receives each event before its digest is checked. `size` is the checkpoint's. */
+  readonly onEvent?: (event: ParsedEvent, index: number, size: number) => Promise<void> | undefined;
+}
+
+export interface Verified extends Readonly<Tally> {
+  readonly origin: string;
+  readonly size: number;
+  /** The size of the saved checkpoint, if the log extends it. */
+  readonly extended: number | undefined;
+  readonly approvals: number;
+  readonly approvalsWithoutRules: number;
+  /** Whether the account has older entries that no check covered. */
+  readonly hasGap: boolean;
+  readonly acceptedLoss: string | undefined;
+  readonly saved: Saved;
+}
+
+const mismatch = (problem: string) => new TlogError('mismatch', problem);
+const decode = (proof: readonly string[]) => proof.map((hash) => Buffer.from(hash, 'base64'));
+
+/** Rejects with TlogError at the first thing that is wrong. */
+export async function checkLog(evidence: Evidence, expected: Expected): Promise<Verified> {
+  const records = evidence[Symbol.asyncIterator]();
+  const head = parseRecord(schemas.head, (await records.next()).value, 'the first record');
+  const { key, checkpoint } = verifyCheckpoint(head, expected);
+  let loss = acceptLoss(expected.saved && findRestore(head, checkpoint, expected.saved, key), expected);
+  const saved = loss === undefined ? expected.saved : undefined;
+  const extended = saved && requireExtends(head, checkpoint, openCheckpoint(saved.note, key));
+
+  const approvals = new ApprovalCheck(serverOf(checkpoint), head.Rules);
+  const chain = new DigestChain(head, saved, approvals);
+  const proof = await readEntries(records, chain, checkpoint.size, expected);
+  const { leaf, index, to } = chain.end();
+  verifyInclusion(leaf, index, checkpoint, proof);
+  if (chain.tally.until === undefined)
+    throw mismatch('the digests end before this check began: the checkpoint is stale, or a digest was withheld');
+  loss ??= acceptLoss(saved && findExpiry(head, chain, saved), expected);
+  return {
+    ...chain.tally,
+    origin: checkpoint.origin,
+    size: checkpoint.size,
+    extended,
+    approvals: approvals.verified,
+    approvalsWithoutRules: approvals.withoutRules,
+    hasGap: chain.hasGap,
+    acceptedLoss: loss,
+    saved: { v: 1, account: head.Account, key: key.text, note: head.Note, digest: { leaf: leaf.toString('hex'), to } },
+  };
+}
+
+function verifyCheckpoint(head: Head, { key: given, saved, witnesses }: Expected) {
+  const key = given ?? parseVerifierKey('log', saved?.key ?? head.LogKey);
+  const checkpoint = openCheckpoint(head.Note, key);
+  if (saved !== undefined && saved.account !== head.Account)
+    throw mismatch(`this is the log of account ${head.Account}, but the saved check was of ${saved.account}`);
+  requireCosignatures(checkpoint.note, witnesses);
+  return { key, checkpoint };
+}
+
+const serverOf = ({ origin }: Checkpoint): string => origin.split('/')[1] ?? '';
+
+/** Returns the size of the old checkpoint. */
+function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): number {
+  if (old.size > checkpoint.size)
+    throw mismatch(`the log has ${checkpoint.size} entries, but had ${old.size} at the last check: it was shortened`);
+  if (old.size < checkpoint.size && old.size !== head.OldSize)
+    throw new Failure('The export has no proof for the saved checkpoint. Export again, with the same --state.');
+  try {
+    verifyConsistency(old, checkpoint, old.size === checkpoint.size ? [] : decode(head.Consistency));
+  } catch (error) {
+    if (!(error instanceof TlogError && error.code === 'mismatch')) throw error;
+    throw mismatch(`the ${old.size} entries of the last check are not all in the log any more: it was rewritten`);
+  }
+  return old.size;
+}
+
+/** Describes the restore, if the log is not the saved one. */
+function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: VerifierKey): string | undefined {
+  const old = openCheckpoint(saved.note, key);
+  if (old.origin === checkpoint.origin) return undefined;
+  const began = `the server began the new log ${checkpoint.origin}, as it does after a restore`;
+  try {
+    requireExtends(head, checkpoint, old);
+    return `${began}. It has all that your last check saw, but later entries may be lost`;
+  } catch (error) {
+    if (!(error instanceof TlogError)) throw error;
+    return `${began}. It lacks entries that your last check saw`;
+  }
+}
+
+/** Describes the entries that expired since the last check, if there are any. */
+function findExpiry({ First }: Head, { isLinked, hasGap }: DigestChain, { digest }: Saved): string | undefined {
+  if (isLinked && !hasGap) return undefined;
+  if (First <= digest.to) throw mismatch('the digests do not continue those of the last check');
+  return `the server says that the entries before ${First} have expired, but the last check ended at ${digest.to}`;
+}
+
+function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string | undefined {
+  if (loss === undefined || acceptsLoss) return loss;
+  throw mismatch(`${loss}. This can hide entries, so ask the operator. To go on, run this once with --accept-loss`);
+}
+
+/** Returns the inclusion proof at the end of the evidence. */
+async function readEntries(records: AsyncIterator<unknown>, chain: DigestChain, size: number, { onEvent }: Expected) {
+  for (let next = await records.next(); !next.done; next = await records.next()) {
+    if (isObject(next.value) && 'Inclusion' in next.value) {
+      if (!(await records.next()).done) throw new TlogError('malformed', 'the evidence continues after its proof');
+      return decode(parseRecord(schemas.end, next.value, 'the proof').Inclusion);
+    }
+    const entry = parseRecord(schemas.entry, next.value, 'an entry');
+    const event = chain.add(entry);
+    if (event) await onEvent?.(event, entry.Index, size);
+  }
+  throw new TlogError('malformed', 'the evidence ends before its proof');
+}

@@ -1,0 +1,86 @@
+/** Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and verifies nothing. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import Type from 'typebox';
+import * as model from '../../../core/shapes/lockholm.ts';
+import type { InputOf, NameIn } from '../../../core/shapes/operation-model.ts';
+import { parseCheckpoint } from '../../../core/tlog/checkpoint.ts';
+import { TlogError } from '../../../core/tlog/merkle.ts';
+import { parseNote } from '../../../core/tlog/note.ts';
+import { parseDigest } from '../../../platform/audit/tree/digest.ts';
+import { type ApiClient, ApiFailure } from '../../api-client.ts';
+import { Failure } from '../../failure.ts';
+import { EVIDENCE_FORMAT, type Entry, type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+import type { Saved } from './saved.ts';
+
+type Client = Pick<ApiClient, 'call'>;
+
+const RETRY_MS = [250, 1000, 4000];
+const pageSchema = Type.Object({ Entries: Type.Array(schemas.entry), Next: Type.Optional(Type.Integer()) });
+
+/** With `onlyNew`, the evidence begins where the saved check ended. Rejects with TlogError or Failure. */
+export async function* fetchEvidence(client: Client, saved: Saved | undefined, onlyNew = false): Evidence {
+  const { head, size } = await fetchHead(client, saved, onlyNew);
+  yield head;
+  const entries = list(client, head.First, size, false);
+  let next = await entries.next();
+  let Index: number | undefined;
+  for await (const digest of list(client, await findChain(client, head, size), size, true)) {
+    yield digest;
+    Index = digest.Index;
+    const { to } = digestIn(digest);
+    for (; !next.done && next.value.Index < to; next = await entries.next()) yield next.value;
+  }
+  yield { Inclusion: (await call(client, 'GetLogProof', { Size: size, Index })).Inclusion };
+}
+
+async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: boolean) {
+  // The evidence must include the event of this call, which no earlier checkpoint or digest can.
+  const Nonce = randomUUID();
+  await call(client, 'GetCheckpoint', { Nonce });
+  const { Rules } = await call(client, 'GetCustodianRules', {});
+  const { Account, Note, LogKey, First, Earlier } = await call(client, 'GetCheckpoint', { Fresh: true });
+  const given = { Format: EVIDENCE_FORMAT, Account, Nonce, Note, LogKey, First, Earlier, Consistency: [] };
+  const head = parseRecord(schemas.head, { ...given, ...(Rules && { Rules }) }, 'the server’s checkpoint');
+  const { origin, size } = parseCheckpoint(parseNote(Note).text);
+  const old = saved && parseCheckpoint(parseNote(saved.note).text);
+  if (saved === undefined || old === undefined || old.size > size) return { head, size };
+  const { Consistency } = await call(client, 'GetLogProof', { Size: size, OldSize: old.size });
+  const from = onlyNew && old.origin === origin ? saved.digest.to : 0;
+  return { head: { ...head, First: Math.max(First, from), OldSize: old.size, Consistency }, size };
+}
+
+const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
+
+/** Returns where the newest chain of digests begins. `audit new-log` begins one that covers the old entries again. */
+async function findChain(client: Client, { First, Earlier }: Head, size: number): Promise<number> {
+  let start = First;
+  if (Earlier.length === 0) return start;
+  for await (const digest of list(client, First, size, true))
+    if (digestIn(digest).previous === '') start = digest.Index;
+  return start;
+}
+
+async function* list(client: Client, first: number, To: number, Digests: boolean): AsyncGenerator<Entry, void> {
+  for (let From = first; From < To; ) {
+    const reply = await call(client, 'ListLogEntries', { From, To, Digests });
+    const { Entries, Next = To } = parseRecord(pageSchema, reply, 'a page of entries');
+    if (Next <= From) throw new TlogError('malformed', 'the server’s pages of entries do not advance');
+    yield* Entries;
+    From = Next;
+  }
+}
+
+async function call<N extends NameIn<typeof model>>(client: Client, name: N, input: InputOf<typeof model, N>) {
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await client.call(model, name, input);
+    } catch (error) {
+      if (!(error instanceof Failure)) throw new TlogError('malformed', `the server’s reply to ${name} is malformed`);
+      const code = error instanceof ApiFailure ? error.code : '';
+      if (code === 'LogDamagedException') throw new TlogError('mismatch', error.message.replace(/\.$/, ''));
+      if (code !== 'ThrottlingException' || attempt >= RETRY_MS.length) throw error;
+      await sleep(RETRY_MS[attempt]);
+    }
+  }
+}

@@ -1,0 +1,91 @@
+/** `lockholm audit verify` for a tenant, over the wire or on an export. */
+import { once } from 'node:events';
+import { resolve } from 'node:path';
+import { printableJson } from '../../../core/printable.ts';
+import { recordOf } from '../../../platform/audit/cloudtrail.ts';
+import { ApiClient } from '../../api-client.ts';
+import type { ProfileOptions } from '../../api-profile.ts';
+import { print, printFacts, printJson } from '../../output.ts';
+import { percent, progressLine } from '../../progress.ts';
+import { writeState } from '../../user-state.ts';
+import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
+import { checkLog, type Expected, type Verified } from './check.ts';
+import { readEvidence } from './evidence.ts';
+import { fetchEvidence } from './fetch.ts';
+import { readSaved, savedPath } from './saved.ts';
+
+export interface TenantVerifyOptions extends ProfileOptions, TrustOptions {
+  readonly state?: string;
+  readonly new?: true;
+  readonly acceptLoss?: true;
+  readonly events?: true;
+  readonly quiet?: true;
+  readonly json?: boolean;
+}
+
+const LIMITS = [
+  'Not covered: refused and failed calls, orders whose notice is delayed, and what the server never logged or digested.',
+  'A log that was put back is detected only by a witness or a saved checkpoint. Objects and their locks are not covered.',
+];
+
+/** Verifies the server of the profile, or the export in `file`. The state is saved only after a success. */
+export async function verifyAsTenant(file: string | undefined, options: TenantVerifyOptions): Promise<void> {
+  const trust = parseTrust(options);
+  const { path, saved, evidence } = await openSource(file, options);
+  const line = progressLine();
+  const expected: Expected = {
+    ...trust,
+    saved,
+    acceptsLoss: options.acceptLoss === true,
+    async onEvent(event, index, size) {
+      if (!options.events) return line.show(`Verifying: ${percent(index, size)}`);
+      if (!process.stdout.write(`${printableJson(recordOf(event))}\n`)) await once(process.stdout, 'drain');
+    },
+  };
+  const verified = await checkLog(evidence, expected).finally(line.end).catch(failCheck);
+  if (path !== undefined) await writeState(path, verified.saved);
+  if (options.quiet || options.events) return;
+  if (options.json) return printJson({ ...verified, witnesses: trust.witnesses.map(({ name }) => name) });
+  show(verified, expected, path);
+}
+
+async function openSource(file: string | undefined, options: TenantVerifyOptions) {
+  if (file !== undefined) {
+    const path = options.state === undefined ? undefined : resolve(options.state);
+    return { path, saved: path === undefined ? undefined : await readSaved(path), evidence: readEvidence(file) };
+  }
+  const client = await ApiClient.open(options);
+  const path = savedPath(options.state, client);
+  const saved = await readSaved(path);
+  return { path, saved, evidence: fetchEvidence(client, saved, options.new) };
+}
+
+function show(found: Verified, { key, saved, witnesses }: Expected, path: string | undefined): void {
+  const unless0 = (count: number, text: string) => (count === 0 ? [] : [`${count} ${text}`]);
+  print(`The log of account ${found.saved.account} is complete from ${found.since} up to ${found.until}.`);
+  printFacts([
+    [
+      'Entries',
+      `${found.entries}, of which ${found.orders} record legal orders`,
+      ...unless0(found.withoutBody, 'were checked without their details, which may name other accounts’ resources.'),
+      ...(found.hasGap ? ['Older entries have expired or were left out, and were not checked.'] : []),
+    ],
+    [
+      'Approvals',
+      `${found.approvals} with valid signatures`,
+      ...unless0(found.approvalsWithoutRules, 'are under earlier rules, so their signers and quorum were not checked.'),
+    ],
+    [
+      'Checkpoint',
+      `${found.origin}, ${found.size} entries`,
+      found.extended === undefined
+        ? 'It was not compared with an earlier one.'
+        : `It extends the saved one of ${found.extended} entries.`,
+    ],
+    ['Log key', found.saved.key, ...(key || saved ? [] : [UNPINNED])],
+    ['Witnesses', witnesses.map(({ name }) => name).join(', ') || 'none required; name them with --witness'],
+    ['Accepted', ...(found.acceptedLoss === undefined ? [] : [found.acceptedLoss])],
+    ['Saved in', ...(path === undefined ? [] : [path])],
+  ]);
+  print(LIMITS.join('\n'));
+}
