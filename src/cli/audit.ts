@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { registerCheckpoint } from './audit/checkpoint.ts';
-import { registerNewLog } from './audit/new-log.ts';
 import { registerExport } from './audit/export.ts';
+import { registerNewLog } from './audit/new-log.ts';
 import { registerOperator } from './audit/operator.ts';
 import { registerShow } from './audit/show.ts';
 import { registerTail } from './audit/tail.ts';

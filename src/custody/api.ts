@@ -5,10 +5,10 @@ import type { Path } from '../core/shapes/lockholm.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
 import { TooManyWays } from './evaluate/fixpoint.ts';
 import type { ReportTree } from './report/checkpoint.ts';
-import { signPage } from './report/signed.ts';
 import { SubjectError } from './report/found-subject.ts';
 import { packReport } from './report/packed.ts';
 import type { ExplainedPath, Reporter } from './report/reporter.ts';
+import { signPage } from './report/signed.ts';
 
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
 export const PAGE = 200;

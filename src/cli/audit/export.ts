@@ -26,7 +26,9 @@ export function registerExport(audit: Command): void {
   addServerOptions(addProfileOptions(command)).action(async (file: string, options: Options) => {
     const bytes = await exportLog(file, options).catch(failCheck);
     if (options.json) return printJson({ file, bytes });
-    print(`Wrote ${readableSize(bytes)}, not yet verified. To verify: lockholm audit verify ${quoteForShell(file)}`);
+    print(
+      `Wrote ${readableSize(bytes)}, not yet verified. To verify: lockholm audit verify ${quoteForShell(file)}`,
+    );
   });
 }
 

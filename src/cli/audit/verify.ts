@@ -7,20 +7,17 @@ import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog
 import { TileTree } from '../../core/tlog/tiles.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
 import { verifyEntries } from '../../platform/audit/tree/verify.ts';
-import { Failure } from '../failure.ts';
+import { addProfileOptions } from '../api-profile.ts';
+import { isTenant } from '../custody/connection.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 import { percent, progressLine } from '../progress.ts';
 import { statePath } from '../user-state.ts';
-import {
-  checkWitnesses,
-  EXIT_LOG_WRONG,
-  keyOption,
-  loadSaved,
-  type SavedCheckpoint,
-  save,
-} from './saved-checkpoint.ts';
+import { checkWitnesses, EXIT_LOG_WRONG, loadSaved, type SavedCheckpoint, save } from './saved-checkpoint.ts';
 import { openStoredLog } from './stored-log.ts';
+import type { TenantVerifyOptions } from './tenant/verify.ts';
+import { addTrustOptions, parseTrust } from './trust.ts';
 
 export interface VerifyOptions {
   readonly data: string;
@@ -38,29 +35,33 @@ const LIMITS =
 export function registerVerify(audit: Command): void {
   const command = audit
     .command('verify')
+    .argument('[export]', 'a file from lockholm audit export, to check instead of a server')
     .description(
       'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong',
     )
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
-    .option('--key <key>', 'the key of the log (default: the saved one; the first run trusts the server)')
-    .option(
-      '--witness <key>',
-      'require the cosignature of this witness; can be repeated',
-      (key: string, keys: string[] = []) => [...keys, key],
-    )
-    .option('--quiet', 'print nothing unless the check fails');
-  addServerOptions(command).action(async (options: VerifyOptions) => {
-    const result = await verifyAsOperator(options);
-    if (options.json) printJson(result);
-    else if (!options.quiet) printResult(result);
-  });
+    .option('--quiet', 'print nothing unless the check fails')
+    .option('--new', 'as a tenant, check only the entries since the last check')
+    .option('--accept-loss', 'as a tenant, go on after a restore, or after entries expired unchecked')
+    .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
+  addTrustOptions(command);
+  addServerOptions(addProfileOptions(command)).action(
+    async (file: string | undefined, options: VerifyOptions & TenantVerifyOptions) => {
+      if (file !== undefined || isTenant(options))
+        return (await import('./tenant/verify.ts')).verifyAsTenant(file, options);
+      if (options.new || options.acceptLoss || options.events)
+        throw new Failure('--new, --accept-loss and --events need --profile or an export.', EXIT_USAGE);
+      const result = await verifyAsOperator(options);
+      if (options.json) printJson(result);
+      else if (!options.quiet) printResult(result);
+    },
+  );
 }
 
 async function verifyAsOperator(options: VerifyOptions) {
   // The file is not named after the log, because a changed database could then pose as a new one.
   const State = options.state ?? statePath('checkpoints', hash('sha256', resolve(options.data)).slice(0, 16));
-  const witnesses = (options.witness ?? []).map((text) => keyOption('witness', text));
-  const given = options.key === undefined ? undefined : keyOption('log', options.key);
+  const { key: given, witnesses } = parseTrust(options);
   const saved = await loadSaved(State);
   try {
     const { note, key, ...result } = await verifyLog(options.data, given ?? saved?.key, saved, witnesses);

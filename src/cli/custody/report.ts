@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { printable } from '../../core/printable.ts';
+import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
 import { breachesOf, type Condition, ConditionError, parseCondition } from '../../custody/fail-if.ts';
 import { reportPage } from '../../custody/html/page.ts';
-import type { ReportCustodyResponse } from '../../core/shapes/lockholm.ts';
-import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
 import { withDistinctAliases } from '../../custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../custody/report/packed.ts';
 import type { Report } from '../../custody/report/report.ts';
+import { mergePages, signedReportFile } from '../../custody/report/signed.ts';
 import { replaceFileDurably } from '../../platform/database/durable-file.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { print, printJson, printNotice } from '../output.ts';
@@ -92,7 +92,9 @@ async function fetchReport(options: Options, subject: string | undefined): Promi
 
 async function saveSigned(path: string, answers: readonly ReportCustodyResponse[]): Promise<void> {
   if (answers.some(({ Signature }) => Signature === undefined))
-    throw new Failure('The server did not sign the report. The operator finds the reason with: lockholm audit verify');
+    throw new Failure(
+      'The server did not sign the report. The operator finds the reason with: lockholm audit verify',
+    );
   await replaceFileDurably(path, signedReportFile(answers), 0o600);
   printNotice(`The signed report was written to ${path}. To check it: lockholm custody verify FILE`);
 }

@@ -4,7 +4,8 @@ import { parseVerifierKey } from '../../core/tlog/note.ts';
 import { withDistinctAliases } from '../../custody/report/overview.ts';
 import { packReport } from '../../custody/report/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../custody/report/signed.ts';
-import { addTrustOptions, failCheck, parseTrust, requireCosignatures, type TrustOptions, UNPINNED } from '../audit/trust.ts';
+import { checkWitnesses } from '../audit/saved-checkpoint.ts';
+import { addTrustOptions, failCheck, parseTrust, type TrustOptions, UNPINNED } from '../audit/trust.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { reportText } from './text.ts';
 
@@ -30,14 +31,18 @@ async function verify(file: string, options: Options): Promise<void> {
   const signed = parseSignedReport(await readFile(file, 'utf8'));
   const key = trust.key ?? parseVerifierKey('log', signed.key);
   const { scope, pages } = verifySignedReport(signed.pages, key);
-  for (const { checkpoint } of pages) requireCosignatures(checkpoint.note, trust.witnesses);
+  for (const { checkpoint } of pages) checkWitnesses(checkpoint.note, trust.witnesses);
   const report = mergePages(pages.map((page) => page.report));
   if (options.json) return printJson(packReport(report), 0);
-  if (options.show) print(`${reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH)}\n`);
+  if (options.show)
+    print(`${reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH)}\n`);
   const distinct = (word: (page: (typeof pages)[number]) => string) => new Set(pages.map(word));
   print('The report is complete and unchanged. Its signature shows who made it, not that it is true.');
   printFacts([
-    ['About', `${scope.subject ?? 'everything'}, for ${scope.account ? `account ${scope.account}` : 'the operator'}`],
+    [
+      'About',
+      `${scope.subject ?? 'everything'}, for ${scope.account ? `account ${scope.account}` : 'the operator'}`,
+    ],
     ['Made', ...distinct((page) => page.report.validAt.time)],
     ['Checkpoint', ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${size} entries`)],
     ['Signed by', key.text, ...(trust.key ? [] : [UNPINNED])],

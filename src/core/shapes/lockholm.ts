@@ -207,11 +207,46 @@ export interface ExplainCustodyResponse {
   readonly FromNextStart?: readonly Path[] | undefined;
 }
 
+export interface GetCheckpointRequest {
+  readonly Nonce?: string | undefined;
+  readonly Fresh?: boolean | undefined;
+}
+
+export interface LogWitness {
+  readonly Key: string;
+  readonly Size: number;
+  readonly Time?: number | undefined;
+  readonly Disagrees: boolean;
+}
+
+export interface GetCheckpointResponse {
+  readonly Account: string;
+  readonly Note: string;
+  readonly LogKey: string;
+  readonly Origin: string;
+  readonly Size: number;
+  readonly Time: number;
+  readonly First: number;
+  readonly Witnesses: readonly LogWitness[];
+  readonly Earlier: readonly string[];
+}
+
 export interface GetCustodianRulesResponse {
   readonly Rules?: string | undefined;
   readonly Hash?: string | undefined;
   readonly Established?: number | undefined;
   readonly Changed?: number | undefined;
+}
+
+export interface GetLogProofRequest {
+  readonly Size: number;
+  readonly Index?: number | undefined;
+  readonly OldSize?: number | undefined;
+}
+
+export interface GetLogProofResponse {
+  readonly Inclusion: readonly string[];
+  readonly Consistency: readonly string[];
 }
 
 export type GetRootRecipientRequest = Readonly<Record<string, never>>;
@@ -320,6 +355,23 @@ export interface ListKeyDependentsResponse {
   readonly OtherAccounts: readonly string[];
 }
 
+export interface ListLogEntriesRequest {
+  readonly From: number;
+  readonly To: number;
+  readonly Digests?: boolean | undefined;
+}
+
+export interface LogEntry {
+  readonly Index: number;
+  readonly Envelope: string;
+  readonly Body?: string | undefined;
+}
+
+export interface ListLogEntriesResponse {
+  readonly Entries: readonly LogEntry[];
+  readonly Next?: number | undefined;
+}
+
 export interface ListOperatorActionsRequest {
   readonly MaxResults?: number | undefined;
   readonly NextToken?: string | undefined;
@@ -397,6 +449,8 @@ export interface ReportCustodyRequest {
 export interface ReportCustodyResponse {
   readonly Report: string;
   readonly Next?: string | undefined;
+  readonly Statement?: string | undefined;
+  readonly Signature?: string | undefined;
 }
 
 const name: Shape = { type: 'string', min: 1, max: 2048 };
@@ -679,10 +733,56 @@ const explainCustodyResponse: StructureShape = {
   required: ['Subject', 'Stopped', 'Cell', 'Answer', 'InFull', 'Paths'],
 };
 
+const nonce: Shape = { type: 'string', min: 1, max: 64 };
+
+const getCheckpointRequest: StructureShape = {
+  type: 'structure',
+  members: { Nonce: nonce, Fresh: flag },
+  required: [],
+};
+
+const logIndex: Shape = { type: 'long', min: 0 };
+
+const logWitness: StructureShape = {
+  type: 'structure',
+  members: { Key: text, Size: logIndex, Time: time, Disagrees: flag },
+  required: ['Key', 'Size', 'Disagrees'],
+};
+
+const logWitnesses: Shape = { type: 'list', member: logWitness };
+
+const getCheckpointResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    Account: text,
+    Note: text,
+    LogKey: text,
+    Origin: text,
+    Size: logIndex,
+    Time: time,
+    First: logIndex,
+    Witnesses: logWitnesses,
+    Earlier: texts,
+  },
+  required: ['Account', 'Note', 'LogKey', 'Origin', 'Size', 'Time', 'First', 'Witnesses', 'Earlier'],
+};
+
 const getCustodianRulesResponse: StructureShape = {
   type: 'structure',
   members: { Rules: text, Hash: text, Established: time, Changed: time },
   required: [],
+};
+
+const getLogProofRequest: StructureShape = {
+  type: 'structure',
+  members: { Size: logIndex, Index: logIndex, OldSize: logIndex },
+  required: ['Size'],
+};
+
+const getLogProofResponse: StructureShape = {
+  type: 'structure',
+  members: { Inclusion: texts, Consistency: texts },
+  required: ['Inclusion', 'Consistency'],
 };
 
 const ageRecipient: Shape = { type: 'string', max: 2048 };
@@ -853,6 +953,26 @@ const listKeyDependentsResponse: StructureShape = {
   required: ['Dependents', 'Omitted', 'IsVolumeDefault', 'Ciphertexts', 'OtherAccounts'],
 };
 
+const listLogEntriesRequest: StructureShape = {
+  type: 'structure',
+  members: { From: logIndex, To: logIndex, Digests: flag },
+  required: ['From', 'To'],
+};
+
+const logEntry: StructureShape = {
+  type: 'structure',
+  members: { Index: logIndex, Envelope: text, Body: text },
+  required: ['Index', 'Envelope'],
+};
+
+const logEntries: Shape = { type: 'list', member: logEntry };
+
+const listLogEntriesResponse: StructureShape = {
+  type: 'structure',
+  members: { Entries: logEntries, Next: logIndex },
+  required: ['Entries'],
+};
+
 const recordLimit: Shape = { type: 'integer', min: 1, max: 50 };
 
 const listOperatorActionsRequest: StructureShape = {
@@ -969,7 +1089,7 @@ const reportCustodyRequest: StructureShape = {
 
 const reportCustodyResponse: StructureShape = {
   type: 'structure',
-  members: { Report: text, Next: text },
+  members: { Report: text, Next: text, Statement: text, Signature: text },
   required: ['Report'],
 };
 
@@ -1001,10 +1121,20 @@ export const operations = {
     explainCustodyRequest,
     explainCustodyResponse,
   ),
+  GetCheckpoint: op<GetCheckpointRequest, GetCheckpointResponse>(
+    'GetCheckpoint',
+    getCheckpointRequest,
+    getCheckpointResponse,
+  ),
   GetCustodianRules: op<GetCustodianRulesRequest, GetCustodianRulesResponse>(
     'GetCustodianRules',
     compareEncryptionRequest,
     getCustodianRulesResponse,
+  ),
+  GetLogProof: op<GetLogProofRequest, GetLogProofResponse>(
+    'GetLogProof',
+    getLogProofRequest,
+    getLogProofResponse,
   ),
   GetRootRecipient: op<GetRootRecipientRequest, GetRootRecipientResponse>(
     'GetRootRecipient',
@@ -1026,6 +1156,11 @@ export const operations = {
     'ListKeyDependents',
     listKeyDependentsRequest,
     listKeyDependentsResponse,
+  ),
+  ListLogEntries: op<ListLogEntriesRequest, ListLogEntriesResponse>(
+    'ListLogEntries',
+    listLogEntriesRequest,
+    listLogEntriesResponse,
   ),
   ListOperatorActions: op<ListOperatorActionsRequest, ListOperatorActionsResponse>(
     'ListOperatorActions',

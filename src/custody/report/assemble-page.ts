@@ -28,7 +28,12 @@ export async function assemblePage(
   return {
     format: REPORT_FORMAT,
     version: REPORT_VERSION,
-    validAt: { time: toIsoTime(now()), journalEntries: entries, logHead: await headOf(journal, entries), ...(log.checkpoint && { checkpoint: log.checkpoint }) },
+    validAt: {
+      time: toIsoTime(now()),
+      journalEntries: entries,
+      logHead: await headOf(journal, entries),
+      ...(log.checkpoint && { checkpoint: log.checkpoint }),
+    },
     host: machine.host,
     endpoint: machine.endpoint,
     stopped: parts.isStopped === true,

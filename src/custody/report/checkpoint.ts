@@ -20,11 +20,16 @@ export async function describeLog(
       checkpoint: { note, key, witnesses: cosigners.map(nameOf) },
       warnings: witnesses
         .filter(({ disagrees }) => disagrees)
-        .map((witness) => `The witness ${nameOf(witness)} claims to have seen a log that this one does not extend.`),
+        .map(
+          (witness) =>
+            `The witness ${nameOf(witness)} claims to have seen a log that this one does not extend.`,
+        ),
     };
   } catch (error) {
     if (!(error instanceof TlogError)) throw error;
-    return { warnings: [`The log does not match its own tree, so this report is not signed: ${error.message}.`] };
+    return {
+      warnings: [`The log does not match its own tree, so this report is not signed: ${error.message}.`],
+    };
   }
 }
 

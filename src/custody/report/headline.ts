@@ -51,9 +51,7 @@ export function detectionSentences({ ability, seenBy }: ReadAccess): readonly st
   if (ability === 'no' || ability === 'not known') return [];
   if (seenBy === 'nobody') return ['Nobody would notice.'];
   if (seenBy === 'the tenant independently') return ['You would notice.'];
-  return seenBy === undefined
-    ? ['It cannot happen without you.']
-    : [ONLY_IN_LOG];
+  return seenBy === undefined ? ['It cannot happen without you.'] : [ONLY_IN_LOG];
 }
 
 /** Warns if an unknown party may have the material, because it was imported from or exported to an unknown place. */

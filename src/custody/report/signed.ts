@@ -34,7 +34,10 @@ export function signedReportFile(answers: readonly ReportCustodyResponse[]): str
 type SignedPage = Readonly<Record<'Report' | 'Statement' | 'Signature', string>>;
 
 /** Returns the pages of a file, and the key that the file names. Nothing is verified. Throws TlogError. */
-export function parseSignedReport(text: string): { readonly pages: readonly SignedPage[]; readonly key: string } {
+export function parseSignedReport(text: string): {
+  readonly pages: readonly SignedPage[];
+  readonly key: string;
+} {
   const isPage = (page: unknown) =>
     isObject(page) && [page.Report, page.Statement, page.Signature].every((each) => typeof each === 'string');
   try {

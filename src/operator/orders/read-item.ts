@@ -25,9 +25,7 @@ export async function* readItem(
   const decrypt: Decrypt = async (ciphertext) => {
     const { plaintext, keyArn } = await parts.keys.decrypt(order.terms.account, ciphertext);
     keys.add(keyArn);
-    await parts.journal.append(
-      orderEvent(parts, order, 'OrderKeyUsed', {}, { resources: [keyArn] }),
-    );
+    await parts.journal.append(orderEvent(parts, order, 'OrderKeyUsed', {}, { resources: [keyArn] }));
     return plaintext;
   };
   let recordedKeys = -1;

@@ -59,7 +59,7 @@ export const parseEnvelope = (event: { readonly envelope: Uint8Array }): Envelop
   JSON.parse(view(event.envelope).toString()) as Envelope;
 
 /** Tests cheaply whether an envelope may match, before it is parsed. */
-export const envelopeIncludes = (event: { readonly envelope: Uint8Array }, text: string): boolean =>
+export const envelopeIncludes = (event: { readonly envelope: Uint8Array }, text: string | Buffer): boolean =>
   view(event.envelope).includes(text);
 
 /** Parses the JSON after the salt. Returns undefined if the body was erased. */

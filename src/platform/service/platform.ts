@@ -8,7 +8,7 @@ import type { Engine } from '../../engine/protocol/messages.ts';
 import type { Device } from '../../hsm-host/devices.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
-import type { AccountLog, Journal } from '../audit/contract.ts';
+import type { AccountLog, ServerJournal } from '../audit/contract.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { LogTree } from '../audit/tree/contract.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
@@ -38,7 +38,7 @@ export interface SharedPlatform {
   readonly backup: BackupView;
   /** Reads the journal and the views that are derived from it. */
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
-    readonly journal: Pick<Journal, 'read'> & AccountLog;
+    readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
   readonly tree: LogTree;
   /** A reload of the settings replaces `current`. */

@@ -3,9 +3,9 @@ import { ServiceError } from '../../core/errors.ts';
 import { FairQueue } from '../../core/fair-queue.ts';
 import type { AccountId } from '../../core/ids.ts';
 import { makePageToken, parsePageToken } from '../../core/paging.ts';
+import type { ListLogEntriesRequest, ListLogEntriesResponse, LogEntry } from '../../core/shapes/lockholm.ts';
 import type { AccountLog, AccountRange, JournalEntry } from '../../platform/audit/contract.ts';
 import { type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
-import type { ListLogEntriesRequest, ListLogEntriesResponse, LogEntry } from '../../core/shapes/lockholm.ts';
 import { isDigest, isDigested } from '../../platform/audit/tree/digest.ts';
 import { hashedView, tenantView } from './tenant-view.ts';
 
@@ -78,7 +78,10 @@ export class LogSearch {
   }
 
   /** Returns one page of digests, or of the entries that they cover. Rejects with ThrottlingException. */
-  async entries(account: AccountId, { From, To, Digests }: ListLogEntriesRequest): Promise<ListLogEntriesResponse> {
+  async entries(
+    account: AccountId,
+    { From, To, Digests }: ListLogEntriesRequest,
+  ): Promise<ListLogEntriesResponse> {
     await this.#log.catchUp();
     const to = Math.min(To, this.#log.size);
     if (From >= to) return { Entries: [] };

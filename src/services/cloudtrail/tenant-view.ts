@@ -2,15 +2,15 @@
 
 import { accountInArn } from '../../core/ids.ts';
 import { type JsonObject, withoutUndefined } from '../../core/json.ts';
-import { ACCOUNT_DIGEST } from '../../platform/audit/tree/digest.ts';
 import type { LogEntry } from '../../core/shapes/lockholm.ts';
 import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { isOwnEvent, type ParsedEvent, parseEvent } from '../../platform/audit/entry.ts';
+import { ACCOUNT_DIGEST, isDigest } from '../../platform/audit/tree/digest.ts';
 
 /** Returns an event as its account may see it, or undefined if it is hidden. */
 export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
   const { type, name, errorCode, shared } = event.envelope;
-  // A gap in a key's counter would reveal an order whose notice is delayed.
+  // Earlier versions counted the uses by legal orders, whose notice may still be delayed.
   if (name === 'CounterSessionClosed') return undefined;
   // Digests serve verification, and would add an event to every minute of a search.
   if (name === ACCOUNT_DIGEST && type === 'LockholmEvent') return undefined;
@@ -26,7 +26,7 @@ export function tenantView(event: ParsedEvent): ParsedEvent | undefined {
 
 /** Returns the hashed bytes of a digest, or of an entry that digests cover. A body is shown whole or not at all. */
 export function hashedView(entry: JournalEntry): LogEntry {
-  const own = isOwnEvent(entry) ? parseEvent(entry) : undefined;
+  const own = isOwnEvent(entry) && !isDigest(entry) ? parseEvent(entry) : undefined;
   const isShown = entry.body.length > 0 && (own === undefined || tenantView(own) === own);
   return {
     Index: entry.index,

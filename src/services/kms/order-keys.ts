@@ -75,7 +75,10 @@ export class OrderKeys {
   }
 
   /** The caller MUST journal the use before it uses the plaintext. Rejects with ItemWithheld. */
-  async decrypt(account: AccountId, given: GivenCiphertext): Promise<{ plaintext: Uint8Array; keyArn: string }> {
+  async decrypt(
+    account: AccountId,
+    given: GivenCiphertext,
+  ): Promise<{ plaintext: Uint8Array; keyArn: string }> {
     const { EncryptionAlgorithm: algorithm = 'SYMMETRIC_DEFAULT', EncryptionContext: context } = given;
     const found = await this.#find(account, given.KeyId, materialIdOf(given) ?? '');
     if ('reason' in found) throw new ItemWithheld(found);

@@ -55,7 +55,9 @@ export const getLogProof = operation('GetLogProof', {
   async run({ Size, Index, OldSize }, { account }, _, { search, tree }) {
     const checkpoint = await newest(tree).catch(refuseDamaged);
     if (Size > checkpoint.size || (Index ?? -1) >= Size || (OldSize ?? 0) > Size)
-      throw validationError(`Index and OldSize must be within Size, which can be at most ${checkpoint.size}.`);
+      throw validationError(
+        `Index and OldSize must be within Size, which can be at most ${checkpoint.size}.`,
+      );
     const prove = async () => {
       const tiles = await tree.open(checkpoint);
       return {
@@ -67,7 +69,8 @@ export const getLogProof = operation('GetLogProof', {
   },
 });
 
-const encode = (hashes: readonly Buffer[]): readonly string[] => hashes.map((hash) => hash.toString('base64'));
+const encode = (hashes: readonly Buffer[]): readonly string[] =>
+  hashes.map((hash) => hash.toString('base64'));
 
 const newest = async (tree: LogTree) => (await tree.newest()) ?? publishLater(tree);
 
@@ -79,5 +82,8 @@ async function publishLater(tree: LogTree) {
 
 function refuseDamaged(error: unknown): never {
   if (!(error instanceof TlogError)) throw error;
-  throw new ServiceError('LogDamagedException', `The server’s log does not match its own tree: ${error.message}.`);
+  throw new ServiceError(
+    'LogDamagedException',
+    `The server’s log does not match its own tree: ${error.message}.`,
+  );
 }

@@ -9,7 +9,17 @@ import { serveCopy } from './order.ts';
 /** Throws unless the tenant's check passes on the server, and fails on the earlier folder. */
 export async function coverUp(server: Server, earlier: string, state: string): Promise<void> {
   const verify = ({ endpoint }: Server) =>
-    lockholm('audit', 'verify', '--json', '--endpoint-url', endpoint, '--data', server.data, '--state', state);
+    lockholm(
+      'audit',
+      'verify',
+      '--json',
+      '--endpoint-url',
+      endpoint,
+      '--data',
+      server.data,
+      '--state',
+      state,
+    );
   const { entries, orders, size } = JSON.parse(await verify(server));
   assert.ok(orders > 0);
   step(`the customer's nightly check proves ${entries} entries, ${orders} of them about the warrant`);

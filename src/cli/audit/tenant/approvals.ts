@@ -51,11 +51,20 @@ export class ApprovalCheck {
       if (findSshSigner(signature, ...signedText(file)) !== String(sshKey))
         throw new Error(`the signature of ${name} is not valid`);
     const rules = this.#rules.get(statement.rules);
-    const newRules = statement.operation === 'PutRules' ? parseRules(String(statement.input.Rules)) : undefined;
+    const newRules =
+      statement.operation === 'PutRules' ? parseRules(String(statement.input.Rules)) : undefined;
     if (rules === undefined && statement.rules !== '') this.withoutRules += 1;
     else {
-      const found = verifyRequest(file, { subject: statement, rules, newRules, now: Date.parse(statement.notAfter) });
-      if (canonicalJson([found.signatures, found.approvers]) !== canonicalJson([approval.signatures, approval.approvers]))
+      const found = verifyRequest(file, {
+        subject: statement,
+        rules,
+        newRules,
+        now: Date.parse(statement.notAfter),
+      });
+      if (
+        canonicalJson([found.signatures, found.approvers]) !==
+        canonicalJson([approval.signatures, approval.approvers])
+      )
         throw new Error('it names other people than those who signed');
     }
     if (newRules !== undefined) this.#learn(newRules);

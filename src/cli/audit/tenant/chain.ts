@@ -86,7 +86,8 @@ export class DigestChain {
     if (envelope.account !== this.#head.Account) throw mismatch(`${name} belongs to another account`);
     if (bytes.body.length === 0) {
       if (!mayLackBody(envelope)) throw mismatch(`the body of ${name} was withheld`);
-    } else if (hash('sha256', bytes.body) !== envelope.body) throw mismatch(`the body of ${name} was changed`);
+    } else if (hash('sha256', bytes.body) !== envelope.body)
+      throw mismatch(`the body of ${name} was changed`);
     return { event, name };
   }
 
@@ -102,7 +103,7 @@ export class DigestChain {
     const before = this.#open;
     const isChained = before
       ? digest.previous === before.leaf.toString('hex') && digest.from === before.to
-      : digest.previous === '' || digest.from < this.#head.First;
+      : digest.from < this.#head.First || (digest.from === this.#head.First && digest.previous === '');
     if (!isChained) throw mismatch(`the digest before ${digest.name} was withheld or replaced`);
     if (before) this.#close(before);
     else if (digest.previous !== '' && this.#saved === undefined) this.hasGap = true;
@@ -132,7 +133,9 @@ function parseOrUndefined(bytes: Parameters<typeof parseEvent>[0]): ParsedEvent 
   try {
     const event = parseEvent(bytes);
     const { name, time, id } = event.envelope;
-    return [name, time, id].every((text) => typeof text === 'string' && text.length <= 128) ? event : undefined;
+    return [name, time, id].every((text) => typeof text === 'string' && text.length <= 128)
+      ? event
+      : undefined;
   } catch {
     return undefined;
   }

@@ -5,7 +5,8 @@ import { TlogError, verifyConsistency, verifyInclusion } from '../../../core/tlo
 import { parseVerifierKey, type VerifierKey } from '../../../core/tlog/note.ts';
 import type { ParsedEvent } from '../../../platform/audit/entry.ts';
 import { Failure } from '../../failure.ts';
-import { requireCosignatures, type Trust } from '../trust.ts';
+import { checkWitnesses } from '../saved-checkpoint.ts';
+import type { Trust } from '../trust.ts';
 import { ApprovalCheck } from './approvals.ts';
 import { DigestChain, type Tally } from './chain.ts';
 import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
@@ -50,7 +51,9 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   const { leaf, index, to } = chain.end();
   verifyInclusion(leaf, index, checkpoint, proof);
   if (chain.tally.until === undefined)
-    throw mismatch('the digests end before this check began: the checkpoint is stale, or a digest was withheld');
+    throw mismatch(
+      'the digests end before this check began: the checkpoint is stale, or a digest was withheld',
+    );
   loss ??= acceptLoss(saved && findExpiry(head, chain, saved), expected);
   return {
     ...chain.tally,
@@ -61,7 +64,13 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     approvalsWithoutRules: approvals.withoutRules,
     hasGap: chain.hasGap,
     acceptedLoss: loss,
-    saved: { v: 1, account: head.Account, key: key.text, note: head.Note, digest: { leaf: leaf.toString('hex'), to } },
+    saved: {
+      v: 1,
+      account: head.Account,
+      key: key.text,
+      note: head.Note,
+      digest: { leaf: leaf.toString('hex'), to },
+    },
   };
 }
 
@@ -70,7 +79,7 @@ function verifyCheckpoint(head: Head, { key: given, saved, witnesses }: Expected
   const checkpoint = openCheckpoint(head.Note, key);
   if (saved !== undefined && saved.account !== head.Account)
     throw mismatch(`this is the log of account ${head.Account}, but the saved check was of ${saved.account}`);
-  requireCosignatures(checkpoint.note, witnesses);
+  checkWitnesses(checkpoint.note, witnesses);
   return { key, checkpoint };
 }
 
@@ -79,14 +88,20 @@ const serverOf = ({ origin }: Checkpoint): string => origin.split('/')[1] ?? '';
 /** Returns the size of the old checkpoint. */
 function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): number {
   if (old.size > checkpoint.size)
-    throw mismatch(`the log has ${checkpoint.size} entries, but had ${old.size} at the last check: it was shortened`);
+    throw mismatch(
+      `the log has ${checkpoint.size} entries, but had ${old.size} at the last check: it was shortened`,
+    );
   if (old.size < checkpoint.size && old.size !== head.OldSize)
-    throw new Failure('The export has no proof for the saved checkpoint. Export again, with the same --state.');
+    throw new Failure(
+      'The export has no proof for the saved checkpoint. Export again, with the same --state.',
+    );
   try {
     verifyConsistency(old, checkpoint, old.size === checkpoint.size ? [] : decode(head.Consistency));
   } catch (error) {
     if (!(error instanceof TlogError && error.code === 'mismatch')) throw error;
-    throw mismatch(`the ${old.size} entries of the last check are not all in the log any more: it was rewritten`);
+    throw mismatch(
+      `the ${old.size} entries of the last check are not all in the log any more: it was rewritten`,
+    );
   }
   return old.size;
 }
@@ -106,7 +121,11 @@ function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: Veri
 }
 
 /** Describes the entries that expired since the last check, if there are any. */
-function findExpiry({ First }: Head, { isLinked, hasGap }: DigestChain, { digest }: Saved): string | undefined {
+function findExpiry(
+  { First }: Head,
+  { isLinked, hasGap }: DigestChain,
+  { digest }: Saved,
+): string | undefined {
   if (isLinked && !hasGap) return undefined;
   if (First <= digest.to) throw mismatch('the digests do not continue those of the last check');
   return `the server says that the entries before ${First} have expired, but the last check ended at ${digest.to}`;
@@ -114,14 +133,22 @@ function findExpiry({ First }: Head, { isLinked, hasGap }: DigestChain, { digest
 
 function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string | undefined {
   if (loss === undefined || acceptsLoss) return loss;
-  throw mismatch(`${loss}. This can hide entries, so ask the operator. To go on, run this once with --accept-loss`);
+  throw mismatch(
+    `${loss}. This can hide entries, so ask the operator. To go on, run this once with --accept-loss`,
+  );
 }
 
 /** Returns the inclusion proof at the end of the evidence. */
-async function readEntries(records: AsyncIterator<unknown>, chain: DigestChain, size: number, { onEvent }: Expected) {
+async function readEntries(
+  records: AsyncIterator<unknown>,
+  chain: DigestChain,
+  size: number,
+  { onEvent }: Expected,
+) {
   for (let next = await records.next(); !next.done; next = await records.next()) {
     if (isObject(next.value) && 'Inclusion' in next.value) {
-      if (!(await records.next()).done) throw new TlogError('malformed', 'the evidence continues after its proof');
+      if (!(await records.next()).done)
+        throw new TlogError('malformed', 'the evidence continues after its proof');
       return decode(parseRecord(schemas.end, next.value, 'the proof').Inclusion);
     }
     const entry = parseRecord(schemas.entry, next.value, 'an entry');

@@ -33,11 +33,17 @@ export type Entry = Static<typeof schemas.entry>;
 export type Evidence = AsyncIterable<unknown>;
 
 /** Throws TlogError unless the value has the schema. */
-export function parseRecord<Schema extends TSchema>(schema: Schema, value: unknown, what: string): Static<Schema> {
+export function parseRecord<Schema extends TSchema>(
+  schema: Schema,
+  value: unknown,
+  what: string,
+): Static<Schema> {
   try {
     return parseAs(schema, value);
   } catch (error) {
-    throw error instanceof SchemaError ? new TlogError('malformed', `${what} is malformed: ${error.message}`) : error;
+    throw error instanceof SchemaError
+      ? new TlogError('malformed', `${what} is malformed: ${error.message}`)
+      : error;
   }
 }
 
@@ -46,7 +52,8 @@ const LINE_MAX = 1024 * 1024;
 
 export async function* readEvidence(path: string): Evidence {
   let [rest, number] = ['', 0];
-  const malformed = (problem: string) => new TlogError('malformed', `line ${number + 1} of ${path} ${problem}`);
+  const malformed = (problem: string) =>
+    new TlogError('malformed', `line ${number + 1} of ${path} ${problem}`);
   const parse = (line: string): unknown => {
     try {
       return JSON.parse(line);

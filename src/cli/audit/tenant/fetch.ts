@@ -10,7 +10,7 @@ import { parseNote } from '../../../core/tlog/note.ts';
 import { parseDigest } from '../../../platform/audit/tree/digest.ts';
 import { type ApiClient, ApiFailure } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
-import { EVIDENCE_FORMAT, type Entry, type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
+import { type Entry, EVIDENCE_FORMAT, type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
 import type { Saved } from './saved.ts';
 
 type Client = Pick<ApiClient, 'call'>;
@@ -53,7 +53,7 @@ async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: bool
 const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
 
 /** Returns where the newest chain of digests begins. `audit new-log` begins one that covers the old entries again. */
-async function findChain(client: Client, { First, Earlier }: Head, size: number): Promise<number> {
+async function findChain(client: Client, { First, Earlier }: Pick<Head, 'First' | 'Earlier'>, size: number): Promise<number> {
   let start = First;
   if (Earlier.length === 0) return start;
   for await (const digest of list(client, First, size, true))
@@ -61,7 +61,12 @@ async function findChain(client: Client, { First, Earlier }: Head, size: number)
   return start;
 }
 
-async function* list(client: Client, first: number, To: number, Digests: boolean): AsyncGenerator<Entry, void> {
+async function* list(
+  client: Client,
+  first: number,
+  To: number,
+  Digests: boolean,
+): AsyncGenerator<Entry, void> {
   for (let From = first; From < To; ) {
     const reply = await call(client, 'ListLogEntries', { From, To, Digests });
     const { Entries, Next = To } = parseRecord(pageSchema, reply, 'a page of entries');
@@ -71,12 +76,17 @@ async function* list(client: Client, first: number, To: number, Digests: boolean
   }
 }
 
-async function call<N extends NameIn<typeof model>>(client: Client, name: N, input: InputOf<typeof model, N>) {
+async function call<N extends NameIn<typeof model>>(
+  client: Client,
+  name: N,
+  input: InputOf<typeof model, N>,
+) {
   for (let attempt = 0; ; attempt += 1) {
     try {
       return await client.call(model, name, input);
     } catch (error) {
-      if (!(error instanceof Failure)) throw new TlogError('malformed', `the server’s reply to ${name} is malformed`);
+      if (!(error instanceof Failure))
+        throw new TlogError('malformed', `the server’s reply to ${name} is malformed`);
       const code = error instanceof ApiFailure ? error.code : '';
       if (code === 'LogDamagedException') throw new TlogError('mismatch', error.message.replace(/\.$/, ''));
       if (code !== 'ThrottlingException' || attempt >= RETRY_MS.length) throw error;

@@ -24,5 +24,7 @@ export function savedPath(state: string | undefined, { endpoint, target }: ApiCl
 export async function readSaved(path: string): Promise<Saved | undefined> {
   const saved = await readState<Saved>(path);
   if (saved === undefined || schemaProblems(schema, saved).length === 0) return saved;
-  throw new Failure(`${path} was not written by a tenant’s lockholm audit verify. Name another file with --state.`);
+  throw new Failure(
+    `${path} was not written by a tenant’s lockholm audit verify. Name another file with --state.`,
+  );
 }

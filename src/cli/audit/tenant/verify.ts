@@ -19,7 +19,7 @@ export interface TenantVerifyOptions extends ProfileOptions, TrustOptions {
   readonly new?: true;
   readonly acceptLoss?: true;
   readonly events?: true;
-  readonly quiet?: true;
+  readonly quiet?: boolean;
   readonly json?: boolean;
 }
 
@@ -52,7 +52,11 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
 async function openSource(file: string | undefined, options: TenantVerifyOptions) {
   if (file !== undefined) {
     const path = options.state === undefined ? undefined : resolve(options.state);
-    return { path, saved: path === undefined ? undefined : await readSaved(path), evidence: readEvidence(file) };
+    return {
+      path,
+      saved: path === undefined ? undefined : await readSaved(path),
+      evidence: readEvidence(file),
+    };
   }
   const client = await ApiClient.open(options);
   const path = savedPath(options.state, client);
@@ -67,13 +71,19 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
     [
       'Entries',
       `${found.entries}, of which ${found.orders} record legal orders`,
-      ...unless0(found.withoutBody, 'were checked without their details, which may name other accounts’ resources.'),
+      ...unless0(
+        found.withoutBody,
+        'were checked without their details, which may name other accounts’ resources.',
+      ),
       ...(found.hasGap ? ['Older entries have expired or were left out, and were not checked.'] : []),
     ],
     [
       'Approvals',
       `${found.approvals} with valid signatures`,
-      ...unless0(found.approvalsWithoutRules, 'are under earlier rules, so their signers and quorum were not checked.'),
+      ...unless0(
+        found.approvalsWithoutRules,
+        'are under earlier rules, so their signers and quorum were not checked.',
+      ),
     ],
     [
       'Checkpoint',

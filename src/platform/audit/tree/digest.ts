@@ -1,8 +1,9 @@
 /** The entries by which an account checks that its log is complete: docs/formats/log-tree.md, "Digests". */
 import { createHash } from 'node:crypto';
+import { accountInArn } from '../../../core/ids.ts';
 import { TlogError } from '../../../core/tlog/merkle.ts';
 import type { EncodedEvent } from '../contract.ts';
-import { envelopeIncludes, isOwnEvent, parseBody } from '../entry.ts';
+import { envelopeIncludes, isOwnEvent, parseBody, parseEnvelope } from '../entry.ts';
 
 export const ACCOUNT_DIGEST = 'AccountDigest';
 
@@ -24,9 +25,19 @@ type WithEnvelope = Pick<EncodedEvent, 'envelope'>;
 export const isDigest = (entry: WithEnvelope): boolean =>
   isOwnEvent(entry) && envelopeIncludes(entry, `"name":"${ACCOUNT_DIGEST}"`);
 
-/** Whether digests cover an entry. Tenants never see the counters of keys, and digests are chained instead. */
-export const isDigested = (entry: WithEnvelope): boolean =>
-  !isOwnEvent(entry) || !(isDigest(entry) || envelopeIncludes(entry, '"name":"CounterSessionClosed"'));
+const [FAILED, SHARED] = [Buffer.from('"errorCode":'), Buffer.from('"shared":')];
+
+/**
+ * Whether digests cover an entry, whose envelope the account may then read: docs/decisions/tenant-proofs.md. Digests are
+ * chained instead.
+ */
+export function isDigested(entry: WithEnvelope): boolean {
+  if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
+  if (!isOwnEvent(entry)) return true;
+  const { name, account, resources } = parseEnvelope(entry);
+  if (name === ACCOUNT_DIGEST || name === 'CounterSessionClosed') return false;
+  return resources.every((arn) => accountInArn(arn) === account);
+}
 
 /** Returns `hash` of a digest. Each item has one or more leaf hashes. */
 export function digestHash(leaves: Iterable<Uint8Array>): string {

@@ -19,7 +19,7 @@ const RECENT_RUNS = 256;
 const newRun = (first: number): LeafRun => ({ first, hashes: Buffer.alloc(RUN * HASH_SIZE), accounts: [] });
 
 function digestAccount(event: EncodedEvent & { readonly facts?: EventFacts }): string {
-  if (event.facts?.type === 'AwsApiCall') return event.facts.account;
+  if (event.facts?.type === 'AwsApiCall' && event.facts.errorCode === undefined) return event.facts.account;
   return isDigested(event) ? entryAccount(event) : '';
 }
 
