@@ -42,7 +42,7 @@ export function registerVerify(audit: Command): void {
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
     .option('--quiet', 'print nothing unless the check fails')
     .option('--new', 'as a tenant, check only the entries since the last check')
-    .option('--accept-loss', 'as a tenant, go on after a restore, or after entries expired unchecked')
+    .option('--accept-loss', 'as a tenant, continue after a restore, or after entries expired unchecked')
     .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
   addTrustOptions(command);
   addServerOptions(addProfileOptions(command)).action(
