@@ -53,7 +53,11 @@ async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: bool
 const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
 
 /** Returns where the newest chain of digests begins. `audit new-log` begins one that covers the old entries again. */
-async function findChain(client: Client, { First, Earlier }: Pick<Head, 'First' | 'Earlier'>, size: number): Promise<number> {
+async function findChain(
+  client: Client,
+  { First, Earlier }: Pick<Head, 'First' | 'Earlier'>,
+  size: number,
+): Promise<number> {
   let start = First;
   if (Earlier.length === 0) return start;
   for await (const digest of list(client, First, size, true))
