@@ -71,6 +71,14 @@ groups:
           summary: The journal cannot be written, so every call fails.
           description: Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem.
             After an I/O error, repair the disk and restart the server.
+      - alert: LockholmStartedOnRefusedRows
+        expr: lockholm_problem{kind="StartedOnRefusedRows"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The server started on rows that contradict the journal, so it serves only its operator.
+          description: Follow `lockholm rows check`, then restart the server.
       - alert: LockholmDiskFull
         expr: lockholm_problem{kind="DiskFull"} == 1
         for: 0m
@@ -234,6 +242,14 @@ groups:
           summary: Events were forged in the database, or removed from it, within the last seven days.
           description: Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it
             happened, and the table `lockholm.log_refused` has what was forged.
+      - alert: LockholmRowsRefused
+        expr: lockholm_problem{kind="RowsRefused"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: Rows of the database were put back or removed, so calls that need them fail.
+          description: Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.
       - alert: LockholmStateUnreadable
         expr: lockholm_problem{kind="StateUnreadable"} == 1
         for: 5m

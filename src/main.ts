@@ -133,6 +133,7 @@ const commands = new Map<string, (program: Command) => Promise<void>>([
   ['storage', async (program) => (await import('./cli/storage.ts')).registerStorage(program)],
   ['rekey', async (program) => (await import('./cli/rekey.ts')).registerRekey(program)],
   ['orders', async (program) => (await import('./cli/orders.ts')).registerOrders(program)],
+  ['rows', async (program) => (await import('./cli/rows.ts')).registerRows(program)],
   ['clock', async (program) => (await import('./cli/clock.ts')).registerClock(program)],
   ['custody', async (program) => (await import('./cli/custody.ts')).registerCustody(program)],
   ['hsm', async (program) => (await import('./cli/hsm.ts')).registerHsm(program)],

@@ -39,6 +39,7 @@ export const declarationTable = defineTable<DeclaredSince>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

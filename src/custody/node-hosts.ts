@@ -25,6 +25,7 @@ export const nodeHostTable = defineTable<HostRow>({
   sinceSchema: 8,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -49,6 +49,8 @@ export interface DomainState {
   readonly sealGeneration?: number;
   /** During a rotation of the seal, the key of the rows that have no new MAC yet. */
   readonly formerRowKey?: KeyObject;
+  /** Set once the journal records the state of every deciding row. No start trusts the rows that it finds after that. */
+  readonly hasRowLog?: true;
 }
 
 const MAGIC = Buffer.from('LHDS');
@@ -69,6 +71,7 @@ const tags = {
   rulesSerial: 8,
   sealGeneration: 9,
   formerRowKey: 10,
+  rowLog: 11,
 } as const;
 const sealLabel = kdfLabel('lockholm/domain-state/1', 0);
 const NO_CONTEXT = Buffer.alloc(0);
@@ -93,6 +96,7 @@ export function newDomainState(created: number, isDev: boolean): DomainState {
     fingerprintKey: newSecret(),
     sessionKeys: [{ id: 1, created, key: newSecret() }],
     isDev,
+    hasRowLog: true,
   };
 }
 
@@ -159,6 +163,7 @@ function encodeRecords(state: DomainState): Buffer {
     record(tags[name], number);
   }
   if (state.formerRowKey !== undefined) record(tags.formerRowKey, state.formerRowKey.export());
+  if (state.hasRowLog) record(tags.rowLog, Buffer.alloc(0));
   const out = Buffer.concat(parts);
   for (const part of parts) part.fill(0);
   return out;
@@ -234,6 +239,7 @@ function assemble(
     ...(serial?.length === 4 && { rulesSerial: serial.readUInt32BE(0) }),
     ...(generation?.length === 4 && { sealGeneration: generation.readUInt32BE(0) }),
     ...(formerRowKey && { formerRowKey }),
+    ...(single.get(tags.rowLog)?.length === 0 && { hasRowLog: true as const }),
   };
   if (single.size !== 4 + (isDev ? 1 : 0) + Object.keys(optional).length) return undefined;
   if (!current || !rowKey || !materialIdKey || !fingerprintKey) return undefined;

@@ -10,6 +10,7 @@ export const sharedSettingsTable = defineTable<JsonObject>({
   sinceSchema: 8,
   secret: 'none',
   backup: 'never',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

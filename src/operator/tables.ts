@@ -2,6 +2,7 @@
 
 import { declarationTable } from '../custody/declarations.ts';
 import { nodeHostTable } from '../custody/node-hosts.ts';
+import { snapshotTable } from '../platform/audit/fresh-rows/snapshot.ts';
 import { tileTable, treeTable } from '../platform/audit/tree/rows.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
@@ -25,10 +26,11 @@ import { captureTable } from './backup/volumes/capture.ts';
 import { itemTable, orderTable } from './orders/records.ts';
 import { sharedSettingsTable } from './shared-settings.ts';
 
-/** The tables that belong to no service. The first two are written without `Rows`. */
+/** The tables that belong to no service. The first three are written without `Rows`. */
 export const serverTables: readonly Table<object>[] = [
   { ...untypedTable('domain'), secret: 'domain-state' },
   { ...untypedTable('last-usage'), backup: 'async' },
+  snapshotTable,
   settingTable,
   accountTable,
   accessKeyTable,

@@ -73,6 +73,7 @@ test('one operator is refused every covered operation', async () => {
     PruneBackup: {},
     DeleteBackup: { BackupId: randomUUID() },
     AcknowledgeClock: {},
+    AcceptRows: { Digest: 'any' },
     ApproveSettings: {},
     PutRules: { Rules: '{}', First: false },
   };

@@ -174,6 +174,6 @@ test('a database without its rules does not start', async () => {
 test('a database that is edited to look new yields no first access key', async () => {
   edit(data, `DELETE FROM row WHERE id = 'first-access-key' OR (tbl = 'account' AND id = '${FIRST}')`);
   await rm(join(data, 'credentials'));
-  server = await start();
+  server = await startServer({ data, args: ['--config', at('settings.yaml')], refusesRows: true });
   await assert.rejects(readFile(join(data, 'credentials')), { code: 'ENOENT' });
 });

@@ -59,6 +59,7 @@ export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporte
     isBucketKeyOpen: () => false,
     keyOutputs: async () => ({ ciphertexts: 0, dataKeys: new Map(), plaintexts: new Map() }),
     receipts: async () => [],
+    warnings: async () => [],
     checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },

@@ -138,10 +138,10 @@ test('a restart with different facts keeps the parties declared earlier', async 
   const folder = await temporaryFolder();
   const [data, config] = [join(folder.path, 'data'), join(folder.path, 'lockholm.yaml')];
   const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
-  const serve = async (party: string) => {
+  const serve = async (party: string, refusesRows = false) => {
     const root = { fact: 'root', party, host: hostname(), ...by };
     await writeFile(config, JSON.stringify({ facts: [root] }));
-    return startServer({ data, args: ['--config', config] });
+    return startServer({ data, args: ['--config', config], refusesRows });
   };
   try {
     await (await serve('ann')).stop();
@@ -163,7 +163,7 @@ test('a restart with different facts keeps the parties declared earlier', async 
       const list = "DELETE FROM row WHERE tbl = 'setting' AND id LIKE 'declaration-entries/%'";
       assert.equal(db.prepare(list).run().changes, 1);
       db.close();
-      server = await serve('bob');
+      server = await serve('bob', true);
       const condition = ['--fail-if', 'operator-as-one material anybody'];
       const check = await lockholm(['custody', 'report', '--json', ...condition, '--data', data]);
       assert.match(unpackReport(JSON.parse(check.stdout)).warnings.join(), /are missing from the database/);

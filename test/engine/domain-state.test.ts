@@ -22,6 +22,7 @@ interface Case {
   readonly sessionKeys?: Case['domainKeys'];
   readonly dev?: true;
   readonly rulesSerial?: number;
+  readonly hasRowLog?: true;
   readonly records: string;
   readonly blob: string;
 }
@@ -41,7 +42,7 @@ const secret = (text: string) => createSecretKey(hex(text));
 const code = (expected: string) => (error: { code?: string }) => error.code === expected;
 
 test('there are vectors of domain states', () => {
-  assert.equal(cases.length, 5);
+  assert.equal(cases.length, 6);
   assert.equal(materialNames.length, 2);
 });
 
@@ -60,6 +61,7 @@ for (const vector of cases) {
       sessionKeys: (vector.sessionKeys ?? []).map((key) => ({ ...key, key: secret(key.key) })),
       isDev: vector.dev === true,
       ...(vector.rulesSerial !== undefined && { rulesSerial: vector.rulesSerial }),
+      ...(vector.hasRowLog && { hasRowLog: true }),
     };
     const root = secret(vector.rootKey);
     assert.equal(sealDomainState(root, state, hex(vector.nonce)).toString('hex'), vector.blob);
@@ -80,6 +82,7 @@ for (const vector of cases) {
     assert.deepEqual(opened?.sessionKeys, state.sessionKeys);
     assert.equal(opened?.isDev, state.isDev);
     assert.equal(opened?.rulesSerial, state.rulesSerial);
+    assert.equal(opened?.hasRowLog, state.hasRowLog);
   });
 }
 

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 
 export interface TestServer {
@@ -27,6 +28,8 @@ export interface ServerOptions {
   readonly listen?: string;
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** The test tampers with rows. Otherwise, stopping or killing a server that has refused a row fails the test. */
+  readonly refusesRows?: boolean;
 }
 
 /** Servers that run side by side would compete for the console's default port. */
@@ -78,10 +81,14 @@ export async function startProcess(
   child.stderr?.on('data', (chunk) => {
     log += chunk;
   });
+  const requireNoAlarm = () => {
+    const alarm = log.split('\n').find((line) => line.includes(REFUSAL_MESSAGE));
+    if (alarm !== undefined && !options.refusesRows) throw new Error(`false alarm: ${alarm}`);
+  };
   try {
     const endpoint = await endpointOf(child);
     // A client that uses HTTPS needs the certificate of the authority.
-    if (endpoint.startsWith('http:')) await healthy(endpoint, child);
+    if (endpoint.startsWith('http:') && !options.refusesRows) await healthy(endpoint, child);
     return {
       endpoint,
       data,
@@ -94,11 +101,13 @@ export async function startProcess(
         child.kill('SIGTERM');
         await exited;
         remove();
+        requireNoAlarm();
         return child.exitCode;
       },
       async kill() {
         child.kill('SIGKILL');
         await exited;
+        requireNoAlarm();
       },
     };
   } catch (error) {

@@ -7,6 +7,7 @@ import { toCloudTrail } from '../../platform/audit/cloudtrail.ts';
 import { type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { parseEvent } from '../../platform/audit/entry.ts';
 import { summarize } from '../../platform/audit/event-summary.ts';
+import { isRowsChanged } from '../../platform/audit/fresh-rows/entries.ts';
 import { addProfileOptions, type ProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -82,9 +83,12 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
       const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
       return readFromCursor({ data, path, follow, interrupt, handle, flush: () => flush(out) });
     }
+    // Each change has such an entry beside its own, so it is shown only on request, or to a cursor.
+    const isShown = (entry: JournalEntry) =>
+      filter.matches(entry) && (options.event !== undefined || !isRowsChanged(entry));
     let from = 0;
     if (limit !== undefined) {
-      const { entries, next } = await lastEntries(data, filter.matches, limit);
+      const { entries, next } = await lastEntries(data, isShown, limit);
       for (const entry of entries) await print(entry);
       from = next;
     }
@@ -92,7 +96,7 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
       const follow = options.follow ? { follow: interrupt } : {};
       const since = filter.since === undefined ? {} : { since: filter.since };
       for await (const entry of readJournal(data, { from, ...since, ...follow })) {
-        if (filter.matches(entry)) await print(entry);
+        if (isShown(entry)) await print(entry);
       }
     }
     if (printed === 0 && !options.follow) await filter.requireKnown();

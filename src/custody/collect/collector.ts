@@ -173,7 +173,7 @@ export class Collector {
       custodians: await getRules(rows),
       people,
       declared: [...declared, ...atWorst],
-      warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...warnings],
+      warnings: [...(sources.isDevFolder() ? [DEV_FOLDER] : []), ...(await sources.warnings()), ...warnings],
       machine,
       domainKeys,
       backups,

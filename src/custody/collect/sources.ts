@@ -98,6 +98,8 @@ export interface Sources {
   readonly sessionKeysSince: () => number;
   /** Whether the data folder was created with `--dev`. */
   readonly isDevFolder: () => boolean;
+  /** Returns warnings about the server, which every viewer may read. */
+  readonly warnings: () => Promise<readonly string[]>;
   /** Whether rows that were deleted are still to be erased from the store's files. */
   readonly erasurePending: () => Promise<boolean>;
   /** Whether the front has cached a bucket key. `wrapped` is the wrapped key in base64. */

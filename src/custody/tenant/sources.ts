@@ -59,6 +59,7 @@ export async function tenantSources(
     domainKeys: all.domainKeys,
     sessionKeysSince: all.sessionKeysSince,
     isDevFolder: all.isDevFolder,
+    warnings: all.warnings,
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
     backups: async () =>

@@ -78,6 +78,7 @@ export function slowLane(
     sealRules: ({ serial }) => domain.proposeRulesSerial(serial),
     beginSealRotation: ({ generation }) => domain.proposeSealRotation(generation),
     retireRowKey: () => domain.proposeRowKeyRetirement(),
+    sealRowLog: () => domain.proposeRowLog(),
     describeDomain() {
       const { epoch, keys, current, isDev, rulesSerial = 0, sealGeneration = 1, formerRowKey } = domain.state;
       const domainKeys = [...keys.values()].map(({ id, created }) => ({ id, created }));
@@ -91,6 +92,7 @@ export function slowLane(
         rulesSerial,
         sealGeneration,
         hasFormerRowKey: formerRowKey !== undefined,
+        hasRowLog: domain.state.hasRowLog === true,
       };
     },
     async createMaterial(request) {

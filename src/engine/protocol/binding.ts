@@ -15,7 +15,10 @@ export const tokenKinds = [
 export type TokenKind = (typeof tokenKinds)[number];
 
 /** The members of the domain state that are keys. Like token kinds, each needs an entry in custody/inventory.ts. */
-export type DomainSecret = Exclude<keyof DomainState, 'epoch' | 'isDev' | 'rulesSerial' | 'sealGeneration'>;
+export type DomainSecret = Exclude<
+  keyof DomainState,
+  'epoch' | 'isDev' | 'rulesSerial' | 'sealGeneration' | 'hasRowLog'
+>;
 
 export interface Binding {
   readonly kind: TokenKind;

@@ -64,6 +64,7 @@ export const backupTable = defineTable<BackupRecord>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

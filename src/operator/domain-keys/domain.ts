@@ -53,6 +53,8 @@ export interface DomainFacts extends StoredState {
   readonly rulesSerial: number;
   readonly sealGeneration: number;
   readonly hasFormerRowKey: boolean;
+  /** Whether the journal records the state of every deciding row. */
+  readonly hasRowLog: boolean;
 }
 export type StateReason =
   | 'created'
@@ -63,6 +65,7 @@ export type StateReason =
   | 'rules-changed'
   | 'seal-rotated'
   | 'row-key-retired'
+  | 'rows-logged'
   | 'found'
   | 'confirmed';
 
@@ -173,6 +176,15 @@ export class Domain {
       if (serial <= this.inForce.rulesSerial) return this.inForce;
       const { blob, epoch } = await this.#parts.engine.call('sealRules', { serial });
       return this.#change('rules-changed', { blob: Buffer.from(blob), epoch });
+    });
+  }
+
+  /** Seals that the journal knows all deciding rows, so that no later start trusts the rows that it finds. */
+  sealRowLog(): Promise<DomainFacts> {
+    return this.#changes.run(async () => {
+      if (this.inForce.hasRowLog) return this.inForce;
+      const { blob, epoch } = await this.#parts.engine.call('sealRowLog', {});
+      return this.#change('rows-logged', { blob: Buffer.from(blob), epoch });
     });
   }
 

@@ -53,6 +53,12 @@ export const problemRows = {
       'Find the cause in the log. If the disk is full, free some space; the next successful call ends the problem. ' +
       'After an I/O error, repair the disk and restart the server.',
   },
+  StartedOnRefusedRows: {
+    level: 'unready',
+    minutes: 0,
+    summary: 'The server started on rows that contradict the journal, so it serves only its operator.',
+    advice: 'Follow `lockholm rows check`, then restart the server.',
+  },
   DiskFull: {
     level: 'unready',
     minutes: 0,
@@ -193,6 +199,13 @@ export const problemRows = {
     advice:
       'Find out who can write to the database. `lockholm audit tail --event JournalTampered` shows when it happened, ' +
       'and the table `lockholm.log_refused` has what was forged.',
+  },
+  RowsRefused: {
+    level: 'critical',
+    minutes: 0,
+    summary: 'Rows of the database were put back or removed, so calls that need them fail.',
+    advice:
+      'Find out who can write to the database. `lockholm rows check` lists the rows, with the next steps.',
   },
   StateUnreadable: {
     level: 'critical',

@@ -61,7 +61,8 @@ export interface OrderItem {
 }
 
 export const orderTable = defineTable<Order>({ name: 'legal-order', ...orderRecords });
-export const itemTable = defineTable<OrderItem>({ name: 'order-item', ...orderRecords });
+/** The order has the hash of its items. */
+export const itemTable = defineTable<OrderItem>({ name: 'order-item', ...orderRecords, isDeciding: false });
 
 export const archiveName = ({ terms, attempt = 0 }: Order): ArchiveName => ({ order: terms.id, attempt });
 

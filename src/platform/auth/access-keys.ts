@@ -37,6 +37,7 @@ export const accessKeyTable = defineTable<AccessKey>({
   sinceSchema: 1,
   secret: 'access-key-secret',
   backup: 'sync',
+  isDeciding: true,
   // The credentials file has a root access key of the first account.
   onReset: { keeps: ({ value }) => value.type === 'Root' && value.account === FIRST_ACCOUNT },
   token: { binding: ({ id, value }) => accessKeyBinding(id, value) },

@@ -27,6 +27,7 @@ export const accountTable = defineTable<Account>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   // The credentials file has a root access key of the first account.
   onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },
   token: 'none',

@@ -49,6 +49,7 @@ export const consoleKeyTable = defineTable<KeyRow>({
   sinceSchema: 8,
   secret: 'none',
   backup: 'never',
+  isDeciding: false,
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -77,6 +77,11 @@ export interface StoreChange {
    * every cache and the next backup MUST start from scratch.
    */
   readonly newMacs?: readonly (RowRef & Readonly<Record<'mac' | 'replaces', Uint8Array>>)[];
+  /**
+   * Rows that were changed from outside. They stay as they are, but the change feed names them with version 0, so that
+   * caches and the next backup read them again.
+   */
+  readonly announce?: readonly RowRef[];
   readonly event?: OutboxRow;
   /** Further events, written like `event`. */
   readonly copies?: readonly OutboxRow[];

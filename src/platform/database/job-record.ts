@@ -33,6 +33,7 @@ export const jobTable = defineTable<JobRecord>({
   secret: 'none',
   // A job can be all that a call commits, as for a rotation of the domain key.
   backup: 'sync',
+  isDeciding: false,
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -29,6 +29,7 @@ const running = {
   sinceSchema: 8,
   secret: 'none',
   backup: 'never',
+  isDeciding: false,
   onReset: 'keep',
   token: 'none',
   files: 'none',

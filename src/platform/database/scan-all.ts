@@ -14,15 +14,16 @@ export const scanAll = <T>(
 /** Yields the rows of every page that `scan` returns. */
 export async function* scanPages<Row extends { readonly id: string }>(
   scan: (options: ScanOptions) => Promise<readonly Row[]>,
+  limit = PAGE,
 ): AsyncGenerator<Row> {
   let after: string | undefined;
   for (;;) {
     const page = await scan({
-      limit: PAGE,
+      limit,
       ...(after === undefined ? {} : { after }),
     });
     yield* page;
-    if (page.length < PAGE) return;
+    if (page.length < limit) return;
     after = page.at(-1)?.id;
   }
 }

@@ -46,6 +46,11 @@ export interface TableDefinition<Row> {
   readonly secret: RowSecret | 'none';
   /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
   readonly backup: 'sync' | 'async' | 'never';
+  /**
+   * Whether an old, missing or revived row could change who has access, or what a custody report says. The journal then
+   * records each state, and any other is refused: docs/decisions/fresh-rows.md. `except` lists prefixes of ids.
+   */
+  readonly isDeciding: boolean | { readonly except: readonly string[] };
   /** What the reset of a `--dev` server does with the rows. */
   readonly onReset: 'clear' | 'keep' | { keeps(row: Stored<Row>): boolean };
   /**
@@ -104,13 +109,18 @@ export const untypedTable = (name: TableName): Table<object> =>
     sinceSchema: 1,
     secret: 'none',
     backup: 'sync',
+    isDeciding: false,
     onReset: 'keep',
     token: 'none',
     files: 'none',
   });
 
 /** Single records of the server, each with an id and a row type of its own. */
-export const settingTable = untypedTable('setting');
+export const settingTable = defineTable<object>({
+  ...untypedTable('setting'),
+  // These change often, and an old one is harmless: it causes a wait, or more reading of the journal.
+  isDeciding: { except: ['clock-guard', 'init-lock', 'declaration-entries/', 'domain-recorded/'] },
+});
 
 /** Merges the rows and conditions of changes, so that they commit atomically. Pass a long list as an array. */
 export function joinChanges(...changes: readonly (RowsChange | readonly RowsChange[])[]): RowsChange {

@@ -172,7 +172,7 @@ export async function bindBackup(
       await continuous?.start();
       isStarted = true;
       if (refusal !== undefined) throw refusal;
-      if (path === null && !live.current.dev && (await rows.scan(keyTable, '', { limit: 1 })).length > 0)
+      if (path === null && !live.current.dev && (await rows.count(keyTable, '')) > 0)
         log.warn('this server holds keys and has no backup repository', {
           advice: 'run lockholm backup init FOLDER, and start with --backup FOLDER',
         });

@@ -13,6 +13,7 @@ import { modes } from '../../hsm/protocol/values.ts';
 import { copiedHsmBackups, knownBackups, machineOf } from '../../operator/custody-sources.ts';
 import { custodyOperations } from '../../operator/operations/custody.ts';
 import { listAccess } from '../../operator/operations/list-access.ts';
+import { rowWarnings } from '../../operator/operations/refused-rows.ts';
 import type { ServerFacts } from '../../operator/parts.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { dueTimeOf, jobTable, kindPrefix } from '../../platform/database/job-record.ts';
@@ -93,6 +94,7 @@ function sourcesOf(
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
+    warnings: () => rowWarnings(storage.freshRows, rows),
     erasurePending: () => erasurePending(rows, clock.now()),
     isBucketKeyOpen,
     keyOutputs: audit.keyOutputs,

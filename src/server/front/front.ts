@@ -9,6 +9,7 @@ import type { VolumeClient } from '../../volume-host/client.ts';
 import { ensureFirstAccount } from '../first-account.ts';
 import type { Addresses } from '../ipc.ts';
 import type { EnginePairs } from './engines.ts';
+import { saveRowStates, watchRows } from './fresh-rows.ts';
 import { startListening } from './listeners.ts';
 import type { LiveSettings } from './live-settings.ts';
 import { joinNodes } from './node.ts';
@@ -77,9 +78,11 @@ export class Front {
     if (storage.postgres !== undefined) await ensureFirstAccount(unsealed.rows, storage.events);
     // The values that custodians approved are known only now.
     opening.settings = live.current;
+    closing.defer(() => saveRowStates(opening, storage));
     const joined = await joinNodes(opening, storage, unsealed);
     const services = await startServices(opening, storage, unsealed, hsmHost, volumeHost, joined);
     const { addresses, listeners } = await startListening(opening, storage, unsealed, services);
+    watchRows(opening, storage);
     return new Front(addresses, listeners, closing.move());
   }
 

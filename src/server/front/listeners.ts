@@ -14,6 +14,7 @@ import { listBackups } from '../../operator/operations/list-backups.ts';
 import { promoteServer } from '../../operator/operations/promote-server.ts';
 import { pruneBackup } from '../../operator/operations/prune-backup.ts';
 import { putRules } from '../../operator/operations/put-rules.ts';
+import { refusedRowOperations } from '../../operator/operations/refused-rows.ts';
 import { reloadSettings } from '../../operator/operations/reload-settings.ts';
 import { resumeAccount } from '../../operator/operations/resume-account.ts';
 import { revokeSessions } from '../../operator/operations/revoke-sessions.ts';
@@ -27,6 +28,7 @@ import { placeOperatorSocket } from '../../operator/socket.ts';
 import { treeOperations } from '../../operator/tree/operations.ts';
 import { HttpListener } from '../../platform/api/http/listener.ts';
 import { OperatorJson, operatorCaller } from '../../platform/api/operator-json.ts';
+import { RefusedRowError } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../../platform/auth/sigv4/verifier.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
@@ -66,12 +68,13 @@ export async function startListening(
   const { rows, engine, sharedSettings } = unsealed;
   const { data, listen } = settings;
   const region = settings.regions[0] ?? HOME_REGION;
+  const isHeld = storage.freshRows.mode === 'held';
   let endpoint = '';
   let isStarting = true;
   const { pipeline, budget, host, s3 } = services;
   closing.defer(() => pipeline.throttled.flush());
   const tls = await openTls(settings, log);
-  if (settings.tls === 'auto') await storeAuthority(data, rows, unsealed.authenticator);
+  if (settings.tls === 'auto' && !isHeld) await storeAuthority(data, rows, unsealed.authenticator);
   const xksTls = await openXksTls(settings, log);
   const monitoring = startMonitoring({
     ...opening,
@@ -147,7 +150,7 @@ export async function startListening(
   };
   const initialise = async (): Promise<void> => {
     const { init } = settings;
-    if (init === null) return;
+    if (init === null || isHeld) return;
     // Custodians may be established while a node waits, so it looks for them once it has the lock.
     const apply = () => applyInit(init);
     await (storage.postgres === undefined ? apply() : withRowLock(rows, 'init-lock', storage.node, apply));
@@ -191,7 +194,7 @@ export async function startListening(
     await sharedSettings?.publish();
     await record();
   };
-  await record();
+  if (!isHeld) await record();
   closing.defer(await placeOperatorSocket(data, (path) => local.listen({ path })));
   await initialise();
   const used = await explainListenError(
@@ -214,8 +217,20 @@ export async function startListening(
         }),
       );
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
-  if (storage.postgres === undefined)
-    await prepareClients({ rows, engine, events: storage.events, data, endpoint, region, caBundle, log });
+  if (storage.postgres === undefined && !isHeld)
+    await prepareClients({
+      rows,
+      engine,
+      events: storage.events,
+      data,
+      endpoint,
+      region,
+      caBundle,
+      log,
+    }).catch((error: unknown) => {
+      // The refusal is logged, and only a running server can accept the row.
+      if (!(error instanceof RefusedRowError)) throw error;
+    });
   isStarting = false;
   return { addresses: { endpoint, consoleUrl: webConsole?.url }, listeners: [...remote, local] };
 }
@@ -251,6 +266,7 @@ function operatorOf(bound: CustodyParts, server: ServerFacts, live: LiveSettings
   const operations = [
     rotateDomainKey({ domain, rows, clock }),
     revokeSessions(domain),
+    ...refusedRowOperations(storage.freshRows, rows),
     ...sealOperations({ seal: server.seal, rows, node: services.joined }),
     describeDomain({ domain, rows, clock }),
     createBackup(backups),

@@ -90,6 +90,7 @@ function detectorsOf(
   const { settings, clock, storage, unsealed, services, tls, xksTls } = server;
   const { pipeline, cloudHsm, runner } = services;
   const { missingEntries } = storage.audit;
+  const { refused } = storage.freshRows;
   const { backups } = services;
   const staleMs = backups.path === null ? STALE_MS.snapshot : STALE_MS.repository;
   return {
@@ -99,6 +100,8 @@ function detectorsOf(
     DatabaseUnavailable: () => services.catchUp?.problem,
     ClockOffset: () => services.joined?.election.clockProblem,
     JournalUnwritable: () => pipeline.unready,
+    StartedOnRefusedRows: () =>
+      storage.freshRows.mode === 'held' ? 'rows of the database contradict the journal' : undefined,
     DiskFull: () => disks.problem,
     EngineUnavailable: () => unsealed.watch.unready,
     HsmTampered: () => listed(cloudHsm.reconciler.tampered),
@@ -131,6 +134,7 @@ function detectorsOf(
       const time = storage.shared?.journal.tamperedAt ?? 0;
       return time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
     },
+    RowsRefused: () => (refused.size > 0 ? `${refused.size} found so far` : undefined),
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     CheckpointFailing: (stored) => stored?.tree.problem,
     WitnessDisagrees: (stored) => witnessProblems(stored, true),

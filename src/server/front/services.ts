@@ -7,6 +7,7 @@ import { restoreTable, Suspension } from '../../operator/backup/restore/suspensi
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
+import { requireAllowedWhileHeld } from '../../operator/operations/refused-rows.ts';
 import { archivesInDatabase, archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { orderJobs } from '../../operator/orders/index.ts';
 import type { OrderParts } from '../../operator/orders/parts.ts';
@@ -56,7 +57,7 @@ export async function startServices(
   joined: JoinedNode | undefined,
 ) {
   const { settings, live, log, clock, closing } = opening;
-  const { store, commits, node, leader, audit, events } = storage;
+  const { store, commits, node, leader, audit, events, freshRows } = storage;
   const { engine, domain, rows, authenticator, restore } = unsealed;
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
@@ -98,10 +99,10 @@ export async function startServices(
     rows,
     authorizer,
     log,
-    beforeResolve:
-      joined === undefined
-        ? suspension.check
-        : (call) => requireRightClock(call, joined) ?? suspension.check(call),
+    beforeResolve(call) {
+      if (freshRows.mode === 'held') requireAllowedWhileHeld(call);
+      return (joined && requireRightClock(call, joined)) ?? suspension.check(call);
+    },
     beforeAnswer: commits.beforeAnswer,
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
@@ -235,8 +236,11 @@ export async function startServices(
   shared.whileLeading(() => startRotationSchedule(rotation));
   shared.whileLeading(tree.lead);
   const hostsIdentity = await identityForHosts(settings, rows);
+  // From here on the server acts on what it reads, so a refused row is an error.
+  if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   let isLive = false;
   const goLive = async (): Promise<void> => {
+    if (freshRows.mode === 'held') return;
     await backup.start();
     if (isLive) return;
     isLive = true;
@@ -258,7 +262,7 @@ export async function startServices(
       'this server was restored from a backup: all accounts are suspended until lockholm backup promote',
     );
   else await goLive();
-  removals.resolve(backup.mayRemove);
+  removals.resolve(freshRows.mode === 'held' ? async () => false : backup.mayRemove);
   const backups = { ...backup, goLive };
   return {
     host,

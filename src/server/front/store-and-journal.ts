@@ -10,7 +10,9 @@ import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { journalPath, nodePath, storePath } from '../../operator/data-files.ts';
 import { endedSeal, fenceSeal } from '../../operator/seal/fence.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
+import { allTables } from '../../operator/tables.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
+import { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { type Audit, openAudit } from '../../platform/audit/open-audit.ts';
 import { openSharedAudit } from '../../platform/audit/postgres/open-audit.ts';
 import { DataFolderError } from '../../platform/database/data-folder.ts';
@@ -75,7 +77,9 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
     treeNeeds: (): number => 0,
   };
   const report = (error: Error) => log.warn('the journal needs attention', { error });
-  const parts = { ...identity, store, report };
+  const needed = (): number =>
+    Math.min(freshRows.neededIndex, retention.treeNeeds(), shared ? retention.backupNeeds() : Infinity);
+  const parts = { ...identity, store, report, needed };
   const inFiles =
     shared === undefined
       ? await openAudit({
@@ -84,7 +88,6 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
           segmentBytes,
           ...(retentionDays > 0 && { retentionDays }),
           isRetentionPaused: () => retention.isPaused(),
-          needed: () => retention.treeNeeds(),
         })
       : undefined;
   const opened: Audit =
@@ -94,15 +97,16 @@ export async function openStoreAndJournal({ settings, live, log, clock, closing 
       journal: assertDefined(shared, 'journal').journal,
       leader,
       liveNodes: async (rows) => new Set((await liveNodes(rows)).map(({ id }) => id)),
-      needed: () => Math.min(retention.backupNeeds(), retention.treeNeeds()),
       retentionDays: () =>
         retention.isPaused() ? undefined : live.current.journalRetentionDays || undefined,
     });
   const audit = closing.adopt(opened, (open) => open.close());
   const { journal, encodeEvent, journalled } = audit;
   const events = { journal, encodeEvent, journalled, clock, region: HOME_REGION };
+  const freshRows: FreshRows = new FreshRows({ ...events, store, home, log }, allTables);
   return {
-    store,
+    store: freshRows.store,
+    freshRows,
     postgres,
     commits,
     node,

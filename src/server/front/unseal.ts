@@ -13,6 +13,7 @@ import { openRows } from '../../platform/database/rows.ts';
 import { openCustodians } from './custodians.ts';
 import type { EnginePairs } from './engines.ts';
 import { connectEngines } from './engines.ts';
+import { checkRowsAtStart } from './fresh-rows.ts';
 import { SharedSettings } from './shared-settings.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 
@@ -20,7 +21,7 @@ import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 export async function unseal(
   opening: StartContext,
   pairs: EnginePairs,
-  { store, postgres, sealFence, audit, events }: StoreAndJournal,
+  { store, postgres, sealFence, audit, events, freshRows }: StoreAndJournal,
 ) {
   const { settings, live, log, closing } = opening;
   let domain: Domain | undefined;
@@ -50,8 +51,11 @@ export async function unseal(
   logTruncation(audit, log);
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
+  if (!domain.inForce.hasRowLog) freshRows.mode = 'trusting';
+  await freshRows.open(authenticator);
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
+  await checkRowsAtStart(opening, freshRows, domain, restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));

@@ -77,6 +77,7 @@ export const hsmBackupTable = defineTable<BackupRecord>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: {

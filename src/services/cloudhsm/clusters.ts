@@ -17,6 +17,7 @@ export const hsmLimitTable = defineTable<Record<string, never>>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -20,6 +20,7 @@ export const blockTable = defineTable<{
   secret: 'none',
   // A restore fails every unfinished upload.
   backup: 'never',
+  isDeciding: false,
   onReset: 'clear',
   token: 'none',
   files: 'none',

@@ -102,6 +102,7 @@ const common = {
   sinceSchema: 7,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',
@@ -142,6 +143,7 @@ export const backedUpPoolTable = defineTable<{ readonly until: number | null }>(
   ...common,
   name: 'backed-up-pool',
   backup: 'async',
+  isDeciding: false,
   onReset: 'keep',
 });
 

@@ -35,6 +35,7 @@ export const exportReceiptTable = defineTable<ExportReceipt>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

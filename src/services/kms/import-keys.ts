@@ -33,6 +33,7 @@ export const importKeyTable = defineTable<ImportKeyRow>({
   sinceSchema: 1,
   secret: 'import-key',
   backup: 'never',
+  isDeciding: false,
   onReset: 'clear',
   token: {
     async binding({ id, value }, rows) {

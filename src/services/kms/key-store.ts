@@ -71,6 +71,7 @@ export const keyStoreTable = defineTable<KeyStoreRecord>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',
@@ -108,6 +109,7 @@ export const credentialTable = defineTable<CredentialRow>({
   sinceSchema: 1,
   secret: 'store-credential',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: {
     async binding({ id }, rows) {

@@ -23,6 +23,7 @@ export const storeLimitTable = defineTable<Record<string, never>>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

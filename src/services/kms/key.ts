@@ -122,6 +122,7 @@ export const keyTable = defineTable<KeyRecord>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

@@ -81,6 +81,7 @@ export const lineageTable = defineTable<LineageRecord>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

@@ -27,6 +27,7 @@ export const materialTable = defineTable<MaterialRow>({
   sinceSchema: 1,
   secret: 'key-material',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: {
     async binding({ id }, rows) {

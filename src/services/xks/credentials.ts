@@ -35,6 +35,7 @@ export const credentialTable = defineTable<ProxyCredential>({
   sinceSchema: 8,
   secret: 'access-key-secret',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: { binding: ({ id, value }) => bindingOf(id, value) },
   files: 'none',

@@ -35,6 +35,7 @@ export const proxyTable = defineTable<ProxyRecord>({
   sinceSchema: 8,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

@@ -7,6 +7,7 @@ const ofThisDatabase = {
   sinceSchema: 8,
   secret: 'none',
   backup: 'never',
+  isDeciding: false,
   onReset: 'keep',
   token: 'none',
   files: 'none',

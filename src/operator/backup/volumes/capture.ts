@@ -31,6 +31,7 @@ export const captureTable = defineTable<Capture>({
   sinceSchema: 7,
   secret: 'none',
   backup: 'async',
+  isDeciding: false,
   // A capture is dropped once its volume or snapshot is gone.
   onReset: 'keep',
   token: 'none',

@@ -37,6 +37,7 @@ const common = {
   sinceSchema: 8,
   secret: 'none',
   backup: 'async',
+  isDeciding: false,
   onReset: 'keep',
   token: 'none',
   files: 'none',

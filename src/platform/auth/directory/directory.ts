@@ -22,6 +22,7 @@ export const nameTable = defineTable<NameRecord>({
   sinceSchema: 3,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

@@ -107,6 +107,7 @@ export const iamTable = defineTable<object>({
   sinceSchema: 3,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

@@ -90,6 +90,7 @@ function encodeChange(change: StoreChange): string {
       })),
       ...deleted.map(({ table, id }) => ({ tbl: table, id, version: 0 })),
     ],
+    announce: change.announce?.map(({ table, id }) => ({ tbl: table, id })),
     macs: newMacs.map(({ table, id, mac, replaces }) => ({
       tbl: table,
       id,

@@ -94,6 +94,8 @@ export class Writes {
       this.#statements.remove.run(table, id);
       this.#statements.change.run(this.#position, n++, table, id, 0);
     }
+    for (const { table, id } of change.announce ?? [])
+      this.#statements.change.run(this.#position, n++, table, id, 0);
     for (const { table, id, mac, replaces } of change.newMacs ?? [])
       this.#statements.newMac.run(mac, table, id, replaces);
     for (const { id, envelope, body, mac } of eventsOf(change))

@@ -56,6 +56,7 @@ export const actionTable = defineTable<ApprovedAction>({
   sinceSchema: 7,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -34,6 +34,7 @@ export const orderRecords = {
   sinceSchema: 7,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'keep',
   token: 'none',
   files: 'none',

@@ -16,6 +16,7 @@ export const recipientTable = defineTable<RootRecipient>({
   sinceSchema: 7,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

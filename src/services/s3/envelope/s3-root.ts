@@ -23,6 +23,7 @@ export const s3RootTable = defineTable<S3Root>({
   sinceSchema: 1,
   secret: 's3-root',
   backup: 'sync',
+  isDeciding: true,
   // Data keys that are encrypted under a root may still be in memory.
   onReset: 'keep',
   token: { binding: ({ id, value }) => s3RootBinding(id, value) },

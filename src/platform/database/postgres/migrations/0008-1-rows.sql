@@ -138,6 +138,10 @@ BEGIN
     INSERT INTO lockholm.change VALUES (new_position, n, item.tbl, item.id, item.version);
     n := n + 1;
   END LOOP;
+  FOR item IN SELECT * FROM jsonb_to_recordset(change->'announce') AS (tbl text, id text) LOOP
+    INSERT INTO lockholm.change VALUES (new_position, n, item.tbl, item.id, 0);
+    n := n + 1;
+  END LOOP;
   FOR item IN SELECT * FROM jsonb_to_recordset(change->'macs') AS (tbl text, id text, mac text, replaces text) LOOP
     UPDATE lockholm.stored_row r SET mac = decode(item.mac, 'base64')
       WHERE r.tbl = item.tbl AND r.id = item.id AND r.mac = decode(item.replaces, 'base64');

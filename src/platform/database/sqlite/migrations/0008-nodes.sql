@@ -5,5 +5,6 @@
 -- node, leader, ended-seal, node-host, shared-settings: the nodes of a database in PostgreSQL.
 -- xks-proxy, xks-credential: the proxies that external key stores of AWS KMS call, and their credentials.
 -- backup-progress, unsaved-key, journal-segment: the backup that those nodes share.
+-- row-states: the snapshot of the states that the journal gives to deciding rows.
 SELECT 1;
 -- external-key-store, external-key: external key stores, and the external keys that KMS keys use.

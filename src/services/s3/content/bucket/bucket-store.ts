@@ -29,6 +29,7 @@ export const unusedContentTable = defineTable<UnusedContent>({
   sinceSchema: 7,
   secret: 'none',
   backup: 'never',
+  isDeciding: false,
   onReset: 'keep',
   token: 'none',
   files: 'none',

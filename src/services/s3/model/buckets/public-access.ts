@@ -64,6 +64,7 @@ export const accountBlockTable = defineTable<AccountBlock>({
   sinceSchema: 1,
   secret: 'none',
   backup: 'sync',
+  isDeciding: true,
   onReset: 'clear',
   token: 'none',
   files: 'none',

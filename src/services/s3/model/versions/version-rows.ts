@@ -24,6 +24,7 @@ export const versionTable = defineTable<VersionRow>({
   sinceSchema: 6,
   secret: 'data-key',
   backup: 'async',
+  isDeciding: false,
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => (isMarker(row) ? [] : [contentFile(row)]) },

@@ -1,0 +1,55 @@
+import type { Command } from 'commander';
+import type { CheckedRows } from '../operator/operations/refused-rows.ts';
+import { type RequestOptions, withRequestOptions, writeRequest } from './custodians/request.ts';
+import { Failure } from './failure.ts';
+import { callOperator } from './operator-client.ts';
+import { print, printJson, printTable } from './output.ts';
+import { addServerOptions } from './program.ts';
+
+interface Options extends RequestOptions {
+  readonly data: string;
+  readonly json?: boolean;
+}
+
+const RESTART = 'Restart the server, or every node.';
+
+export function registerRows(program: Command): void {
+  const rows = program.command('rows').description('find rows that were put back or removed in the database');
+  addServerOptions(
+    rows.command('check').description('compare the database with the journal, and list the refused rows'),
+  ).action(check);
+  const accept = rows
+    .command('accept')
+    .description('use the refused rows as they are, although that may undo revocations')
+    .argument('<digest>', 'the digest that "rows check" printed');
+  addServerOptions(withRequestOptions(accept)).action(
+    async (Digest: string, { data, json, ...options }: Options) => {
+      if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return;
+      const output = await callOperator<{ readonly Count: number }>(data, 'AcceptRows', { Digest });
+      if (json) printJson(output);
+      else print(`Rows accepted: ${output.Count}. ${RESTART} Then repeat the changes that were undone.`);
+    },
+  );
+}
+
+async function check({ data, json }: Options): Promise<void> {
+  const output = await callOperator<CheckedRows>(data, 'CheckRows', {});
+  const { Count, Rows, Incomplete, Held, Digest } = output;
+  if (json) printJson(output);
+  else if (Count > 0)
+    printTable(
+      ['ROW IS', 'TABLE', 'ID'],
+      Rows.map(({ Kind, Table, Id }) => [Kind, Table, Id]),
+    );
+  if (Count > 0 || Incomplete)
+    throw new Failure(
+      [
+        `Rows that contradict the journal: ${Count}.`,
+        ...(Incomplete ? ['The snapshot of their states is lost, so removed rows cannot be listed.'] : []),
+        'Find out who can write to the database. Then put the right rows back, or restore a backup.',
+        `To use them as they are, which may undo revocations: lockholm rows accept ${Digest}`,
+      ].join('\n'),
+    );
+  if (Held) throw new Failure(`No row is refused now, but some were at the start. ${RESTART}`);
+  if (!json) print('Every row that decides access agrees with the journal.');
+}

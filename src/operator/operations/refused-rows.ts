@@ -1,0 +1,136 @@
+/** Lists and accepts the rows that contradict the journal: docs/operate/refused-rows.md. */
+import { hash } from 'node:crypto';
+import { ServiceError } from '../../core/errors.ts';
+import type { PipelineCall } from '../../platform/api/call.ts';
+import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
+import {
+  count,
+  flag,
+  isoTime,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '../../platform/service/operator/shapes.ts';
+import { copyEventTo } from '../custodians/gate.ts';
+
+const acceptedTable = settingTable.as<{ readonly time: number }>();
+const ACCEPTED_ROW = 'rows-accepted';
+const ACCEPT_ROWS = 'AcceptRows';
+const MAX_LISTED = 1000;
+
+const checked = structure({
+  Count: count,
+  /** The first 1,000. */
+  Rows: listOf(structure({ Table: text, Id: text, Kind: oneOf('old', 'missing', 'revived') })),
+  /** Whether the states of some rows are lost, so that removed rows cannot be listed. */
+  Incomplete: flag,
+  /** Whether the server serves only its operator until it is restarted. */
+  Held: flag,
+  /** Identifies exactly these rows, in the states in which they were found. */
+  Digest: text,
+});
+export type CheckedRows = ValueOf<typeof checked>;
+
+async function findRefused(freshRows: FreshRows) {
+  await freshRows.log.catchUp();
+  const refused = await freshRows.compare();
+  const { isIncomplete } = freshRows.log;
+  const digest = hash('sha256', JSON.stringify([isIncomplete, refused]), 'hex').slice(0, 32);
+  return { refused, isIncomplete, digest };
+}
+
+async function requireSame(freshRows: FreshRows, digest: string) {
+  const found = await findRefused(freshRows);
+  if (found.digest === digest && (found.isIncomplete || found.refused.length > 0)) return found;
+  throw new ServiceError(
+    'RowsChangedException',
+    'These are not the rows that are refused now. List them again with: lockholm rows check',
+  );
+}
+
+export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly OperatorOperation[] => [
+  operatorOperation({
+    name: 'CheckRows',
+    input: structure({}),
+    output: checked,
+    readOnly: true,
+    approval: 'none',
+    audit: [],
+    async run() {
+      const { refused, isIncomplete, digest } = await findRefused(freshRows);
+      return {
+        Count: refused.length,
+        Rows: refused
+          .slice(0, MAX_LISTED)
+          .map(({ table, id, kind }) => ({ Table: table, Id: id, Kind: kind })),
+        Incomplete: isIncomplete,
+        Held: freshRows.mode === 'held',
+        Digest: digest,
+      };
+    },
+  }),
+  operatorOperation({
+    name: ACCEPT_ROWS,
+    input: structure({ Digest: { type: 'string', max: 64 } }),
+    output: structure({ Count: count }),
+    readOnly: false,
+    approval: {
+      action: 'restore',
+      // Every tenant gets these sentences, so they name no row.
+      async describe({ Digest }) {
+        const { refused, isIncomplete } = await requireSame(freshRows, Digest);
+        const effects = [
+          `Accept the rows that contradict the journal: ${refused.length}, which "lockholm rows check" lists under the digest ${Digest}.`,
+          ...(isIncomplete ? ['Accept that an unknown number of other rows may have been removed.'] : []),
+          'Access that was revoked may work again.',
+        ];
+        return { effects, accounts: 'all' };
+      },
+    },
+    audit: ['Digest'],
+    async run({ Digest }, call) {
+      const { refused } = await requireSame(freshRows, Digest);
+      await copyEventTo('all', call, rows);
+      // The record of an earlier acceptance cannot be read or replaced while it is refused itself.
+      const isRecordRefused = refused.some(
+        ({ table, id }) => table === acceptedTable.name && id === ACCEPTED_ROW,
+      );
+      const record = async () =>
+        acceptedTable.upsert(ACCEPTED_ROW, await rows.get(acceptedTable, ACCEPTED_ROW), { time: call.time });
+      await call.commit(isRecordRefused ? {} : await record());
+      await freshRows.accept(refused);
+      if (isRecordRefused) await retryConflicts(async () => rows.commit(await record()));
+      freshRows.log.isIncomplete = false;
+      await retryConflicts(freshRows.log.save);
+      return { Count: refused.length };
+    },
+  }),
+];
+
+/** A server that started on refused rows may have them in memory, so it only lets the operator read and accept. */
+export function requireAllowedWhileHeld({ caller, bound: { operation } }: PipelineCall): void {
+  if (caller.type === 'Operator' && (operation.readOnly || operation.name === ACCEPT_ROWS)) return;
+  throw new StoreError('unavailable', 'the server started on refused rows: run lockholm rows check');
+}
+
+/** Returns warnings for custody reports. Tenants read them too, so they name no row. */
+export async function rowWarnings(freshRows: FreshRows, rows: Rows): Promise<readonly string[]> {
+  const accepted = await rows.get(acceptedTable, ACCEPTED_ROW);
+  const warnings = [];
+  if (freshRows.refused.size > 0 || freshRows.mode === 'held')
+    warnings.push(
+      'Rows of the database contradict the journal: they were put back or removed from outside the server.',
+    );
+  if (accepted !== undefined)
+    warnings.push(
+      `Rows that contradicted the journal were accepted, last at ${isoTime(accepted.value.time)}. This report may omit what they recorded.`,
+    );
+  return warnings;
+}

@@ -1,0 +1,223 @@
+/**
+ * Commits each change of a deciding row with an entry in the journal, and knows the states that those entries give.
+ * A single server applies its own commits, and reads the journal only at its start. Nodes follow their shared journal.
+ */
+import type { Clock } from '../../../core/clock.ts';
+import type { JsonObject } from '../../../core/json.ts';
+import type { Log } from '../../../core/log.ts';
+import { coalesceRuns } from '../../database/coalesce-runs.ts';
+import { ignoreConflict, isConflict } from '../../database/conflict.ts';
+import type { CommitResult, Store, StoreChange, TableName } from '../../database/contract.ts';
+import { outboxRow } from '../../database/outbox-row.ts';
+import type { RowAuthenticator } from '../../database/rows-contract.ts';
+import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
+import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
+import { changeIn, ROWS_CHANGED, type RowEntry, splitChange } from './entries.ts';
+import { Snapshots } from './snapshot.ts';
+import { keyOf, StateMap, stateOf } from './state-map.ts';
+
+export interface RowLogParts {
+  readonly store: Store;
+  readonly journal: ServerJournal;
+  readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  readonly journalled: (eventId: string) => void;
+  /** No tenant may read this account's log, because the entries name the rows of all accounts. */
+  readonly home: EventAccount;
+  readonly clock: Clock;
+  readonly log: Pick<Log, 'info' | 'warn' | 'error'>;
+}
+
+/** The states that rows have had since a read began, by key, except their current ones. */
+export type EarlierStates = Map<string, string[]>;
+
+/** A start reads this many entries, or applies this many changes, in a fraction of a second. */
+const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
+
+const entryKey = ([table, id]: RowEntry): string => keyOf({ table, id });
+
+export class RowLog {
+  states = new StateMap();
+  /** Whether the snapshot is lost or too old, and retention has removed entries that would replace it. */
+  isIncomplete = false;
+  /** Retention MUST keep the entries from this index on. */
+  savedIndex = 0;
+  readonly reads = new Set<EarlierStates>();
+  readonly #parts: RowLogParts;
+  readonly #authenticator: RowAuthenticator;
+  readonly #snapshots: Snapshots;
+  #index = 0;
+  #sequence = 0;
+  #unsaved = 0;
+  /** The tables that the change feed has named since the journal was read. Each mention has an object of its own. */
+  readonly #behind = new Map<TableName, object>();
+  /** A single server's commits in progress, by key. They never reject. */
+  readonly #committing = new Map<string, Promise<unknown>>();
+  /** Its commits whose outcome is unknown. */
+  readonly #unknown = new Set<readonly RowEntry[]>();
+  #appending: Promise<unknown> = Promise.resolve();
+
+  constructor(parts: RowLogParts, authenticator: RowAuthenticator) {
+    this.#parts = parts;
+    this.#authenticator = authenticator;
+    this.#snapshots = new Snapshots(parts.store, authenticator);
+  }
+
+  /** The outbox MUST have been replayed. */
+  async load(): Promise<void> {
+    const { journal } = this.#parts;
+    const { index = 0, sequence = 0, pages = [] } = (await this.#snapshots.load()) ?? {};
+    await journal.catchUp();
+    this.states = new StateMap(pages);
+    this.isIncomplete = index < journal.first;
+    [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
+    await this.#readJournal();
+    // A truncated journal will use these indexes again.
+    if (index > journal.size) await this.#save().catch(ignoreConflict);
+  }
+
+  /** Notes that another node may have changed a table. */
+  markBehind(table: TableName): void {
+    this.#behind.set(table, {});
+  }
+
+  isBehind(table: TableName): boolean {
+    return this.#behind.has(table);
+  }
+
+  /** Resolves when `states` reflects each commit of these rows that the store has shown so far. */
+  async catchUp(keys: Iterable<string> = []): Promise<void> {
+    if (this.#parts.journal.isShared) return this.#follow();
+    await Promise.all([...keys].map((key) => this.#committing.get(key)));
+    await this.#resolveUnknown();
+  }
+
+  /** Commits a change together with the entry that gives `rows` their new states. */
+  async commit(change: StoreChange, rows: readonly RowEntry[]): Promise<CommitResult> {
+    if (this.#parts.journal.isShared) return this.#commitWith(change, this.#encode({ rows }));
+    const keys = rows.map(entryKey);
+    // Commits of one row take turns, so that their sequence numbers are in the order of the commits.
+    while (this.#unknown.size > 0 || keys.some((key) => this.#committing.has(key))) await this.catchUp(keys);
+    const turn = Promise.withResolvers<void>();
+    for (const key of keys) this.#committing.set(key, turn.promise);
+    try {
+      const events = this.#encode({ rows, sequence: ++this.#sequence });
+      const result = await this.#commitWith(change, events);
+      this.#applyAll(rows);
+      this.#append(events);
+      return result;
+    } catch (error) {
+      if (!isConflict(error)) this.#unknown.add(rows);
+      throw error;
+    } finally {
+      for (const key of keys) this.#committing.delete(key);
+      turn.resolve();
+    }
+  }
+
+  get hasUnsavedChanges(): boolean {
+    return this.#unsaved > 0;
+  }
+
+  /** Whether the next start would be slow, or retention is waiting for a snapshot. */
+  get isSaveDue(): boolean {
+    const { size, lastSegment } = this.#parts.journal;
+    const isLong = size - this.savedIndex >= SAVE_AFTER.entries || this.#unsaved >= SAVE_AFTER.changes;
+    return isLong || this.savedIndex < lastSegment;
+  }
+
+  readonly save = coalesceRuns(async () => {
+    await this.catchUp();
+    await this.#save();
+  });
+
+  /** Resolves when the entries of all finished commits have been appended, or have failed. */
+  async flush(): Promise<void> {
+    await this.#appending;
+  }
+
+  /** Journals an event that belongs to no commit. */
+  record(name: string, facts: JsonObject): Promise<void> {
+    return this.#parts.journal.append(this.#event(name, facts));
+  }
+
+  async #save(): Promise<void> {
+    // A snapshot would make the incomplete states look complete.
+    if (this.isIncomplete) return;
+    const { journal } = this.#parts;
+    const position = { index: journal.isShared ? this.#index : journal.size, sequence: this.#sequence };
+    if (!journal.isShared) await this.catchUp(this.#committing.keys());
+    const changes = this.#unsaved;
+    await this.#snapshots.save(position, this.states.pages);
+    this.#unsaved -= changes;
+    this.savedIndex = position.index;
+  }
+
+  readonly #follow = coalesceRuns(async () => {
+    const { journal } = this.#parts;
+    const behind = [...this.#behind];
+    await journal.catchUp();
+    await (this.#index < journal.first ? this.load() : this.#readJournal());
+    for (const [table, mention] of behind)
+      if (this.#behind.get(table) === mention) this.#behind.delete(table);
+  });
+
+  async #readJournal(): Promise<void> {
+    const { journal } = this.#parts;
+    const [size, floor] = [journal.size, this.#sequence];
+    const latest = new Map<string, number>();
+    for await (const entry of journal.read(this.#index, 'own')) {
+      const change = changeIn(entry);
+      this.#index = entry.index + 1;
+      if (change === undefined) continue;
+      const { sequence = this.#sequence + 1, rows } = change;
+      this.#sequence = Math.max(this.#sequence, sequence);
+      // An attacker can put an old event back into the outbox, and so at the end of the journal.
+      const isNew = (row: RowEntry) => sequence > (latest.get(entryKey(row)) ?? floor);
+      for (const row of rows.filter(isNew)) {
+        latest.set(entryKey(row), sequence);
+        this.#applyAll([row]);
+      }
+    }
+    this.#index = Math.max(this.#index, size);
+  }
+
+  #applyAll(rows: readonly RowEntry[]): void {
+    for (const row of rows) {
+      const key = entryKey(row);
+      for (const earlier of this.reads) earlier.getOrInsert(key, []).push(this.states.get(key));
+      this.states.set(key, row[2]);
+    }
+    this.#unsaved += rows.length;
+  }
+
+  /** A commit is atomic, and no later one has run, so its rows show whether it happened. */
+  readonly #resolveUnknown = coalesceRuns(async () => {
+    for (const rows of this.#unknown) {
+      const found = await Promise.all(rows.map(([table, id]) => this.#parts.store.get(table, id)));
+      if (rows.every(([, , state], i) => stateOf(found[i]) === state)) this.#applyAll(rows);
+      this.#unknown.delete(rows);
+    }
+  });
+
+  #event(name: string, facts: JsonObject): EncodedEvent {
+    const { encodeEvent, home, clock } = this.#parts;
+    return encodeEvent(lockholmEvent(name, home, clock.now(), facts));
+  }
+
+  #encode(change: Parameters<typeof splitChange>[0]): readonly EncodedEvent[] {
+    return splitChange(change).map((facts) => this.#event(ROWS_CHANGED, facts));
+  }
+
+  async #commitWith(change: StoreChange, events: readonly EncodedEvent[]): Promise<CommitResult> {
+    const own = await Promise.all(events.map((event) => outboxRow(event, this.#authenticator)));
+    return this.#parts.store.commit({ ...change, copies: [...(change.copies ?? []), ...own] });
+  }
+
+  /** The commit has succeeded whatever happens here. The outbox retries a failed append. */
+  #append(events: readonly EncodedEvent[]): void {
+    const { journal, journalled } = this.#parts;
+    this.#appending = Promise.allSettled(
+      events.map((event) => journal.append(event).then(() => journalled(event.id))),
+    );
+  }
+}

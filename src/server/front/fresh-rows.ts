@@ -1,0 +1,92 @@
+/** Starts the comparison of deciding rows with the journal: docs/decisions/fresh-rows.md. */
+import { DAY_MS } from '../../core/clock.ts';
+import { declarationTable } from '../../custody/declarations.ts';
+import { backupTable } from '../../operator/backup/record.ts';
+import type { Domain } from '../../operator/domain-keys/domain.ts';
+import { sharedSettingsTable } from '../../operator/shared-settings.ts';
+import { type FreshRows, REFUSAL_MESSAGE } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import { repeat } from '../../platform/audit/postgres/leader-work.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { retryConflicts } from '../../platform/database/conflict.ts';
+import { settingTable } from '../../platform/database/table.ts';
+import { actionTable } from '../../platform/service/custodians/actions.ts';
+import { rulesTable } from '../../platform/service/custodians/rules.ts';
+import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
+
+/** The end of a start and an approval read these, so a refusal of their rows would leave no way to accept them. */
+const NEEDED_TO_ACCEPT = [
+  settingTable,
+  sharedSettingsTable,
+  accountTable,
+  declarationTable,
+  backupTable,
+  rulesTable,
+  actionTable,
+];
+
+const COMPARE_TICK_MS = 10_000;
+const SAVE_TICK_MS = 1000;
+
+/** Call it after `domain.start`, which refuses a domain state from before the journal knew the rows. */
+export async function checkRowsAtStart(
+  { log }: StartContext,
+  freshRows: FreshRows,
+  domain: Domain,
+  isRestored: boolean,
+): Promise<void> {
+  if (freshRows.mode === 'trusting') {
+    log.warn(
+      'this is the first start that checks rows against the journal: it trusts the rows that it finds, ' +
+        'so an earlier rollback stays undetected',
+    );
+    await freshRows.log.record('RowsTrusted', {});
+    await retryConflicts(() => freshRows.trust(freshRows.tables));
+    freshRows.log.isIncomplete = false;
+    await retryConflicts(freshRows.log.save);
+    await retryConflicts(() => domain.sealRowLog());
+    freshRows.mode = 'starting';
+  }
+  if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
+  if (freshRows.log.isIncomplete) {
+    freshRows.mode = 'held';
+    log.error(REFUSAL_MESSAGE, { reason: 'the snapshot of their states is missing or too old' });
+  }
+  await freshRows.compare(NEEDED_TO_ACCEPT);
+}
+
+/** Compares all rows in the background, now and daily. The leader also stores snapshots. */
+export function watchRows({ log, closing }: StartContext, { freshRows, leader }: StoreAndJournal): void {
+  const report = (error: Error) => log.warn('rows could not be compared with the journal', { error });
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  let compared = Number.NEGATIVE_INFINITY;
+  const comparing = repeat({ tickMs: COMPARE_TICK_MS, report }, signal, async () => {
+    await freshRows.log.catchUp();
+    await freshRows.recheck();
+    if (performance.now() - compared < DAY_MS) return;
+    await freshRows.compare(freshRows.tables, signal);
+    compared = performance.now();
+  });
+  closing.defer(() => {
+    stopping.abort();
+    return comparing;
+  });
+  closing.defer(
+    leader.whileLeading((term) => {
+      const saving = repeat({ tickMs: SAVE_TICK_MS, report: notSaved(log) }, term.signal, async () => {
+        if (freshRows.log.isSaveDue) await freshRows.log.save();
+      });
+      return () => saving;
+    }),
+  );
+}
+
+/** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
+export async function saveRowStates({ log }: StartContext, { freshRows, postgres }: StoreAndJournal) {
+  await freshRows.log.flush();
+  if (postgres === undefined && freshRows.log.hasUnsavedChanges)
+    await freshRows.log.save().catch(notSaved(log));
+}
+
+const notSaved = (log: StartContext['log']) => (error: unknown) =>
+  log.warn('the states of rows were not stored, so the next start reads more of the journal', { error });

@@ -1,0 +1,209 @@
+/** An attacker who can write to the database puts back, removes and revives rows, on both stores. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { after, describe, test } from 'node:test';
+import * as kms from '@aws-sdk/client-kms';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { storePath } from '../../src/operator/data-files.ts';
+import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
+import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
+import { eventsOf, kmsClient } from '../custodians/tenant.ts';
+import { lockholm } from '../support/command-line.ts';
+import { establishCustodians, runApproved } from '../support/custodians.ts';
+import { createRootKey, startNodes } from '../support/nodes.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer, type TestServer } from '../support/server.ts';
+
+await requirePrograms('postgres');
+const postgres = await startPostgres();
+const folder = await mkdtemp(join(tmpdir(), 'lockholm-fresh-'));
+after(async () => {
+  await postgres.destroy();
+  await rm(folder, { recursive: true, force: true });
+});
+
+interface Target {
+  start(): Promise<TestServer>;
+  /** `ROWS` stands for the table of rows. */
+  edit(statement: string): Promise<unknown>;
+  stop(): Promise<unknown>;
+}
+
+async function onSqlite(): Promise<Target> {
+  const data = join(folder, 'data');
+  return {
+    start: () => startServer({ data, refusesRows: true }),
+    async edit(statement) {
+      using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
+      database.exec(statement.replaceAll('ROWS', 'row'));
+    },
+    stop: async () => undefined,
+  };
+}
+
+async function onPostgres(): Promise<Target> {
+  const url = await postgres.createDatabase();
+  const cluster = await startNodes(url, 1, { refusesRows: true });
+  const started = [...cluster.nodes];
+  return {
+    start: async () => started.pop() ?? cluster.add(),
+    edit: (statement) => sql(url, statement.replaceAll('ROWS', 'lockholm.stored_row')),
+    stop: cluster.stop,
+  };
+}
+
+const putBack = (where: string) =>
+  `DELETE FROM ROWS WHERE ${where}; INSERT INTO ROWS SELECT * FROM earlier WHERE ${where}`;
+const check = (server: TestServer) => callOperator<CheckedRows>(server.data, 'CheckRows', {});
+const kinds = async (server: TestServer) =>
+  (await check(server)).Rows.map(({ Kind, Table }) => `${Kind} ${Table}`);
+const run = (server: TestServer, ...args: string[]) => lockholm([...args, '--data', server.data]);
+const isRefused = (error: { $metadata?: { httpStatusCode?: number } }) =>
+  (error.$metadata?.httpStatusCode ?? 0) >= 500;
+
+for (const open of [onSqlite, onPostgres])
+  describe(open === onSqlite ? 'on SQLite' : 'on PostgreSQL', async () => {
+    const target = await open();
+    let server = await target.start();
+    after(async () => {
+      await server.stop();
+      await target.stop();
+    });
+    const [credentials, revoked] = [await createRootKey(server.data), await createRootKey(server.data)];
+    const client = (as = credentials) => kmsClient(server, as);
+    const createKey = async () => (await client().send(new kms.CreateKeyCommand())).KeyMetadata?.KeyId;
+    const encrypt = (KeyId: string | undefined, as = credentials) =>
+      client(as).send(new kms.EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
+    const [denied, untouched] = [await createKey(), await createKey()];
+    for (const AliasName of ['alias/deleted', 'alias/hidden'])
+      await client().send(new kms.CreateAliasCommand({ AliasName, TargetKeyId: untouched }));
+
+    test('a revoked access key, an old policy, a revived alias and a removed one are refused', async () => {
+      await target.edit('CREATE TABLE earlier AS SELECT * FROM ROWS');
+      const AccessKeyId = revoked.accessKeyId;
+      await callOperator(server.data, 'UpdateAccessKey', { AccessKeyId, Status: 'Inactive' });
+      const Statement = [
+        { Effect: 'Allow', Principal: { AWS: '000000000000' }, Action: 'kms:*', Resource: '*' },
+        { Effect: 'Deny', Principal: '*', Action: 'kms:Encrypt', Resource: '*' },
+      ];
+      const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+      await client().send(new kms.PutKeyPolicyCommand({ KeyId: denied, Policy }));
+      await client().send(new kms.DeleteAliasCommand({ AliasName: 'alias/deleted' }));
+      assert.equal((await run(server, 'rows', 'check')).code, 0);
+      await server.kill();
+      await target.edit(putBack("tbl IN ('access-key', 'key', 'alias')"));
+      await target.edit("DELETE FROM ROWS WHERE tbl = 'alias' AND id LIKE '%hidden'");
+      server = await target.start();
+
+      await assert.rejects(encrypt(untouched, revoked), isRefused);
+      await assert.rejects(encrypt(denied), isRefused);
+      await assert.rejects(encrypt('alias/deleted'), isRefused);
+      await assert.rejects(encrypt('alias/hidden'), isRefused);
+      const again = new kms.CreateAliasCommand({ AliasName: 'alias/hidden', TargetKeyId: untouched });
+      await assert.rejects(client().send(again), isRefused);
+      await encrypt(untouched);
+      const expected = ['missing alias', 'old access-key', 'old key', 'revived alias'];
+      assert.deepEqual((await kinds(server)).sort(), expected);
+    });
+
+    test('the log, the journal, the status and the custody report show the refusal', async () => {
+      assert.match(server.logged(), /contradict the journal/);
+      assert.match((await run(server, 'audit', 'tail', '--event', 'RowsRefused')).stdout, /RowsRefused/);
+      assert.match((await run(server, 'status', '--check')).stdout, /put back or removed/);
+      const { code, stderr } = await run(server, 'rows', 'check');
+      assert.equal(code, 1);
+      assert.match(stderr, /lockholm rows accept \w{32}/);
+    });
+
+    test('deleting the snapshot does not make a start trust the rows', async () => {
+      await server.stop();
+      await target.edit("DELETE FROM ROWS WHERE tbl = 'row-states'");
+      server = await target.start();
+      await assert.rejects(encrypt(untouched, revoked), isRefused);
+      await encrypt(untouched);
+      assert.equal((await check(server)).Count, 4);
+    });
+
+    test('a server without a declaration serves only its operator, until custodians accept the rows', async () => {
+      await establishCustodians(server.data);
+      await server.stop();
+      await target.edit("DELETE FROM ROWS WHERE tbl = 'declaration'");
+      server = await target.start();
+      await assert.rejects(encrypt(untouched), isRefused);
+      await assert.rejects(callOperator(server.data, 'RevokeSessions', {}));
+      assert.equal((await fetch(`${server.endpoint}/healthz`)).status, 503);
+      assert.match((await run(server, 'custody', 'report')).stdout, /contradict the journal/);
+
+      const { Digest, Rows } = await check(server);
+      assert(Rows.some(({ Kind, Table }) => Kind === 'missing' && Table === 'declaration'));
+      assert.match((await run(server, 'rows', 'accept', Digest)).stderr, /cannot do this alone/);
+      await assert.rejects(runApproved(server.data, 'AcceptRows', { Digest: 'other' }), /not the rows/);
+      await runApproved(server.data, 'AcceptRows', { Digest });
+      await server.kill();
+      server = await target.start();
+      await encrypt(denied, revoked);
+      assert.equal((await check(server)).Count, 0);
+      assert.match((await run(server, 'custody', 'report')).stdout, /were accepted/);
+    });
+  });
+
+test('a node refuses the row that it knew last, once another node has replaced it', async (t) => {
+  const url = await postgres.createDatabase();
+  const cluster = await startNodes(url, 2, { refusesRows: true });
+  t.after(cluster.stop);
+  const [a, b] = cluster.nodes as [TestServer, TestServer];
+  const list = () => kmsClient(b, cluster.credentials).send(new kms.ListKeysCommand());
+  await list();
+  await sql(url, 'CREATE TABLE earlier AS SELECT * FROM lockholm.stored_row');
+  await callOperator(a.data, 'UpdateAccessKey', {
+    AccessKeyId: cluster.credentials.accessKeyId,
+    Status: 'Inactive',
+  });
+  await sql(url, putBack("tbl = 'access-key'").replaceAll('ROWS', 'lockholm.stored_row'));
+  await assert.rejects(list(), isRefused);
+});
+
+test('not prevented: a database that hides a change from the feed keeps a revoked key working on one node', async (t) => {
+  const url = await postgres.createDatabase();
+  const cluster = await startNodes(url, 2);
+  t.after(cluster.stop);
+  const [a, b] = cluster.nodes as [TestServer, TestServer];
+  const list = (node: TestServer) => kmsClient(node, cluster.credentials).send(new kms.ListKeysCommand());
+  await list(b);
+  await sql(
+    url,
+    "CREATE RULE hide AS ON INSERT TO lockholm.change WHERE NEW.tbl = 'access-key' DO INSTEAD NOTHING",
+  );
+  await callOperator(a.data, 'UpdateAccessKey', {
+    AccessKeyId: cluster.credentials.accessKeyId,
+    Status: 'Inactive',
+  });
+  await assert.rejects(list(a));
+  await list(b);
+});
+
+test('only the first start on data of an earlier release trusts the rows, and no tenant has their entries', async (t) => {
+  const data = join(folder, 'earlier');
+  await cp(join(import.meta.dirname, '..', 'vectors', 'data-folder'), data, { recursive: true });
+  execFileSync('chmod', ['-R', 'u=rwX,go=', data]);
+  const first = await startServer({ data });
+  await first.stop();
+  assert.match(first.logged(), /trusts the rows that it finds/);
+  const accounts = (await eventsOf(data))
+    .filter(({ name }) => name === 'RowsChanged')
+    .map(({ account }) => account);
+  assert.deepEqual([...new Set(accounts)], [OPERATOR_ACCOUNT]);
+  {
+    using database = new DatabaseSync(storePath(data));
+    database.exec("DELETE FROM row WHERE tbl IN ('row-states', 'access-key')");
+  }
+  const second = await startServer({ data, refusesRows: true });
+  t.after(() => second.stop());
+  assert.doesNotMatch(second.logged(), /trusts the rows/);
+  assert((await kinds(second)).includes('missing access-key'));
+});

@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict';
+import { hash, randomInt } from 'node:crypto';
+import { dirname, join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
+import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { ignoreConflict } from '../../src/platform/database/conflict.ts';
+import { type Store, StoreError } from '../../src/platform/database/contract.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import type { MacFacts, RowAuthenticator } from '../../src/platform/database/rows-contract.ts';
+import { scanAll } from '../../src/platform/database/scan-all.ts';
+import { defineTable, joinChanges, untypedTable } from '../../src/platform/database/table.ts';
+import { withCommit } from '../../src/platform/database/with-commit.ts';
+import { temporaryStore } from '../database/temporary.ts';
+import { readVectors } from '../support/vectors.ts';
+
+const table = defineTable<object>({ ...untypedTable('policy'), isDeciding: true });
+const macOf = ({ table: name, id, version, content }: MacFacts) =>
+  hash('sha256', `${name} ${id} ${version} ${Buffer.from(content)}`, 'buffer');
+const authenticator: RowAuthenticator = {
+  authenticate: async (rows) => rows.map(macOf),
+  verify: async (rows) => rows.map((row) => macOf(row).equals(row.mac)),
+};
+const silent = { info() {}, warn() {}, error() {} };
+
+async function setUp(t: TestContext) {
+  const { store, file, destroy } = await temporaryStore();
+  const clock = { time: Date.now(), now: () => clock.time };
+  const retention = { index: 0 };
+  const options = {
+    node: 'n',
+    clock,
+    segmentBytes: 4096,
+    retentionDays: 1,
+    neededIndex: () => retention.index,
+  };
+  const journal = await openJournal(join(dirname(file), 'journal'), options);
+  t.after(async () => {
+    await journal.close();
+    await destroy();
+  });
+  const home = { account: '999999999999', region: 'us-east-1' };
+  const parts = { journal, clock, home, log: silent, encodeEvent: createEncoder('n'), journalled() {} };
+  /** Like a start after a kill: nothing is saved first. */
+  const start = async (through: Store = store) => {
+    await journal.settled();
+    const fresh = new FreshRows({ ...parts, store: through }, [table]);
+    await fresh.open(authenticator);
+    fresh.mode = 'serving';
+    return { fresh, rows: await openRows(fresh.store, authenticator, { cacheRows: 1 }) };
+  };
+  const remove = async (name: string, id: string) =>
+    store.commit({ delete: [{ table: name, id, version: (await store.get(name, id))?.version ?? 0 }] });
+  return { store, journal, clock, retention, start, remove };
+}
+
+test('states and pages match the vectors', async (t) => {
+  const vectors = readVectors<{
+    rows: { table: string; id: string; version: number; content: string; state: string }[];
+    page: string;
+  }>('fresh-rows');
+  const { store, start } = await setUp(t);
+  const { log } = (await start()).fresh;
+  assert.equal(vectors.rows.length, 2);
+  for (const row of vectors.rows) {
+    assert.equal(stateOf({ ...row, content: Buffer.from(row.content) }), row.state);
+    log.states.set(keyOf(row), row.state);
+  }
+  await log.save();
+  assert(await store.get('row-states', vectors.page));
+});
+
+test('the map of states agrees with a plain map while its pages split and empty', () => {
+  const [states, model] = [new StateMap(), new Map<string, string>()];
+  for (let i = 0; i < 9000; i++) model.set(String(randomInt(5000)), `s${i}`);
+  for (const [key, state] of model) states.set(key, state);
+  for (const key of model.keys().filter((one) => one < '4')) {
+    states.set(key, ABSENT);
+    model.delete(key);
+  }
+  assert.deepEqual([...states.keysFrom('')], [...model.keys()].sort());
+  for (let i = 0; i < 5000; i++) assert.equal(states.get(String(i)), model.get(String(i)) ?? ABSENT);
+});
+
+test('concurrent commits, reads, scans and snapshots raise no alarm, nor does the next start', async (t) => {
+  const { start } = await setUp(t);
+  const { fresh, rows } = await start();
+  const write = async () => {
+    const id = ['a', 'b', '\uffff', '\u{10000}'][randomInt(4)] ?? '';
+    const row = await rows.get(table, id);
+    const change = row && randomInt(2) ? table.delete(row) : table.upsert(id, row, { n: randomInt(9) });
+    await rows.commit(change).catch(ignoreConflict);
+  };
+  const work = [write, write, write, write, () => rows.scan(table, '', { limit: 2 }), () => fresh.compare()];
+  const repeat = async (step: () => Promise<unknown>, times = 60) => {
+    for (let i = 0; i < times; i++) await step();
+  };
+  await Promise.all([...work.map((step) => repeat(step)), repeat(fresh.log.save, 8)]);
+  assert.equal(fresh.refused.size, 0);
+  assert.deepEqual(await (await start()).fresh.compare(), []);
+});
+
+test('a row that is missing from any page of a scan is noticed, also in a large commit', async (t) => {
+  const { start, remove } = await setUp(t);
+  const { rows } = await start();
+  const ids = Array.from({ length: 1200 }, (_, i) => `x/${String(i).padStart(40, '0')}`);
+  await rows.commit(joinChanges(ids.map((id) => table.insert(id, {}))));
+  assert.deepEqual(await (await start()).fresh.compare(), []);
+  await remove(table.name, ids[500] ?? '');
+  assert.equal((await rows.scan(table, 'x/', { limit: 500 })).length, 500);
+  await assert.rejects(Array.fromAsync(scanAll(rows, table, 'x/')), /is missing/);
+  await assert.rejects(rows.commit(table.insert(ids[500] ?? '', { other: true })), /is missing/);
+});
+
+test('an old entry that is appended again does not revive its row', async (t) => {
+  const { store, journal, start } = await setUp(t);
+  const { fresh, rows } = await start();
+  await rows.commit(table.insert('a', {}));
+  const [[event], row, stored] = [
+    await store.outbox(1),
+    await store.get(table.name, 'a'),
+    await rows.get(table, 'a'),
+  ];
+  assert(event && row && stored);
+  await rows.commit(table.delete(stored));
+  await store.commit({ put: [row] });
+  for (const save of [async () => undefined, fresh.log.save]) {
+    await save();
+    await journal.append(event);
+    await assert.rejects((await start()).rows.get(table, 'a'), /is revived/);
+  }
+});
+
+for (const isApplied of [true, false])
+  test(`a commit with a lost answer raises no alarm if it was ${isApplied ? 'applied' : 'dropped'}`, async (t) => {
+    const { store, start } = await setUp(t);
+    const { rows } = await start(
+      withCommit(store, async (change) => {
+        if (isApplied) await store.commit(change);
+        throw new StoreError('unavailable', 'no answer');
+      }),
+    );
+    await assert.rejects(rows.commit(table.insert('a', {})));
+    assert.equal((await rows.get(table, 'a')) !== undefined, isApplied);
+  });
+
+test('the snapshot replaces expired entries, and its loss is then noticed and not saved', async (t) => {
+  const { journal, clock, retention, start, remove } = await setUp(t);
+  const { fresh, rows } = await start();
+  for (let i = 0; i < 40; i++) {
+    await rows.commit(table.insert(String(i), {}));
+    clock.time += DAY_MS;
+    if (i === 20) await fresh.log.save();
+    retention.index = fresh.neededIndex;
+  }
+  assert(journal.first > 0);
+  const next = (await start()).fresh;
+  assert.deepEqual([next.log.isIncomplete, await next.compare()], [false, []]);
+  await remove('row-states', 'root');
+  await (await start()).fresh.log.save();
+  assert((await start()).fresh.log.isIncomplete);
+});
