@@ -10,6 +10,10 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       `  ${HsmId} at ${Address}: ${Command === undefined && Problem !== undefined ? `${State}. ${Problem}` : State}`,
       ...(Command === undefined ? [] : [`    ${Command}`]),
     ]),
+    // A server of an earlier version does not send the list.
+    ...(cluster.UnerasedHsms ?? []).map(
+      (id) => `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
+    ),
     ...(cluster.Device === undefined
       ? []
       : [`  keys in the device ${cluster.Device}, and in no backup of Lockholm`]),
@@ -22,8 +26,11 @@ function backupText(cluster: ShownCluster): readonly string[] {
     return created === undefined
       ? []
       : [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}`];
+  const isCertain = MissingKeys > 0 || cluster.Hsms.every(({ State }) => State !== 'unknown');
   return [
-    created === undefined ? 'IN NO BACKUP' : `CHANGED since its newest backup, of ${created}`,
+    created === undefined
+      ? 'IN NO BACKUP'
+      : `${isCertain ? 'CHANGED' : 'MAY HAVE CHANGED'} since its newest backup, of ${created}`,
     ...missingKeys(cluster),
     Problem === undefined
       ? `  lockholm hsm backup --cluster-id ${ClusterId}`

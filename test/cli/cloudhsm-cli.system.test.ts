@@ -119,6 +119,20 @@ test('key generate-asymmetric-pair ec, key import pem, and signatures of digests
   assert.ok(verify(null, DATA, await publicKey('ed'), Buffer.from(signature, 'base64')));
 });
 
+test('the keys of a pair share an id that no other pair has, unless ids are given', async () => {
+  const ids = async (more = '') => {
+    const made = await run(
+      `key generate-asymmetric-pair ec --curve secp256r1 --public-label paired --private-label paired${more}`,
+    );
+    return [made.public_key.attributes.id, made.private_key.attributes.id];
+  };
+  const [first, second] = [await ids(), await ids()];
+  assert.equal(first[0], first[1]);
+  assert.notEqual(first[0], second[0]);
+  assert.deepEqual(await ids(' --private-attributes id=0x07'), ['0x07', '0x07']);
+  assert.deepEqual(await ids(' --public-attributes id=0x08 --private-attributes id=0x09'), ['0x08', '0x09']);
+});
+
 test('key generate-symmetric, key set-attribute, key wrap and key unwrap', async () => {
   await run(
     'key generate-symmetric aes --label kek --key-length-bytes 16 --attributes wrap=true unwrap=true',

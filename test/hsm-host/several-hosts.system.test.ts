@@ -107,6 +107,8 @@ async function keepCreating({ hsm }: Zone): Promise<() => Promise<void>> {
   };
 }
 
+const status = async (): Promise<string> => (await lockholm(['status', '--data', server.data])).stdout;
+
 async function moreKeys(): Promise<void> {
   const wanted = acknowledged.length + 10;
   await waitFor('more keys', async () => acknowledged.length >= wanted);
@@ -155,6 +157,17 @@ test('a partition stops the creation of keys but not their use, and is reported'
   for (const stop of stops) await stop();
 });
 
+test('status does not claim a complete backup while the host of the last changes is down', async () => {
+  assert.equal((await lockholm(['hsm', 'backup', '--cluster-id', id, '--data', server.data])).code, 0);
+  await (await user.login(id, a.hsm)).call('createUser', { user: 'eve', password: 'eve-password', role: 1 });
+  await a.machine.kill();
+  await user.hsmReaches(id, a.hsm, 'DEGRADED', /cannot be reached/);
+  const shown = await status();
+  await restart(a);
+  await user.hsmReaches(id, a.hsm, 'ACTIVE');
+  assert.match(shown, /MAY HAVE CHANGED since its newest backup/);
+});
+
 test('no acknowledged key is lost when either host is killed', async () => {
   for (const [victim, survivor] of [
     [a, b],
@@ -201,6 +214,7 @@ test('a lost HSM is replaced on a third host, and erased when its own host is ba
   await kms.decrypt(kmsKey);
   const files = join(a.data, 'hsm', a.hsm);
   assert.ok(existsSync(files));
+  assert.match(await status(), new RegExp(`${a.hsm}: deleted, but NOT ERASED`));
   await restart(a);
   await waitFor('the erasure', async () => !existsSync(files));
 });

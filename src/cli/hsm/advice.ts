@@ -15,7 +15,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
     '--with-unlock-code FILE. Nor does a user whose password has 32 characters.',
   'members-down':
     'Nothing was changed. Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
-    'Bring it back (lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM',
+    'Bring it back (start its machine, then lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM',
   'not-extractable':
     'A key created without --extractable cannot be exported. Unlike in cloudhsm-cli, that is the default.',
   'not-wrappable': 'To see its attributes: lockholm hsm key list --verbose --json',
@@ -65,7 +65,7 @@ export function adviseOnError(
     ?.replace('CLUSTER_ID', (name) => quoteForShell(peer?.clusterId || name))
     .replace('HSM_ID', (name) => quoteForShell(peer?.hsmId || name));
   const why = reason === '' ? error.message : `${error.message}: ${reason}`;
-  const message = `${where}: ${why.replace(/[.]?$/, '.')}`;
+  const message = `${where}: ${why.replace(`${where}: `, '').replace(/[.]?$/, '.')}`;
   return new Failure(next === undefined ? message : `${message} ${next}`, undefined, error);
 }
 

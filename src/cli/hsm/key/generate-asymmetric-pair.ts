@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { takeRandom } from '../../../core/random-pool.ts';
 import type { AttributeValues } from '../../../hsm/protocol/attributes.ts';
 import { CKM } from '../../../pkcs11/constants.ts';
 import { print } from '../../output.ts';
@@ -15,6 +16,8 @@ interface Options extends LoginOptions {
   readonly publicAttributes?: AttributeValues;
   readonly privateAttributes?: AttributeValues;
 }
+
+const ID_SIZE = 16;
 
 export function registerGenerateAsymmetricPair(key: Command): void {
   const group = key.command('generate-asymmetric-pair').description('generate a key pair inside the HSMs');
@@ -57,8 +60,11 @@ const addPairOptions = (command: Command): Command =>
   );
 
 function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
-  const publicTemplate = storedTemplate(options.publicLabel, { ...options.publicAttributes, ...parameters });
-  const privateTemplate = storedTemplate(options.privateLabel, options.privateAttributes);
+  const { publicAttributes, privateAttributes } = options;
+  // OpenSSH and Java find the private key by the id of the public one. Among keys without an id they take any.
+  const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? takeRandom(ID_SIZE);
+  const publicTemplate = storedTemplate(options.publicLabel, { ID, ...publicAttributes, ...parameters });
+  const privateTemplate = storedTemplate(options.privateLabel, { ID, ...privateAttributes });
   return withUserSession(options, async ({ connection }) => {
     const made = await connection.call('generateKeyPair', { mechanism, publicTemplate, privateTemplate });
     const publicKey = await describeKey(connection, made.publicHandle);

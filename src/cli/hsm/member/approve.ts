@@ -76,7 +76,7 @@ async function confirmIdentity({ identity }: Options, hsmId: string, shown: stri
   if (identity === undefined) {
     const answer = await ask(
       `${told}The holder of this identity’s key gets every key of the cluster. Approve it? (yes or no) `,
-      `${told}Compare it with what the server shows. To approve it: --identity ${shown}`,
+      `${told}Compare it with what lockholm hsm info shows on the machine of that HSM. To approve it: --identity ${shown}`,
     );
     if (answer.trim() !== 'yes') throw new Failure('Not approved; nothing was done.');
   } else if (identity !== shown) {

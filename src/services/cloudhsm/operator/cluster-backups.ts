@@ -24,7 +24,7 @@ export interface SavedCluster extends AccountRegion {
   readonly device?: string;
   /** Why the cluster cannot be backed up now, and what to do. */
   readonly problem?: string;
-  /** Users or keys in its HSMs changed since its newest backup. */
+  /** Users or keys in its HSMs changed since its newest backup, or an HSM cannot say that they did not. */
   readonly changed: boolean;
   /** The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids. */
   readonly missingKeys: number;
@@ -139,8 +139,9 @@ export class ClusterBackups {
   async #hasChanged({ state, hsms }: ClusterRecord, backup: BackupRecord | undefined): Promise<boolean> {
     if (state !== 'ACTIVE') return false;
     const held = backup?.content?.changes ?? {};
-    const changes = await changesOf(hsms, this.#parts.cloudHsm);
-    return Object.entries(changes).some(([id, made]) => made > (held[id] ?? 0));
+    // Each HSM counts only its own changes, so the others cannot answer for one that is unreachable.
+    const changes = await changesOf(hsms, this.#parts.cloudHsm, true).catch(() => undefined);
+    return changes === undefined || Object.entries(changes).some(([id, made]) => made > (held[id] ?? 0));
   }
 
   /** Returns the ids of KMS keys that were created in the HSMs after the backup started. */

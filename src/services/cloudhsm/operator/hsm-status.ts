@@ -37,6 +37,8 @@ const cluster = structure(
     /** `attended` or `unattended`. */
     Start: text,
     Hsms: listOf(hsm),
+    /** The ids of HSMs that were deleted while their machine could not be reached, and still have their keys. */
+    UnerasedHsms: listOf(text),
   },
   ['Device', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
 );
@@ -90,6 +92,7 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   State: clusterState(of, parts.host).State,
   Start: of.start,
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
+  UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
 });
 
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {

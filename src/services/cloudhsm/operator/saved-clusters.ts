@@ -24,7 +24,7 @@ export const savedClusterMembers = {
   Device: text,
   /** Why the cluster cannot be backed up, and what to do. */
   Problem: text,
-  /** Whether users or keys in its HSMs have changed since the backup. */
+  /** Whether users or keys in its HSMs have changed since the backup. Also true if an HSM cannot be asked. */
   Changed: flag,
   /** The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids. */
   MissingKeys: count,
