@@ -225,7 +225,8 @@ test('nine days later, a restore keeps the TLS authority and the journal, and th
     env: { NODE_OPTIONS: `--require ${path('clock.cjs')}` },
   };
   const isRetained = async () => {
-    // Retention runs when a segment is closed.
+    // Retention runs when a segment is closed, and waits for the tree.
+    await site.operator('CreateCheckpoint');
     const segments = async () =>
       (await readdir(path('data/journal')))
         .filter((name) => name.endsWith('.log'))

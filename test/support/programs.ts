@@ -21,6 +21,8 @@ interface Source {
   readonly command: string;
   /** Its package in conda-forge, which needs no root to install. */
   readonly conda?: string;
+  /** Its Go package and version, which `go install` builds. */
+  readonly go?: string;
   /** The file that shows that it is installed, if the PATH does not. */
   readonly file?: string;
   /** Whether a program on the PATH is recent enough. */
@@ -53,6 +55,16 @@ const sources = {
   git: { command: 'apt-get install git', conda: 'git' },
   haproxy: { command: 'apt-get install haproxy', file: '/usr/sbin/haproxy' },
   helm: { command: 'install micromamba, then npm run test:system', conda: 'kubernetes-helm=4.2' },
+  /** Since 1.21, Go fetches the later release that a module asks for. Debian 12 has 1.19. */
+  go: {
+    command: 'install micromamba, then npm run test:system',
+    conda: 'go-nocgo>=1.24',
+    accepts: (file) => Number(/go1\.(\d+)/.exec(`${spawnSync(file, ['version']).stdout}`)?.[1]) >= 21,
+  },
+  litewitness: {
+    command: 'install Go, then npm run test:system',
+    go: 'filippo.io/torchwood/cmd/litewitness@v0.6.1',
+  },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
@@ -84,6 +96,8 @@ const sources = {
   script: { command: 'apt-get install bsdutils' },
   sha256sum: { command: 'apt-get install coreutils', conda: 'coreutils' },
   'softhsm2-util': { command: 'apt-get install softhsm2' },
+  'ssh-add': { command: 'apt-get install openssh-client', conda: 'openssh' },
+  'ssh-agent': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'systemd-analyze': { command: 'apt-get install systemd' },
   'systemd-socket-activate': { command: 'apt-get install systemd' },
@@ -97,6 +111,10 @@ const sources = {
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
   weed: { command: 'install micromamba, then npm run test:system', conda: 'seaweedfs=4.18' },
+  witnessctl: {
+    command: 'install Go, then npm run test:system',
+    go: 'filippo.io/torchwood/cmd/witnessctl@v0.6.1',
+  },
 } satisfies Record<string, Source>;
 
 type Program = keyof typeof sources;
@@ -136,10 +154,11 @@ export const findProgram = (name: Program): string | undefined =>
 const isOnPath = (name: string, accepts?: Source['accepts']): boolean =>
   findOnPath(name, accepts) !== undefined;
 
-function provide(name: string, { conda, file, accepts }: Source): boolean {
+function provide(name: string, { conda, go, file, accepts }: Source): boolean {
   if (file !== undefined) return existsSync(file);
   if (!isOnPath(name, accepts) && conda !== undefined && isOnPath('micromamba'))
     installFromConda(name, conda);
+  if (go !== undefined && !isOnPath(name) && provide('go', sources.go)) installFromGo(name, go);
   return isOnPath(name, accepts);
 }
 
@@ -167,4 +186,16 @@ function installFromConda(name: string, conda: string): void {
   const [versioned] = globSync(`**/${name}_v*`, { cwd: prefix });
   symlinkSync(join(prefix, versioned ?? join('bin', name)), join(folder, name));
   renameSync(join(folder, name), join(installed, name));
+}
+
+function installFromGo(name: string, source: string): void {
+  mkdirSync(installed, { recursive: true });
+  const folder = mkdtempSync(join(cache, `${name}-`));
+  const env = { ...process.env, GOBIN: folder };
+  const { status } = spawnSync(findProgram('go') ?? 'go', ['install', source], {
+    env,
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
+  if (status === 0) renameSync(join(folder, name), join(installed, name));
+  rmSync(folder, { recursive: true });
 }

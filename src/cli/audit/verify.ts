@@ -7,6 +7,7 @@ import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog
 import { TileTree } from '../../core/tlog/tiles.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
 import { verifyEntries } from '../../platform/audit/tree/verify.ts';
+import { RowError } from '../../platform/database/rows-contract.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -23,6 +24,7 @@ export interface VerifyOptions {
   readonly data: string;
   readonly json?: boolean;
   readonly quiet?: boolean;
+  readonly all?: boolean;
   readonly state?: string;
   readonly key?: string;
   readonly witness?: readonly string[];
@@ -41,14 +43,17 @@ export function registerVerify(audit: Command): void {
     )
     .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
     .option('--quiet', 'print nothing unless the check fails')
+    .option('--all', 'as the operator, without retention: fail if entries were removed or bodies erased')
     .option('--new', 'as a tenant, check only the entries since the last check')
     .option('--accept-loss', 'as a tenant, continue after a restore, or after entries expired unchecked')
     .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
   addTrustOptions(command);
   addServerOptions(addProfileOptions(command)).action(
     async (file: string | undefined, options: VerifyOptions & TenantVerifyOptions) => {
-      if (file !== undefined || isTenant(options))
+      if (file !== undefined || isTenant(options)) {
+        if (options.all) throw new Failure('--all is for the operator, with --data.', EXIT_USAGE);
         return (await import('./tenant/verify.ts')).verifyAsTenant(file, options);
+      }
       if (options.new || options.acceptLoss || options.events)
         throw new Failure('--new, --accept-loss and --events need --profile or an export.', EXIT_USAGE);
       const result = await verifyAsOperator(options);
@@ -65,10 +70,19 @@ async function verifyAsOperator(options: VerifyOptions) {
   const saved = await loadSaved(State);
   try {
     const { note, key, ...result } = await verifyLog(options.data, given ?? saved?.key, saved, witnesses);
+    const gone = result.Removed + result.ErasedBodies;
+    if (options.all && gone > 0)
+      throw new TlogError('mismatch', `${gone} entries were removed, or their bodies erased`);
     await save(State, key, note);
     return { ...result, Key: key.text, State };
   } catch (error) {
-    if (!(error instanceof TlogError || (error instanceof JournalError && error.code === 'corrupt')))
+    if (
+      !(
+        error instanceof TlogError ||
+        error instanceof RowError ||
+        (error instanceof JournalError && error.code === 'corrupt')
+      )
+    )
       throw error;
     const kept = saved === undefined ? '' : `\nThe saved checkpoint ${State} is unchanged.`;
     throw new Failure(

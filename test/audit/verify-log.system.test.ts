@@ -1,0 +1,182 @@
+/** Whole servers, with litewitness as their witness and Go's sumdb packages as an independent verifier. */
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { KMS } from '@aws-sdk/client-kms';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { createSealFile } from '../../src/engine/seal/file.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
+import type { CheckpointFacts } from '../../src/operator/tree/operations.ts';
+import { eventually } from '../operator/node.ts';
+import { lockholm } from '../support/command-line.ts';
+import {
+  approvedRequest,
+  establishCustodians,
+  runApproved,
+  runFile,
+  testRules,
+} from '../support/custodians.ts';
+import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
+import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startProcess, type TestServer } from '../support/server.ts';
+import { startWitness, verifyWithGo, witnessPrograms } from '../support/witness.ts';
+
+await requirePrograms('bash', 'postgres', ...witnessPrograms);
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-verify-'));
+const path = (name: string): string => join(folder, name);
+createSealFile(path('seal'));
+const witness = await startWitness();
+const witnessed = ['--witnesses', `${witness.key} ${witness.url}`];
+const servers: TestServer[] = [];
+after(async () => {
+  await Promise.all([witness, ...servers].map((each) => each.stop()));
+  rmSync(folder, { recursive: true });
+});
+
+async function start(name: string, ...args: readonly string[]): Promise<TestServer> {
+  const server = await startProcess({
+    data: path(name),
+    args: ['--seal', path('seal'), ...witnessed, ...args],
+  });
+  servers.push(server);
+  return server;
+}
+const checkpoint = ({ data }: TestServer) => callOperator<CheckpointFacts>(data, 'CreateCheckpoint', {});
+const status = ({ data }: TestServer) => callOperator<Status>(data, 'GetStatus', {});
+const problems = async (server: TestServer) => (await status(server)).Problems.map(({ Kind }) => Kind);
+const problemOf = async (server: TestServer) => (await checkpoint(server)).Witnesses[0]?.Problem ?? '';
+const verify = ({ data }: TestServer, state: string, ...args: readonly string[]) =>
+  lockholm(['audit', 'verify', '--data', data, '--state', path(state), ...args]);
+
+async function encrypt({ endpoint }: TestServer, credentials: TestNodes['credentials'], times: number) {
+  const kms = new KMS({ endpoint, region: 'us-east-1', credentials });
+  const KeyId = (await kms.createKey({})).KeyMetadata?.KeyId;
+  await Promise.all(Array.from({ length: times }, () => kms.encrypt({ KeyId, Plaintext: Buffer.of(1) })));
+  kms.destroy();
+}
+
+let server = await start('data', '--admin-listen', '127.0.0.1:0');
+const credentials = await createRootKey(server.data);
+let newest: CheckpointFacts;
+
+test('the witness and the verifier accept the log, across a kill and rotations', async () => {
+  const first = await checkpoint(server);
+  assert.ok((await problems(server)).includes('WitnessFailing'));
+  await witness.addLog(first.Key);
+  await encrypt(server, credentials, 300);
+  await callOperator(server.data, 'RotateDomainKey', {});
+  const { Size } = await checkpoint(server);
+  const { AdminEndpoint, Problems } = await status(server);
+  assert.ok(!Problems.some(({ Kind }) => /Witness|Checkpoint/.test(Kind)));
+  const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
+  assert.ok(metrics.includes(`lockholm_checkpoint_size ${Size}\n`) && metrics.includes('_cosignatures 1\n'));
+  assert.match((await lockholm(['status', '--data', server.data])).stdout, /cosigned by witness.example/);
+  await server.kill();
+  assert.equal((await verify(server, 'saved', '--witness', witness.key)).code, 0);
+  server = await start('data');
+  await callOperator(server.data, 'RotateSeal', {});
+  await server.stop();
+  server = await start('data');
+  newest = await checkpoint(server);
+  assert.deepEqual([newest.Key, newest.Witnesses[0]?.Size], [first.Key, newest.Size]);
+  assert.equal(await verifyWithGo(server.data, first.Key, first.Note), newest.Size);
+});
+
+test('both refuse a log that was put back, first as shortened and then as forked', async () => {
+  await server.stop();
+  cpSync(path('data'), path('copy'), { recursive: true });
+  server = await start('data');
+  await encrypt(server, credentials, 30);
+  newest = await checkpoint(server);
+  await verify(server, 'saved');
+  const copy = await start('copy');
+  assert.match(await problemOf(copy), /it has cosigned a longer log/);
+  await assert.rejects(verifyWithGo(copy.data, newest.Key, newest.Note), /invalid inputs in ProveTree/);
+  await encrypt(copy, credentials, 60);
+  assert.match(await problemOf(copy), /it has cosigned another history/);
+  await assert.rejects(verifyWithGo(copy.data, newest.Key, newest.Note), /invalid transparency proof/);
+  assert.ok((await problems(copy)).includes('WitnessDisagrees'));
+  assert.equal((await verify(copy, 'saved')).code, 3);
+  // Without a saved checkpoint or a witness, nothing shows it.
+  assert.equal((await verify(copy, 'none')).code, 0);
+
+  const script = [lockholmFunction, ...shellBlocks('docs/operate/verify-log.md')].join('\n');
+  const env = { PATH: process.env.PATH ?? '', LOCKHOLM_DATA: copy.data, XDG_STATE_HOME: folder };
+  const { code, stderr } = await runShell(script, { cwd: folder, env });
+  assert.equal(code, 0, stderr);
+  await witness.addLog((await checkpoint(copy)).Key);
+  assert.equal(await problemOf(copy), '');
+  await copy.stop();
+});
+
+test('a restore begins a new log, and approved actions wait for its witness', async () => {
+  const other = await startWitness('other.example');
+  const rules = { witnesses: [witness, other].map(({ key, url }) => ({ key, url })), cosignatures: 2 };
+  await assert.rejects(
+    establishCustodians(server.data, rules),
+    /needs a checkpoint with 2 cosignatures, but has 1/,
+  );
+  await other.addLog(newest.Key);
+  await establishCustodians(server.data, rules).finally(other.stop);
+  await assert.rejects(runApproved(server.data, 'RotateSeal', {}), /other.example: it cannot be reached/);
+  await encrypt(server, credentials, 1);
+  const Rules = JSON.stringify({ ...testRules, witnesses: rules.witnesses.slice(0, 1), cosignatures: 1 });
+  await runApproved(server.data, 'PutRules', { Rules, First: false });
+  assert.equal((await verify(server, 'saved')).code, 0);
+  assert.equal((await lockholm(['backup', 'create', path('backup'), '--data', server.data])).code, 0);
+  await checkpoint(server);
+  await verify(server, 'later');
+  await server.stop();
+
+  await lockholm(['backup', 'restore', path('backup'), '--data', path('restored')]);
+  server = await start('restored');
+  const request = await approvedRequest(server.data, 'PromoteServer', { UpToDate: false });
+  await assert.rejects(runFile(server.data, request), /does not know this log/);
+  await witness.addLog((await checkpoint(server)).Key);
+  await runFile(server.data, request);
+  assert.match((await verify(server, 'saved', '--witness', witness.key)).stdout, /from the earlier log/);
+  assert.match(
+    (await verify(server, 'later')).stderr,
+    /does not extend the saved checkpoint.*has begun a new log/,
+  );
+  await server.stop();
+});
+
+test('nodes on PostgreSQL share one tree, and refuse to sign one that was put back', async (t) => {
+  const postgres = await startPostgres();
+  const url = await postgres.createDatabase();
+  const cluster = await startNodes(url, 2, { args: witnessed });
+  t.after(() => cluster.stop().then(postgres.destroy));
+  const [a, b] = cluster.nodes as [TestServer, TestServer];
+  const first = await checkpoint(a);
+  await witness.addLog(first.Key);
+  const busy = (node: TestServer) => encrypt(node, cluster.credentials, 50).then(() => checkpoint(node));
+  for (const _ of [1, 2, 3]) await Promise.all([a, b].map(busy));
+  await sql(
+    url,
+    "CREATE TABLE old_head AS SELECT * FROM lockholm.stored_row WHERE tbl = 'log-tree' AND id = 'head'",
+  );
+  const isLeading = (await status(a)).Nodes?.some(({ IsThis, State }) => IsThis && State === 'leader');
+  const [leader, follower] = isLeading ? [a, b] : [b, a];
+  const { Size } = await busy(leader);
+  await eventually(async () => (await status(follower)).Checkpoint?.Size === Size);
+  await leader.kill();
+  assert.equal((await busy(follower)).Witnesses[0]?.Problem, undefined);
+  assert.ok((await verifyWithGo(follower.data, first.Key, first.Note)) > 400);
+  assert.equal((await verify(follower, 'nodes', '--witness', witness.key)).code, 0);
+
+  await sql(
+    url,
+    "DELETE FROM lockholm.stored_row WHERE tbl = 'log-tree' AND id = 'head'; INSERT INTO lockholm.stored_row TABLE old_head",
+  );
+  await assert.rejects(busy(follower), /this node has seen a tree/);
+  assert.ok((await problems(follower)).includes('CheckpointFailing'));
+  assert.equal((await verify(follower, 'nodes')).code, 3);
+  await callOperator(follower.data, 'BeginNewLog', {});
+  assert.notEqual((await checkpoint(follower)).Origin, first.Origin);
+  assert.equal((await verify(follower, 'nodes')).code, 0);
+});

@@ -1,0 +1,94 @@
+/** litewitness, and a verifier made of Go's sumdb packages. The test file must first require `witnessPrograms`. */
+
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { openStoredLog } from '../../src/cli/audit/stored-log.ts';
+import type { Witness } from '../../src/platform/audit/tree/contract.ts';
+import { freeAddress } from './free-address.ts';
+import { findProgram } from './programs.ts';
+
+const run = promisify(execFile);
+
+export const witnessPrograms = [
+  'go',
+  'litewitness',
+  'witnessctl',
+  'ssh-keygen',
+  'ssh-agent',
+  'ssh-add',
+] as const;
+
+export interface TestWitness extends Witness {
+  /** Makes it accept the log with this verifier key. */
+  addLog(key: string): Promise<void>;
+  stop(): Promise<void>;
+}
+
+export async function startWitness(name = 'witness.example'): Promise<TestWitness> {
+  const cwd = mkdtempSync(join(tmpdir(), 'lockholm-witness-'));
+  const socket = join(cwd, 'agent');
+  await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', 'key'], { cwd });
+  const [, fingerprint = ''] = (await run('ssh-keygen', ['-l', '-f', 'key'], { cwd })).stdout.split(' ');
+  const agent = spawn('ssh-agent', ['-D', '-a', socket], { stdio: ['ignore', 'pipe', 'ignore'] });
+  while (!existsSync(socket)) await delay(10);
+  await run('ssh-add', ['key'], { cwd, env: { ...process.env, SSH_AUTH_SOCK: socket } });
+  const address = await freeAddress();
+  const args = ['-name', name, '-key', fingerprint, '-ssh-agent', socket, '-listen', address];
+  const witness = spawn('litewitness', args, { cwd, stdio: ['ignore', 'ignore', 'pipe'] });
+  const exits = [agent, witness].map((child) => once(child, 'exit'));
+  let log = '';
+  witness.stderr.on('data', (chunk) => {
+    log += chunk;
+  });
+  const url = `http://${address}`;
+  while (
+    !log.includes('listening') ||
+    !(await fetch(url).then(
+      ({ ok }) => ok,
+      () => false,
+    ))
+  ) {
+    if (witness.exitCode !== null) throw new Error(`litewitness has ended:\n${log}`);
+    await delay(20);
+  }
+  return {
+    key: /vkey="?([^\s"]+)/.exec(log)?.[1] ?? '',
+    url,
+    async addLog(key) {
+      const origin = ['-origin', key.slice(0, key.indexOf('+'))];
+      await run('witnessctl', ['add-log', ...origin], { cwd });
+      await run('witnessctl', ['add-key', ...origin, '-key', key], { cwd });
+    },
+    async stop() {
+      for (const child of [agent, witness]) child.kill();
+      await Promise.all(exits);
+      rmSync(cwd, { recursive: true, force: true });
+    },
+  };
+}
+
+/** Checks the log of a data folder, and that it extends the signed note `old`. Resolves with its size. Go caches the build. */
+export async function verifyWithGo(data: string, key: string, old?: string): Promise<number> {
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-tlog-'));
+  try {
+    using log = await openStoredLog(data);
+    writeFileSync(join(folder, 'checkpoint'), log.record?.checkpoint?.note ?? '');
+    const envelopes = await Array.fromAsync(log.read(0), ({ envelope }) => `${Buffer.from(envelope)}\n`);
+    writeFileSync(join(folder, 'envelopes'), envelopes.join(''));
+    for (const level of [0, 1, 2])
+      for (let index = 0; index * 256 ** (level + 1) < envelopes.length; index += 1)
+        writeFileSync(join(folder, `${level}-${index}`), (await log.readTile(level, index)) ?? '');
+    const cwd = join(import.meta.dirname, 'tlog-verifier');
+    return Number(
+      (await run(findProgram('go') ?? 'go', ['run', '.', folder, key, ...(old ? [old] : [])], { cwd }))
+        .stdout,
+    );
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
