@@ -26,6 +26,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
       record,
       read,
       firstRetained,
+      checksBodies: false,
       readTile: tilesOfNode(data, record?.prefix),
       [Symbol.dispose]() {},
     };
@@ -40,6 +41,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
   return {
     record,
     read,
+    checksBodies: true,
     firstRetained: async () => (await readRetentionStart(journalPath(data))).first,
     readTile: (level, index) =>
       rows

@@ -30,9 +30,10 @@ export function rootOf(hashes: Uint8Array): Buffer {
   for (let end = level.length; end > HASH_SIZE; ) {
     let [from, to] = [0, 0];
     for (; from + HASH_SIZE < end; from += 2 * HASH_SIZE, to += HASH_SIZE) {
-      level.copy(pair, 1, from, from + 2 * HASH_SIZE);
-      // A string is several times cheaper to allocate than a Buffer.
-      level.write(hash('sha256', pair, 'latin1'), to, 'latin1');
+      // This runs once for each entry. Loops beat native copies of this size, and a string beats a new Buffer.
+      for (let i = 0; i < 2 * HASH_SIZE; i += 1) pair[1 + i] = level[from + i] ?? 0;
+      const node = hash('sha256', pair, 'latin1');
+      for (let i = 0; i < HASH_SIZE; i += 1) level[to + i] = node.charCodeAt(i);
     }
     end = to + level.copy(level, to, from, end);
   }

@@ -83,6 +83,11 @@ export const parseEvent = (event: Pick<EncodedEvent, 'envelope' | 'body'>): Pars
 export const leafHash = (envelope: Uint8Array): Buffer =>
   hash('sha256', Buffer.concat([Buffer.of(0), envelope]), 'buffer');
 
+const LEAF_PREFIX = Buffer.of(0);
+/** The same hash in latin1, which is cheaper than a Buffer. */
+export const leafText = (envelope: Uint8Array): string =>
+  hash('sha256', Buffer.concat([LEAF_PREFIX, envelope]), 'latin1');
+
 const ID_FIELD = Buffer.from('"id":"');
 /** Event ids contain no escapes, so the text between the quotes is the id. */
 export function eventId(envelope: Buffer): string {

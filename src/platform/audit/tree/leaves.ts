@@ -1,7 +1,7 @@
 /** Supplies the leaf hashes of the journal to the tree. */
 import { HASH_SIZE } from '../../../core/tlog/merkle.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../contract.ts';
-import { entryAccount, leafHash } from '../entry.ts';
+import { entryAccount, leafText } from '../entry.ts';
 import { isDigested } from './digest.ts';
 
 /** Consecutive entries. */
@@ -73,7 +73,7 @@ export class Leaves {
     let run = newRun(from);
     for await (const entry of this.#journal.read(from)) {
       if (entry.index !== run.first + run.accounts.length || entry.index >= to) break;
-      run.hashes.set(leafHash(entry.envelope), run.accounts.length * HASH_SIZE);
+      run.hashes.write(leafText(entry.envelope), run.accounts.length * HASH_SIZE, 'latin1');
       if (run.accounts.push(digestAccount(entry)) < RUN) continue;
       yield run;
       run = newRun(entry.index + 1);

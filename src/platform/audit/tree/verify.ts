@@ -3,10 +3,12 @@ import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError } from '../../../core/tlog/merkle.ts';
 import { type ReadTile, TILE_WIDTH, type TileTree } from '../../../core/tlog/tiles.ts';
 import type { JournalEntry } from '../contract.ts';
-import { entryTime, envelopeIncludes, leafHash } from '../entry.ts';
+import { entryTime, envelopeIncludes, leafText } from '../entry.ts';
 
 export interface StoredLog {
   readonly readTile: ReadTile;
+  /** Whether `read` compares each body with its envelope in this process. */
+  readonly checksBodies: boolean;
   /** Yields the entries from an index on, or from the oldest that there is. */
   read(from: number): AsyncIterable<JournalEntry>;
   /** Returns the index before which retention has removed the entries. */
@@ -58,7 +60,8 @@ export async function verifyEntries(
     if (entry.index < next) throw new TlogError('mismatch', `entry ${entry.index} is in the journal twice`);
     if (entry.index > next) await skipRemoved(entry.index);
     if (tile.index !== Math.floor(next / TILE_WIDTH)) await loadTile(Math.floor(next / TILE_WIDTH));
-    checkEntry(entry, tile.hashes);
+    checkLeaf(entry, tile.hashes);
+    if (!log.checksBodies) checkBody(entry);
     if (entry.body.length === 0) counts.erasedBodies += 1;
     [oldest, newest] = [oldest ?? entry, entry];
     counts.checked += 1;
@@ -71,11 +74,13 @@ export async function verifyEntries(
   return { ...counts, times: oldest && newest && [entryTime(oldest), entryTime(newest)] };
 }
 
-function checkEntry(entry: JournalEntry, hashes: Buffer): void {
-  const { index, envelope, body } = entry;
+function checkLeaf({ index, envelope }: JournalEntry, hashes: Buffer): void {
   const at = (index % TILE_WIDTH) * HASH_SIZE;
-  if (hashes.compare(leafHash(envelope), 0, HASH_SIZE, at, at + HASH_SIZE) !== 0)
+  if (hashes.toString('latin1', at, at + HASH_SIZE) !== leafText(envelope))
     throw new TlogError('mismatch', `entry ${index} is not the one that the checkpoint covers`);
-  if (body.length > 0 && !envelopeIncludes(entry, `"body":"${hash('sha256', body, 'hex')}"`))
-    throw new TlogError('mismatch', `the body of entry ${index} does not match its envelope`);
+}
+
+function checkBody(entry: JournalEntry): void {
+  if (entry.body.length > 0 && !envelopeIncludes(entry, `"body":"${hash('sha256', entry.body, 'hex')}"`))
+    throw new TlogError('mismatch', `the body of entry ${entry.index} does not match its envelope`);
 }
