@@ -135,3 +135,21 @@ test('a restored cluster inherits the hosts of a source that is gone', async () 
     [[0, ['own', 'partners', 'own-too']]],
   );
 });
+
+test('whoever restored a backup counts for the keys that it may have, and for later ones', async () => {
+  await putCluster('own-too', {});
+  const content = { keys: 1, completed: 7 };
+  await put('hsm-backup', 'backup-1', {
+    clusterId: ID,
+    state: 'DELETED',
+    content,
+    restoredBy: ['222233334444'],
+  });
+  const roles = async (made: number) => {
+    const name = { ...place, lineage: 'l', clusterId: ID, storeId: 'cks-1', made, erased: undefined };
+    return (await hsm.clustersWithMaterial(name))?.flatMap(({ sharing = [] }) =>
+      sharing.map(({ role }) => role),
+    );
+  };
+  assert.deepEqual([await roles(6), await roles(8)], [['restored'], ['restored earlier']]);
+});

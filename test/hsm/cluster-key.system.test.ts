@@ -1,26 +1,30 @@
 /** A copy of a cluster's former key gets no password from a client that has pinned the new one. */
 import assert from 'node:assert/strict';
-import { createSecretKey, type KeyObject } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, cpSync, openSync, readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { createServer } from 'node:tls';
 import { compareHeads } from '../../src/cli/hsm/audit/heads.ts';
+import { checkPins } from '../../src/cli/hsm/cluster-key/pins.ts';
 import { hsmCertificate, newKey } from '../../src/hsm/certificates.ts';
 import { certify, newClusterKey } from '../../src/hsm/cluster-key.ts';
 import type { ValueOf } from '../../src/hsm/files/objects.ts';
-import { openWithHostSecret } from '../../src/hsm/files/open-store.ts';
-import { Store } from '../../src/hsm/files/store.ts';
-import { Vault } from '../../src/hsm/files/vault.ts';
 import { lineHash } from '../../src/hsm/protocol/audit.ts';
-import { certificateFingerprint, parseCertificate } from '../../src/hsm/protocol/chain.ts';
+import {
+  certificateFingerprint,
+  MAX_KEY_REPLACEMENTS,
+  parseCertificate,
+} from '../../src/hsm/protocol/chain.ts';
 import { ALPN } from '../../src/hsm/protocol/messages.ts';
+import type { HsmStatus } from '../../src/hsm-host/messages.ts';
+import { isSuccession, reportedKeys } from '../../src/services/cloudhsm/cluster/cluster-keys.ts';
+import type { ClusterRecord } from '../../src/services/cloudhsm/cluster.ts';
 import { connectToHsm } from '../../src/services/kms/key-stores/cloudhsm/login.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
+import { copyVault } from '../support/hsm-vault.ts';
 
 const cluster = new TestCluster();
 after(() => cluster.remove());
@@ -28,24 +32,9 @@ const asAdmin = ['--user', 'admin', '--password-file', 'admin.txt'];
 const ids = { clusterId: cluster.clusterId, hsmId: 'hsm-first234567' };
 let hsm: HostedHsm;
 let commands: HsmCommands;
+let inactive: ValueOf<'cluster'>;
 
-/** Reads the cluster's key as the host can, from the files and the host secret. */
-function copyCluster(): ValueOf<'cluster'> {
-  const copy = join(cluster.folder, 'copy');
-  cpSync(hsm.plan.folder, copy, { recursive: true });
-  const [log = 0, slotA = 0, slotB = 0] = ['log', 'slot-a', 'slot-b'].map((name) =>
-    openSync(join(copy, name), 'r+'),
-  );
-  const store = new Store({ log, slotA, slotB }, () => ({ sequence: 0, hash: '' }));
-  const key = openWithHostSecret(
-    store.facts?.wraps ?? [],
-    createSecretKey(readFileSync(hsm.path('host-secret'))),
-  );
-  const vault = new Vault(ids.hsmId, store);
-  vault.replay(store.open(key ?? assert.fail(), () => undefined));
-  for (const fd of [log, slotA, slotB]) closeSync(fd);
-  return vault.get('cluster', 'cluster') ?? assert.fail();
-}
+const copyCluster = (): ValueOf<'cluster'> => copyVault(hsm).get('cluster', 'cluster') ?? assert.fail();
 
 /** Asserts that neither a command, the bridge nor a key store sends anything to an impostor with these certificates. */
 async function assertRefused(key: KeyObject, cert: string, clusterKey: string): Promise<void> {
@@ -92,15 +81,15 @@ test('a key that was copied before activation gets no password', async () => {
   hsm = await cluster.first({ mode: 'unattended' });
   await cluster.initialize(hsm);
   commands = new HsmCommands(cluster, hsm);
-  const copied = copyCluster();
+  inactive = copyCluster();
   const made = await commands.json<Record<string, string>>(
     'activate',
     '--unattended',
     '--password-file',
     'admin.txt',
   );
-  assert.ok(!copyCluster().key.equals(copied.key));
-  await assertUseless(copied, made['cluster-key'] ?? '');
+  assert.ok(!copyCluster().key.equals(inactive.key));
+  await assertUseless(inactive, made['cluster-key'] ?? '');
   await commands.admin('user', 'list');
 });
 
@@ -123,16 +112,57 @@ test('a replacement reaches every member, lasts, and makes the former key useles
   assert.equal((await cluster.connect(second)).peer.clusterKeys[0], key);
   await second.kill();
   await cluster.until(async () => (await hsm.describe()).online.length === 0, 'the member is lost');
-  assert.equal(
-    await refusal((await cluster.login(hsm, ADMIN)).call('replaceClusterKey', {})),
-    'members-down',
-  );
+  const admin = await cluster.login(hsm, ADMIN);
+  assert.equal(await refusal(admin.call('replaceClusterKey', {})), 'members-down');
+  assert.equal(await refusal(admin.call('setTamperAnswer', { answer: 1 })), 'members-down');
   await second.start();
   await cluster.pair(hsm, second);
   await cluster.live(hsm, second.plan.hsmId);
   assert.equal((await cluster.connect(second)).peer.clusterKeys[0], key);
   const wrong = await commands.run(['user', 'list', ...asAdmin, '--cluster-key', 'a'.repeat(64)]);
   assert.match(wrong.stderr, /not under the pinned cluster key/);
+});
+
+test('the server pins a key that all active HSMs have, and none from before activation', async () => {
+  const present = copyCluster();
+  const { clusterKeys } = (await cluster.connect(hsm)).peer;
+  const { certificate: clusterCertificate, trustAnchor } = present;
+  const initialization = { clusterCertificate, trustAnchor, activationKey: clusterKeys.at(-2) };
+  const row = { clusterKeys, initialization } as ClusterRecord;
+  const successorOf = (former: ValueOf<'cluster'>) =>
+    ({
+      certificate: certify(newKey(), ids, 'active', { ...former, ...newClusterKey(former, []) }),
+    }) as HsmStatus;
+  const [won, lost] = [successorOf(present), successorOf(present)];
+  assert.equal(isSuccession(row, reportedKeys(row, lost), [lost, won]), false);
+  assert.equal(isSuccession(row, reportedKeys(row, won), [won, won]), true);
+  assert.deepEqual(reportedKeys(row, successorOf(inactive)), []);
+});
+
+test('an impostor evades no pin by showing another family or another id', async () => {
+  process.env.XDG_STATE_HOME = commands.path('pins');
+  const check = (address: string, clusterId: string, keys: string, given = {}) =>
+    refusal(checkPins({ clusterId, clusterKeys: keys.split(' '), locked: false } as never, address, given));
+  assert.equal(await check('a:1', 'cluster-planted', 'k0'), 'done');
+  assert.equal(await check('a:1', 'cluster-real', 'abandoned'), 'done');
+  assert.equal(await check('a:1', 'cluster-real', 'k1 k0'), 'done');
+  assert.equal(await check('b:1', 'cluster-real', 'abandoned', { clusterId: 'cluster-real' }), 'untrusted');
+  assert.equal(await check('a:1', 'cluster-other', 'abandoned'), 'untrusted');
+  assert.equal(await check('a:1', 'cluster-planted', 'k0'), 'untrusted');
+  assert.equal(await check('a:1', 'cluster-restored', 'k1 k0'), 'done');
+  assert.equal(await check('a:1', 'cluster-new', 'n1 n0', { clusterId: 'cluster-new' }), 'done');
+  assert.equal(await check('b:1', 'cluster-real', 'k2 k1 k0'), 'done');
+  assert.equal(await check('b:1', 'cluster-real', 'k1 k0'), 'untrusted');
+  assert.equal(await check('b:1', 'cluster-real', 'k1 k0', { clusterKey: 'k1' }), 'done');
+});
+
+test('the longest chain of keys serves clients and a new member', async () => {
+  const [, second = hsm] = cluster.hsms;
+  const admin = await cluster.login(hsm, ADMIN);
+  for (let done = 2; done < MAX_KEY_REPLACEMENTS; done += 1) await admin.call('replaceClusterKey', {});
+  assert.equal(await refusal(admin.call('replaceClusterKey', {})), 'refused');
+  await cluster.join(second, 'hsm-third234567');
+  await commands.admin('user', 'list');
 });
 
 test('heads reveal a log that was rewritten or rolled back', () => {

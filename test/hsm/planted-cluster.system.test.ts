@@ -1,16 +1,71 @@
 /** A hostile server chooses the peers of an HSM that joins, so it can make that HSM join a cluster of its own. */
 import assert from 'node:assert/strict';
+import type { KeyObject } from 'node:crypto';
+import { once } from 'node:events';
 import { test } from 'node:test';
-import { newKey } from '../../src/hsm/certificates.ts';
+import { connect } from 'node:tls';
+import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
 import { encodeValue, kinds } from '../../src/hsm/files/objects.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from '../../src/hsm/members/replica.ts';
-import { ADMIN, TestCluster } from '../support/hsm-cluster.ts';
+import { Link, routesOf } from '../../src/hsm/protocol/link.ts';
+import { PEER_ALPN, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
+import { makePair } from '../../src/platform/processes/socket-pair.ts';
+import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
+import type { HostedHsm } from '../support/hsm-host.ts';
+import { copyVault } from '../support/hsm-vault.ts';
 
-test('an approved HSM that has joined another cluster gets no keys', async (t) => {
+/** Connects to an HSM as its peer `hsmId`. Resolves when the HSM has greeted it. */
+async function linkTo(hsm: HostedHsm, hsmId: string, key: KeyObject) {
+  const [near, far] = await makePair();
+  hsm.send({ type: 'peer', hsmId, server: true }, near);
+  const socket = connect({
+    socket: far,
+    key: key.export({ type: 'pkcs8', format: 'pem' }),
+    cert: selfSigned(key, { clusterId: hsm.plan.clusterId, hsmId }),
+    ALPNProtocols: [PEER_ALPN],
+    rejectUnauthorized: false,
+  });
+  await once(socket, 'secureConnect');
+  const met = Promise.withResolvers<void>();
+  const meet = () => {
+    met.resolve();
+    return {};
+  };
+  const routes = routesOf(peerMessages, { meet, changes: () => ({}), caughtUp: () => ({}) });
+  const link = new Link(socket, peerMessages, { routes, pauseWhenBlocked: false });
+  await met.promise;
+  return link;
+}
+
+test('an HSM that joins one cluster while another sends it keys takes no more from that one', async (t) => {
+  const planted = new TestCluster();
+  t.after(() => planted.remove());
+  const hostile = await planted.active({ mode: 'unattended' });
+  const lured = planted.hsm('hsm-lured234567', { bootstrap: 'join' });
+  await lured.start();
+  const [admin, realKey] = [await planted.login(hostile, ADMIN), newKey()];
+  await admin.call('approveMember', { hsmId: 'hsm-real2345678', identity: spkiOfKey(realKey) });
+  await admin.call('approveMember', { hsmId: lured.plan.hsmId, identity: (await lured.describe()).identity });
+  const vault = copyVault(hostile);
+  const real = await linkTo(lured, 'hsm-real2345678', realKey);
+  const forged = await linkTo(lured, hostile.plan.hsmId, vault.get('identity', 'identity')?.key ?? realKey);
+  await forged.call('changes', { changes: vault.changesMissingFrom(new Map()) });
+  // With the positions that it has already, these are too many to store, which it finds after it has joined.
+  const held = Array.from({ length: 1024 }, (_, index) => ({ origin: `o${index}`, sequence: 1 }));
+  assert.notEqual(await refusal(forged.call('caughtUp', { held })), 'done');
+  assert.equal((await lured.describe()).state, 'active');
+  assert.equal(await refusal(real.call('changes', { changes: [] })), 'unavailable');
+});
+
+test('an approved HSM that has joined another cluster gets no keys, even with the id of a former member', async (t) => {
   const [real, planted] = [new TestCluster(), new TestCluster()];
   t.after(() => Promise.all([real.remove(), planted.remove()]));
   const [member, hostile] = await Promise.all([real.active(), planted.active({ hsmId: 'hsm-hostile2345' })]);
   await (await real.login(member)).call('generateKey', { label: 'secret', usage: 0, extractable: false });
+  const former = await real.join(member, 'hsm-lured234567');
+  await (await real.login(member, ADMIN)).call('replaceClusterKey', {});
+  await former.kill();
+  await real.until(async () => (await member.describe()).online.length === 0, 'the member is lost');
   const lured = await planted.join(hostile, 'hsm-lured234567');
   for (const [cluster, by, approved] of [
     [planted, lured, member],

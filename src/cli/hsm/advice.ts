@@ -73,7 +73,8 @@ function nextStep({ code, message }: HsmError): string | undefined {
   if (code === 'untrusted' && message === NOT_PINNED)
     return (
       'Nothing was sent to it. It is an impostor, or it has a former key, as after a restore from an earlier backup. ' +
-      'To accept that key, get it from lockholm hsm info on the machine of the HSM, and pass it as --cluster-key.'
+      'To accept that key, get it from lockholm hsm info on the machine of the HSM, and pass it as --cluster-key. ' +
+      'If a new cluster has taken over the address, name it with --cluster-id.'
     );
   // A locked HSM cannot prove its identity, so a client that would send secrets stops here.
   return code === 'untrusted' && message === 'the HSM is locked' ? byState.locked : byCode[code];

@@ -29,7 +29,7 @@ export async function connectToHsm(
     connection = await HsmConnection.connect({ address: target.address, trust });
     const { hsmId, clusterId } = connection.peer;
     if ('anchor' in trust) {
-      await checkPins(connection.peer, selection.clusterKey);
+      await checkPins(connection.peer, address, selection);
       await rememberHsm(clusterId, trust.anchor, address);
     }
     return { connection, where: hsmId === '' ? address : `${hsmId} (${address})` };

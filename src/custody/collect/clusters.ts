@@ -32,10 +32,10 @@ import type {
   HsmFacts,
   HsmMaterialName,
   HsmMember,
-  HsmSharing,
   SavedSecrets,
   UnreachableClusters,
 } from './hsm-facts.ts';
+import { mayHold, sharingOf } from './hsm-sharing.ts';
 import {
   administratorName,
   cryptoUserName,
@@ -118,6 +118,7 @@ export class Clusters implements HsmFacts {
     const pastMachines = held.flatMap((each) =>
       each.elsewhere === undefined ? [[machine.host]] : machinesOf(each).map(({ names }) => names),
     );
+    const sharing = sharingOf(own, all, family, backups, material);
     return family
       .map((row): HsmCluster => {
         const cluster = this.#withActualMode(row);
@@ -135,7 +136,7 @@ export class Clusters implements HsmFacts {
           }),
           members,
           hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
-          sharing: cluster.account === own.account ? sharingOf(cluster, all, kept, material) : [],
+          sharing: cluster.id === own.id ? sharing : [],
           savedSecrets: this.#savedSecrets(cluster, all, hostOf),
           backups: kept
             .filter((backup) => mayHold(backup, material))
@@ -155,8 +156,8 @@ export class Clusters implements HsmFacts {
         };
       })
       .filter(
-        ({ members, backups: kept, device, sharing = [] }) =>
-          device !== undefined || members.length + kept.length + sharing.length > 0,
+        ({ members, backups: kept, device, sharing: shares = [] }) =>
+          device !== undefined || members.length + kept.length + shares.length > 0,
       );
   }
 
@@ -319,32 +320,6 @@ const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly
 /** An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover it. */
 const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
   deleted !== undefined && deleted <= erased;
-
-const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
-  content?.keys !== 0 && created >= made && (erased === undefined || created <= erased);
-
-/** Uses only rows of the cluster's own account, because a tenant's view has no others. */
-function sharingOf(
-  { family, account }: ClusterRecord,
-  all: readonly ClusterRecord[],
-  backups: readonly BackupRecord[],
-  material: HsmMaterialName,
-): readonly HsmSharing[] {
-  const origins = all.flatMap(({ sourceAccount, sourceBackupId: backupId = '', ...each }): HsmSharing[] => {
-    if (sourceAccount === undefined || each.family !== family || each.account !== account) return [];
-    const isNewer = material.storeId !== undefined && (material.made ?? 0) > each.created;
-    return [{ account: sourceAccount, backupId, role: isNewer ? 'founder' : 'source' }];
-  });
-  const recipients = backups
-    .filter((backup) => mayHold(backup, material))
-    .flatMap(({ id: backupId, state, policy, restoredBy = [] }): HsmSharing[] => [
-      ...restoredBy.map((each) => ({ account: each, backupId, role: 'restored' }) as const),
-      ...(state === 'DELETED' ? [] : (policy?.accounts ?? [])).map(
-        (each) => ({ account: each, backupId, role: 'may restore' }) as const,
-      ),
-    ]);
-  return [...origins, ...recipients];
-}
 
 /** Returns the images of a cluster in a backup of the server as one backup, if they may hold the material. */
 function imagesIn(

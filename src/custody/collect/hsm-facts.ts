@@ -43,8 +43,11 @@ export interface HsmSharing {
   /** An account id, or `*` for any account. */
   readonly account: string;
   readonly backupId: string;
-  /** `restored` lasts after the share is withdrawn. A `source` had the material; a `founder` had only earlier keys. */
-  readonly role: 'may restore' | 'restored' | 'source' | 'founder';
+  /**
+   * `restored` lasts after the share is withdrawn; `restored earlier` is about a backup without the material. A
+   * `source` had the material; a `founder` had only earlier keys.
+   */
+  readonly role: 'may restore' | 'restored' | 'restored earlier' | 'source' | 'founder';
 }
 
 export interface HsmCluster {

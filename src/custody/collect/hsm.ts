@@ -122,11 +122,12 @@ function sharingFacts(
   const named: readonly FactWithoutBasis[] = isDeclared
     ? []
     : [{ fact: 'party', party, kind: 'other-account', owner: party }];
-  if (role === 'may restore' || role === 'founder') {
-    const because =
-      role === 'founder'
-        ? `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`
-        : `may restore the shared HSM backup ${backupId}, and may have been given its unlock code or a password`;
+  if (role !== 'source' && role !== 'restored') {
+    const because = {
+      founder: `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`,
+      'may restore': `may restore the shared HSM backup ${backupId}, and may have been given its unlock code or a password`,
+      'restored earlier': `restored the HSM backup ${backupId}, and may know the cluster’s key, unlock code and passwords`,
+    }[role];
     return withBasis(recorded('store'), ...named, { fact: 'unproven', party, because });
   }
   const because = `may have access through the HSMs of account ${account}, which has the keys of the shared backup ${backupId}`;

@@ -101,6 +101,8 @@ const sharingNotes = ({ holdings }: Collected): readonly string[] => [
 function sharingNote({ account, backupId, role }: HsmSharing): string {
   if (role === 'may restore')
     return `The HSM backup ${backupId} is shared with ${account === '*' ? 'any account' : `account ${account}`}. To withdraw that: aws cloudhsmv2 delete-resource-policy`;
+  if (role === 'restored earlier')
+    return `Account ${account} created a cluster from the HSM backup ${backupId}, which does not have this key, but has the cluster’s key and users. Replace that key, the unlock code and the passwords.`;
   return role === 'restored'
     ? `Account ${account} created a cluster from the HSM backup ${backupId}. Withdrawing the share, or deleting keys and backups here, does not affect that cluster.`
     : `Its cluster comes from the HSM backup ${backupId} of account ${account}, which keeps its own HSMs, backups and secrets.`;

@@ -92,8 +92,8 @@ const trailing = <T>(field: Field<T>): OptionalField<T> => ({
 const extension = trailing(extensionFields);
 
 /**
- * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the HSMs that were
- * connected at the last one, which may still have certificates from the former key.
+ * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the identities
+ * (fingerprints) of the HSMs that were connected at the last one, which may still have certificates from the former key.
  */
 const succession = trailing(struct({ certificates: text, members: list(text) }));
 

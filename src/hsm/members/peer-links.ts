@@ -37,7 +37,7 @@ export interface PeerLinkHandlers {
   /** The public key (SPKI) that was approved for a member. */
   approved(hsmId: string): Uint8Array | undefined;
   /** Whether the HSM that sent these certificates has joined this cluster. */
-  isCertified(hsmId: string, chain: readonly X509Certificate[]): boolean;
+  isCertified(identity: Uint8Array, chain: readonly X509Certificate[]): boolean;
   readonly joining: () => boolean;
   held(): ReplicationPositions;
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
@@ -161,7 +161,7 @@ export class PeerLinks {
       this.#handlers.lost(hsmId);
       return;
     }
-    const isCertified = this.#handlers.joining() || this.#handlers.isCertified(hsmId, chain);
+    const isCertified = this.#handlers.joining() || this.#handlers.isCertified(sender.identity, chain);
     const replaced = this.#peers.get(hsmId);
     const routes = routesOf(peerMessages, {
       meet: (request) => {
@@ -248,10 +248,14 @@ export class PeerLinks {
 
   #caughtUp(held: ReplicationPositions, peer: Peer): Promise<void> {
     const joining = this.#handlers.joining();
-    const taken = this.#handlers.caughtUp(held, peer);
-    // Changes that came on other links while joining were not applied, so those members must reconnect.
-    if (joining) for (const other of [...this.#peers.values()]) if (other !== peer) other.link.close();
-    return taken;
+    try {
+      return this.#handlers.caughtUp(held, peer);
+    } finally {
+      // The other ends were told that this HSM has no cluster, and must now check which one it has joined. A hostile
+      // peer can cause an error after the join.
+      if (joining && !this.#handlers.joining())
+        for (const other of [...this.#peers.values()]) if (other !== peer) other.link.close();
+    }
   }
 
   /** Changes are sent in order on each link: first the missing ones, then new ones. */

@@ -3,7 +3,7 @@ import { createPublicKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from '../certificates.ts';
 import { decodeValue, kinds } from '../files/objects.ts';
 import type { Change } from '../files/vault.ts';
-import { isUnder } from '../protocol/chain.ts';
+import { identityFingerprint, isUnder } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { CHANGE_OVERHEAD } from '../protocol/peer-messages.ts';
 import type { HsmIds, UnlockedHsm } from '../unlocked-hsm.ts';
@@ -42,13 +42,13 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       return { key, certificate: hooks.hsm()?.identity.certificate || selfSigned(key, hooks.ids) };
     },
     approved: (hsmId) => hooks.hsm()?.vault.get('member', hsmId)?.identity,
-    isCertified(hsmId, chain) {
+    isCertified(identity, chain) {
       const cluster = hooks.hsm()?.cluster;
       if (cluster === undefined) return false;
       // Either end may have missed a replacement of the key. Former keys are not trusted for other HSMs.
       const key = createPublicKey(cluster.key);
       return (
-        cluster.succession?.members.includes(hsmId) === true ||
+        cluster.succession?.members.includes(identityFingerprint(identity)) === true ||
         chain.some((_, index) => isUnder(chain.slice(0, index + 1), key))
       );
     },

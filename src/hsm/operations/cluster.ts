@@ -36,7 +36,8 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
 
   /**
    * Changes the cluster object, then the store. After an interruption between the two, the next start rewrites the
-   * store.
+   * store. Callers MUST require all members: the object is replaced whole, so an outdated one would bring back a former
+   * key, unlock code or mode.
    */
   const change = (changed: Partial<ValueOf<'cluster'>>): Promise<readonly string[]> => {
     const before = hsm.cluster;
@@ -90,7 +91,9 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
 
     async replaceClusterKey(_, { user }) {
       hsm.requireAllMembers();
-      const replaced = newClusterKey(hsm.cluster, hsm.members);
+      // The server chooses ids, and can give that of a removed member to another HSM.
+      const members = [...vault.entries('member')].map(([, { identity }]) => identityFingerprint(identity));
+      const replaced = newClusterKey(hsm.cluster, members);
       const clusterKey = keyFingerprint(replaced.key);
       audit.write('REPLACE_CLUSTER_KEY', { user, details: { clusterKey } });
       const notReached = await change(replaced);
@@ -108,6 +111,7 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
     },
 
     async setTamperAnswer({ answer }, { user }) {
+      hsm.requireAllMembers();
       audit.write('SET_TAMPER_ANSWER', {
         user,
         details: { answer: valueAt(tamperAnswers, answer, 'answer') },

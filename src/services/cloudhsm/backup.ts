@@ -17,6 +17,8 @@ export interface BackupContent {
   /** Hexadecimal. */
   readonly sha256: string;
   readonly keys: number;
+  /** When the files were written, in milliseconds since the epoch; absent in rows of earlier versions. */
+  readonly completed?: number;
   /** Whether the server's seal opens the backup, because the HSM was unattended; absent in rows of earlier versions. */
   readonly hostOpens?: boolean;
   /** The number of changes of each HSM in the backup, by HSM id; absent in rows of earlier versions. */

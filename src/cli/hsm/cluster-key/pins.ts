@@ -1,55 +1,90 @@
 /**
- * The cluster keys that this user has pinned (docs/decisions/cluster-key.md). They are filed under the cluster's first
- * key, because an impostor with that key can claim any cluster id.
+ * The cluster keys that this user has pinned (docs/decisions/cluster-key.md). An impostor chooses its cluster id, and
+ * may have the first key of another family, so a pin is looked up by id, by family and by address.
  */
 import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import type { HsmPeer } from '../../../hsm/client/trust.ts';
 import { NOT_PINNED, untrusted } from '../../../hsm/protocol/chain.ts';
 import { printNotice } from '../../output.ts';
 import { statePath, writePrivateFile } from '../../user-state.ts';
+import type { Selection } from '../selection.ts';
 
 const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
-/** By folder, the pins that could not be saved. They protect this process, which may be a bridge. */
+const FOLDER = 'cluster-keys';
+/** By name, the files that could not be saved. They protect this process, which may be a bridge. */
 const unsaved = new Map<string, string>();
 
-const folderOf = ({ clusterKeys }: HsmPeer): string => statePath('cluster-keys', clusterKeys.at(-1) ?? '');
+/** Fingerprints. `family` is that of the cluster's first key. */
+interface Pin {
+  readonly key: string;
+  readonly family: string;
+}
 
 /**
- * Rejects with HsmError `untrusted` unless the HSM's certificate is from the key `given` or, without one, is under a
- * pinned key. Then pins the key of an unlocked HSM. The first contact with a family of clusters is trusted.
+ * Rejects with HsmError `untrusted` unless the HSM's certificate is from the key `given.clusterKey` or, without one, is
+ * under the pinned keys. Then pins the key of an unlocked HSM. The first contact is trusted.
  */
-export async function checkPins(peer: HsmPeer, given: string | undefined): Promise<void> {
+export async function checkPins(
+  peer: HsmPeer,
+  address: string,
+  given: Pick<Selection, 'clusterId' | 'clusterKey'>,
+): Promise<void> {
   const [shown = ''] = peer.clusterKeys;
-  const saved = await readPins(peer);
-  const own = saved.get(peer.clusterId);
-  const pins = own === undefined ? [...saved.values()] : [own];
-  const isPinned = pins.length === 0 || pins.some((pin) => peer.clusterKeys.includes(pin));
-  if (given === undefined ? !isPinned : given !== shown) throw untrusted(NOT_PINNED);
-  if (shown !== own && !peer.locked) await savePin(peer, shown);
+  const addressFile = `at-${encodeURIComponent(address)}`;
+  const [pins, lastThere] = await Promise.all([readPins(), read(addressFile)]);
+  const isTrusted =
+    given.clusterKey === undefined
+      ? isUnderPins(peer, pins, given.clusterId ?? lastThere)
+      : given.clusterKey === shown;
+  if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrusted(NOT_PINNED);
+  if (peer.locked) return;
+  if (shown !== pins.get(peer.clusterId)?.key) await savePin(peer, shown);
+  if (lastThere !== peer.clusterId) await save(addressFile, peer.clusterId);
+}
+
+function isUnderPins({ clusterId, clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
+  const isUnder = ({ key }: Pin): boolean => clusterKeys.includes(key);
+  // Until it is activated, a cluster can be initialized again with another first key.
+  const binding = [clusterId, expected].flatMap((id) => pins.get(id) ?? []).filter((p) => p.key !== p.family);
+  const related = [...pins.values()].filter(({ family }) => family === clusterKeys.at(-1));
+  return binding.every(isUnder) && (related.length === 0 || related.some(isUnder));
 }
 
 /** Never rejects, because an unlock code may still have to be shown. */
-export async function savePin(peer: HsmPeer, clusterKey: string): Promise<void> {
-  if (!CLUSTER_ID.test(peer.clusterId)) return;
-  const folder = folderOf(peer);
+export async function savePin({ clusterId, clusterKeys }: HsmPeer, clusterKey: string): Promise<void> {
+  if (CLUSTER_ID.test(clusterId)) await save(clusterId, `${clusterKey} ${clusterKeys.at(-1)}`);
+}
+
+async function save(name: string, line: string): Promise<void> {
   try {
-    await writePrivateFile(join(folder, peer.clusterId), `${clusterKey}\n`);
-    unsaved.delete(folder);
+    await writePrivateFile(statePath(FOLDER, name), `${line}\n`);
+    unsaved.delete(name);
   } catch {
-    if (!unsaved.has(folder))
-      printNotice(`The cluster key cannot be pinned in ${folder}. Pass --cluster-key to every command.`);
-    unsaved.set(folder, clusterKey);
+    if (unsaved.size === 0)
+      printNotice(
+        `The cluster key cannot be pinned in ${statePath(FOLDER)}. Pass --cluster-key to every command.`,
+      );
+    unsaved.set(name, line);
   }
 }
 
-/** Returns the pins of the peer's family, by cluster id. */
-async function readPins(peer: HsmPeer): Promise<ReadonlyMap<string, string>> {
-  const folder = folderOf(peer);
-  const remembered = unsaved.get(folder);
-  if (remembered !== undefined) return new Map([[peer.clusterId, remembered]]);
-  // If the folder cannot be read, `savePin` says so.
-  const ids = (await readdir(folder).catch(() => [])).filter((name) => CLUSTER_ID.test(name));
-  const read = async (id: string) => [id, (await readFile(join(folder, id), 'utf8')).trim()] as const;
-  return new Map(await Promise.all(ids.map(read)));
+/** Returns undefined if there is no such file. If the folder cannot be used, `save` says so. */
+async function read(name: string): Promise<string | undefined> {
+  if (!(await names()).includes(name)) return undefined;
+  return unsaved.get(name) ?? (await readFile(statePath(FOLDER, name), 'utf8')).trim();
+}
+
+const names = async (): Promise<readonly string[]> => [
+  ...unsaved.keys(),
+  ...(await readdir(statePath(FOLDER)).catch(() => [])),
+];
+
+/** Returns the pins by cluster id. */
+async function readPins(): Promise<ReadonlyMap<string, Pin>> {
+  const pins = new Map<string, Pin>();
+  for (const id of (await names()).filter((name) => CLUSTER_ID.test(name))) {
+    const [key = '', family = ''] = (await read(id))?.split(' ') ?? [];
+    pins.set(id, { key, family });
+  }
+  return pins;
 }

@@ -59,7 +59,8 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
     keys: Math.max(...files.map(({ keys }) => keys)),
     hostOpens: files.some(({ hostOpens }) => hostOpens),
   };
-  await parts.events.commit(putBackup(stored, { state: 'READY', content: { ...content, changes } }), {
+  const recorded = { ...content, changes, completed: parts.clock.now() };
+  await parts.events.commit(putBackup(stored, { state: 'READY', content: recorded }), {
     ...backupEvent(stored.value, 'CreateBackup'),
     additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
   });

@@ -1,30 +1,38 @@
 /** The server learns a cluster's key through the hosts, not from the addresses at which HSMs can be impersonated. */
-import { checkChain, parseCertificate, parseChain } from '../../../hsm/protocol/chain.ts';
+import { checkChain, parseCertificate, parseChain, requireClusterKey } from '../../../hsm/protocol/chain.ts';
 import { HsmError } from '../../../hsm/protocol/errors.ts';
 import type { HsmStatus } from '../../../hsm-host/messages.ts';
 import type { ClusterRecord } from '../cluster.ts';
 
-/** Returns the keys in an HSM's certificates, newest first, or none if those are not valid. */
+/** Returns the keys in an HSM's certificates, newest first. None if they are invalid, or lack the activation's key. */
 export function reportedKeys(
   { initialization }: ClusterRecord,
   { certificate }: HsmStatus,
 ): readonly string[] {
-  const { clusterCertificate = '', trustAnchor = '' } = initialization ?? {};
+  const { clusterCertificate = '', trustAnchor = '', activationKey } = initialization ?? {};
   try {
     const [cluster, anchor] = [parseCertificate(clusterCertificate), parseCertificate(trustAnchor)];
-    return checkChain(parseChain(certificate), cluster, anchor).clusterKeys;
+    const checked = checkChain(parseChain(certificate), cluster, anchor);
+    requireClusterKey(checked, activationKey);
+    return checked.clusterKeys;
   } catch (error) {
     if (error instanceof HsmError) return [];
     throw error;
   }
 }
 
-/** Whether the pin may move to these keys: only a successor of the pinned key replaces it. */
+/**
+ * Whether the pin may move to these keys: only a successor of the pinned key replaces it. All `active` HSMs must have
+ * it, because a concurrent change on another member can undo a replacement, and the pin could not follow that.
+ */
 export function isSuccession(
-  { clusterKeys: [pinned] = [] }: ClusterRecord,
+  cluster: ClusterRecord,
   keys: readonly string[],
+  active: readonly HsmStatus[],
 ): boolean {
-  return pinned === undefined ? keys.length > 0 : keys.indexOf(pinned) > 0;
+  const [pinned] = cluster.clusterKeys ?? [];
+  const isNewer = pinned === undefined ? keys.length > 0 : keys.indexOf(pinned) > 0;
+  return isNewer && active.every((status) => reportedKeys(cluster, status)[0] === keys[0]);
 }
 
 /** Returns the changes of the row at activation. */

@@ -82,7 +82,10 @@ function stepOf(
     return change('ActivateCluster', to, first, daily.change);
   }
   const clusterKeys = state === 'active' ? reportedKeys(cluster, status) : [];
-  if (hsm.state === 'ACTIVE' && isSuccession(cluster, clusterKeys)) {
+  const active = membersOf(cluster).flatMap(({ id }) =>
+    parts.host.state(id) === 'active' ? (parts.host.status(id) ?? []) : [],
+  );
+  if (hsm.state === 'ACTIVE' && isSuccession(cluster, clusterKeys, active)) {
     // Clients would refuse an HSM that is restored with the former key.
     const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
     return change('UpdateCluster', { clusterKeys }, backup);

@@ -130,7 +130,9 @@ export async function requireBackupAt(
   const { exists } = await host.callAt(location, 'hasBackup', { backupId }).catch((error: unknown) => {
     throw error instanceof HsmError ? invalidRequest('The HSM machine did not answer: try again.') : error;
   });
-  if (exists) return copies.includes(machine) ? {} : putBackup(stored, { machines: [...copies, machine] });
+  // A machine that is reserved for another account is not the owner's to know of, or to erase a file on.
+  const isNew = !copies.includes(machine) && host.find({ account, machine }) !== undefined;
+  if (exists) return isNew ? putBackup(stored, { machines: [...copies, machine] }) : {};
   const source = await clusters.get(cluster, stored.value.clusterId);
   const holders = machinesOf(source?.value ?? cluster).filter(
     ({ id }) => id !== machine && copies.includes(id),

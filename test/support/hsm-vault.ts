@@ -1,0 +1,25 @@
+/** Reads an HSM's objects as its host can before activation, and in unattended mode. */
+import assert from 'node:assert/strict';
+import { createSecretKey } from 'node:crypto';
+import { closeSync, cpSync, openSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { openWithHostSecret } from '../../src/hsm/files/open-store.ts';
+import { Store } from '../../src/hsm/files/store.ts';
+import { Vault } from '../../src/hsm/files/vault.ts';
+import type { HostedHsm } from './hsm-host.ts';
+
+/** Returns a read-only vault, from a copy of the files and the host secret. */
+export function copyVault(hsm: HostedHsm): Vault {
+  const copy = `${hsm.plan.folder}-copy`;
+  cpSync(hsm.plan.folder, copy, { recursive: true });
+  const [log = 0, slotA = 0, slotB = 0] = ['log', 'slot-a', 'slot-b'].map((name) =>
+    openSync(join(copy, name), 'r+'),
+  );
+  const store = new Store({ log, slotA, slotB }, () => ({ sequence: 0, hash: '' }));
+  const secret = createSecretKey(readFileSync(hsm.path('host-secret')));
+  const key = openWithHostSecret(store.facts?.wraps ?? [], secret);
+  const vault = new Vault(hsm.plan.hsmId, store);
+  vault.replay(store.open(key ?? assert.fail(), () => undefined));
+  for (const fd of [log, slotA, slotB]) closeSync(fd);
+  return vault;
+}
