@@ -49,9 +49,11 @@ test('an HSM that joins one cluster while another sends it keys takes no more fr
   const vault = copyVault(hostile);
   const real = await linkTo(lured, 'hsm-real2345678', realKey);
   const forged = await linkTo(lured, hostile.plan.hsmId, vault.get('identity', 'identity')?.key ?? realKey);
-  await forged.call('changes', { changes: vault.changesMissingFrom(new Map()) });
-  // With the positions that it has already, these are too many to store, which it finds after it has joined.
-  const held = Array.from({ length: 1024 }, (_, index) => ({ origin: `o${index}`, sequence: 1 }));
+  // This clock overflows when the HSM stores the positions, just after it has joined.
+  const clock = Number.MAX_SAFE_INTEGER - 1;
+  const changes = vault.changesMissingFrom(new Map()).map((change) => ({ ...change, clock }));
+  await forged.call('changes', { changes });
+  const held = [{ origin: 'hsm-other234567', sequence: 1 }];
   assert.notEqual(await refusal(forged.call('caughtUp', { held })), 'done');
   assert.equal((await lured.describe()).state, 'active');
   assert.equal(await refusal(real.call('changes', { changes: [] })), 'unavailable');
