@@ -1,15 +1,10 @@
 /** Backups that are copied to another Region or shared with another account, and what the custody report says. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import {
-  CreateAccessKeyCommand,
-  CreateUserCommand,
-  IAMClient,
-  PutUserPolicyCommand,
-} from '@aws-sdk/client-iam';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { type RawOptions, rawCaller } from '../clients/raw.ts';
 import { type RunningServer, startRunning } from '../custody/running.ts';
+import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { HsmUser, SUBNETS, waitFor } from '../support/cloudhsm.ts';
 
 const GUEST = '222233334444';
@@ -101,21 +96,15 @@ test('a copy has the tags of its source, restores in its Region, and is a place 
 });
 
 test('a Deny by Region stops a copy into it', async () => {
-  const iam = new IAMClient({
-    endpoint: server.endpoint,
-    region: 'us-east-1',
-    credentials: server.kms.config.credentials,
-  });
-  await iam.send(new CreateUserCommand({ UserName: 'copier' }));
+  const [api, copier] = [anyCaller(server), { UserName: 'copier', PolicyName: 'most' }];
   const Condition = { StringEquals: { 'aws:RequestedRegion': west.region } };
-  const Statement = [
+  const PolicyDocument = policyOf(
     { Effect: 'Allow', Action: 'cloudhsm:*', Resource: '*' },
     { Effect: 'Deny', Action: 'cloudhsm:CopyBackupToRegion', Resource: '*', Condition },
-  ];
-  const PolicyDocument = JSON.stringify({ Version: '2012-10-17', Statement });
-  await iam.send(new PutUserPolicyCommand({ UserName: 'copier', PolicyName: 'p', PolicyDocument }));
-  const { AccessKey: key } = await iam.send(new CreateAccessKeyCommand({ UserName: 'copier' }));
-  const credentials = { accessKeyId: key?.AccessKeyId ?? '', secretAccessKey: key?.SecretAccessKey ?? '' };
+  );
+  succeeded(await api('iam:CreateUser', copier));
+  succeeded(await api('iam:PutUserPolicy', { ...copier, PolicyDocument }));
+  const credentials = credentialsIn(succeeded(await api('iam:CreateAccessKey', copier)));
   const copy = (DestinationRegion: string) => ({ BackupId, DestinationRegion });
   await refused(/AccessDenied/, 'CopyBackupToRegion', copy(west.region), { credentials });
   assert.ok((await call('CopyBackupToRegion', copy('eu-west-1'), { credentials })).DestinationBackup);

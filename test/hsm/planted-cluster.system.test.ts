@@ -8,7 +8,7 @@ import { newKey, selfSigned, spkiOfKey } from '../../src/hsm/certificates.ts';
 import { encodeValue, kinds } from '../../src/hsm/files/objects.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from '../../src/hsm/members/replica.ts';
 import { Link, routesOf } from '../../src/hsm/protocol/link.ts';
-import { PEER_ALPN, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
+import { PEER_ALPN, PEER_VERSION, peerMessages } from '../../src/hsm/protocol/peer-messages.ts';
 import { makePair } from '../../src/platform/processes/socket-pair.ts';
 import { ADMIN, refusal, TestCluster } from '../support/hsm-cluster.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';
@@ -59,15 +59,11 @@ test('an HSM that joins one cluster while another sends it keys takes no more fr
   assert.equal(await refusal(real.call('changes', { changes: [] })), 'unavailable');
 });
 
-test('an approved HSM that has joined another cluster gets no keys, even with the id of a former member', async (t) => {
+test('an approved HSM that has joined another cluster gets no keys', async (t) => {
   const [real, planted] = [new TestCluster(), new TestCluster()];
   t.after(() => Promise.all([real.remove(), planted.remove()]));
   const [member, hostile] = await Promise.all([real.active(), planted.active({ hsmId: 'hsm-hostile2345' })]);
   await (await real.login(member)).call('generateKey', { label: 'secret', usage: 0, extractable: false });
-  const former = await real.join(member, 'hsm-lured234567');
-  await (await real.login(member, ADMIN)).call('replaceClusterKey', {});
-  await former.kill();
-  await real.until(async () => (await member.describe()).online.length === 0, 'the member is lost');
   const lured = await planted.join(hostile, 'hsm-lured234567');
   for (const [cluster, by, approved] of [
     [planted, lured, member],
@@ -84,6 +80,20 @@ test('an approved HSM that has joined another cluster gets no keys, even with th
   await real.until(async () => isRefused || (await lured.describe()).keys > 0, 'an outcome');
   assert.equal((await lured.describe()).keys, 0);
   assert.ok(!(await member.describe()).members.includes(hostile.plan.hsmId));
+});
+
+test('the id of a former member does not spare an HSM the proof that it joined this cluster', async (t) => {
+  const real = new TestCluster();
+  t.after(() => real.remove());
+  const [member, hsmId, key] = [await real.active(), 'hsm-former23456', newKey()];
+  const former = await real.join(member, hsmId);
+  const admin = await real.login(member, ADMIN);
+  await admin.call('replaceClusterKey', {});
+  await former.kill();
+  await admin.call('approveMember', { hsmId, identity: spkiOfKey(key) });
+  const link = await linkTo(member, hsmId, key);
+  const hello = { version: PEER_VERSION, clusterId: real.clusterId, hsmId, joining: false, held: [] };
+  assert.equal(await refusal(link.call('meet', hello)), 'unavailable');
 });
 
 test('an HSM takes no cluster from a peer that the tenant could still activate', async () => {
