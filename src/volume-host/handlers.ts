@@ -1,4 +1,5 @@
 /** Carries out the messages about images. messages.ts has their contracts. */
+import { hash } from 'node:crypto';
 import { TimeSlice } from '../core/time-slice.ts';
 import type { Handlers } from '../hsm/protocol/link.ts';
 import { VolumeError } from './errors.ts';
@@ -14,7 +15,7 @@ const BLOCKS_PER_COPY = 32;
 
 type ImageHandlers = Omit<
   Handlers<typeof toVolumeHost>,
-  'remove' | 'attach' | 'detach' | 'status' | 'identify'
+  'remove' | 'attach' | 'detach' | 'status' | 'identify' | `${string}Manifest${string}`
 >;
 
 export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandlers {
@@ -54,6 +55,10 @@ export function imageHandlers(store: VolumeStore, order: WriteOrder): ImageHandl
     readBlock: ({ id, index, key }) =>
       use(id, (image) => readBlock(image, index, cipherOf(image.header, key))),
     readStored: ({ id, index }) => use(id, (image) => readBlock(image, index, asStored)),
+    hashStored: ({ id, index }) =>
+      use(id, async (image) => ({
+        sha256: hash('sha256', (await readBlock(image, index, asStored)).data, 'buffer'),
+      })),
     writeBlock: ({ id, index, key, data, sequence }) =>
       change(id, (image) => {
         image.requireWritable();

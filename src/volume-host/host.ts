@@ -10,6 +10,7 @@ import { Attachments } from './attachments.ts';
 import { VolumeError } from './errors.ts';
 import { imageHandlers } from './handlers.ts';
 import { BLOCK_SIZE, hostIdPath, volumesPath } from './layout.ts';
+import { manifestHandlers, removeManifest } from './manifests.ts';
 import { toVolumeHost } from './messages.ts';
 import { type NbdAddress, NbdServer } from './nbd/server.ts';
 import { realDisk } from './store/disk.ts';
@@ -51,7 +52,7 @@ export async function openVolumeHost(options: VolumeHostOptions): Promise<Volume
   const server = opened.use(new NbdServer(listen, attachments, log));
   if (options.followsFailure) server.addProblem('the volume host failed and was restarted');
   const hostId = (await readFileIfExists(hostIdPath(data)))?.trim() ?? '';
-  const routes = hostRoutes(folder, hostId, store, attachments, server).map(
+  const routes = hostRoutes(data, hostId, store, attachments, server).map(
     (route) => route && withLinkErrors(withKeysErased(route), log),
   );
   const closing = opened.move();
@@ -62,21 +63,24 @@ export async function openVolumeHost(options: VolumeHostOptions): Promise<Volume
 }
 
 function hostRoutes(
-  folder: string,
+  data: string,
   hostId: string,
   store: VolumeStore,
   attachments: Attachments,
   server: NbdServer,
 ): Routes {
+  const folder = volumesPath(data);
   const order = new WriteOrder();
   return routesOf(toVolumeHost, {
     ...imageHandlers(store, order),
+    ...manifestHandlers(data),
     identify: () => ({ id: hostId }),
     async remove({ id }) {
       await store.remove(id);
       order.forget(id);
       for (const each of attachments.all) if (each.id === id) attachments.detach(each.attachment);
       collectKeysSoon();
+      await removeManifest(data, id);
       return {};
     },
     async attach(request) {

@@ -17,6 +17,8 @@ export const DATA_KEY_SIZE = 64;
 export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(text);
 
 export const volumesPath = (data: string): string => join(data, 'volumes');
+/** The folder of the manifests that backups keep beside their images, relative to a data folder. */
+export const CAPTURES_FOLDER = 'volume-captures';
 /** Only the data folder of `lockholm volume-host` has this file. */
 export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
 

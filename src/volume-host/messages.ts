@@ -34,7 +34,7 @@ const key = optional(bytes);
 /** The block index at which to continue; absent at the end. */
 const next = optional(u32);
 
-/** The most items in a reply of `listBlocks` or `listChanges`. */
+/** The most items in a reply of `listBlocks`, `listChanges` or `listManifests`. */
 export const MAX_PAGE = 10_000;
 
 export const toVolumeHost = {
@@ -49,7 +49,7 @@ export const toVolumeHost = {
   freeze: define(3, struct({ id }), empty),
   /** Enlarges a writable image, unless it is that large already. NBD clients see the size when they next connect. */
   grow: define(4, struct({ id, size: u64 }), empty),
-  /** Ends the attachments of an image, and deletes it and the blocks that only it has. It need not exist. */
+  /** Ends the attachments of an image, and deletes it, its manifest and the blocks that only it has. It need not exist. */
   remove: define(5, struct({ id }), empty),
   /** `blocks` counts the blocks of the image, and `poolBlocks` the distinct ones of its whole pool. */
   describe: define(
@@ -116,6 +116,15 @@ export const toVolumeHost = {
   ),
   /** Returns the id of the host's volumes, which is empty in the data folder of a server. */
   identify: define(18, empty, struct({ id: text })),
+
+  /** Returns the SHA-256 of what `readStored` would return. */
+  hashStored: define(19, struct({ id, index: u32 }), struct({ sha256: bytes })),
+  /** Writes part of the manifest of an image, and creates the manifest if needed. The image need not exist yet. */
+  writeManifest: define(20, struct({ id, at: u64, data: bytes }), empty),
+  /** Returns 512 KiB of a manifest, or less at its end. */
+  readManifest: define(21, struct({ id, at: u64 }), struct({ data: bytes })),
+  /** Lists, in order, the manifests whose ids follow `after`. */
+  listManifests: define(22, struct({ after: text }), struct({ ids: list(id) })),
 } as const;
 
 export type VolumeMessageName = keyof typeof toVolumeHost;

@@ -207,7 +207,7 @@ test('a frozen leader and a killed one lose nothing, and a restore leads back to
   t.diagnostic(`${checks.length} acknowledged changes, ${whole.length} entries`);
 });
 
-test('a backup with a volume is not restored into a database', async () => {
+test('a backup with a volume is not restored into a database without a folder for it', async () => {
   const back = servers.at(-1) as TestServer;
   const call = anyCaller({ ...back, credentialsFile: single.credentialsFile });
   succeeded(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }));

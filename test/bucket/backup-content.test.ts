@@ -26,7 +26,11 @@ async function copy(length: number) {
   };
   const bucket = { locate: () => ({ open: async () => source, readSmall: () => assert.fail() }) };
   const { sizes } = contentFile({ generation, size: SIZE });
-  const isCopied = await new BucketContent(bucket, repository, true).copy('name', generation, sizes);
+  const isCopied = await new BucketContent(bucket, repository, (work) => work()).copy(
+    'name',
+    generation,
+    sizes,
+  );
   assert.equal(isCopied, outcome.isKept);
   return outcome;
 }

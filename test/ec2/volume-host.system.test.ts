@@ -1,14 +1,14 @@
 /** Two nodes and `lockholm volume-host`, started as docs/operate/volume-host.md says. The tests run in order. */
 
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { once } from 'node:events';
 import {
   copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   writeFileSync,
@@ -34,33 +34,19 @@ import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
-import { shellBlocks } from '../support/documents.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
-import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
 import { startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
+import { startVolumeHost } from '../support/volume-host.ts';
 
 await requirePrograms('postgres', 'nbdcopy');
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-volume-host-'));
 const path = (...names: string[]) => join(folder, ...names);
 
-async function startHost(name: string, listen: string) {
-  const [, ...args] = shellBlocks('docs/operate/volume-host.md')
-    .join('')
-    .replace('/var/lib/lockholm-volumes', path(name))
-    .replace('0.0.0.0:4570', `${listen} --volume-listen 127.0.0.1:0`)
-    .trim()
-    .split(' ');
-  const child = spawn(process.execPath, [lockholmMain, ...args], { env: programEnvironment });
-  child.stderr.resume();
-  const exited = once(child, 'exit');
-  const [printed] = await Promise.race([once(child.stdout, 'data'), exited]);
-  const [, address = assert.fail(`${printed}`)] = / keeps volumes at (\S+) /.exec(`${printed}`) ?? [];
-  return { address, stop: (signal: NodeJS.Signals) => child.kill(signal) && exited };
-}
+const startHost = (name: string, listen: string) => startVolumeHost(path(name), listen);
 
 let host = await startHost('host', '127.0.0.1:0');
 const { address } = host;
@@ -231,8 +217,12 @@ test('a legal order reads a volume through the host', {
 test('a restored database has its volumes, but only once the host is given to it', {
   skip: Boolean(process.env.LOCKHOLM_SOAK) && 'custodians guard this server now',
 }, async (t) => {
+  const deleted = await follower.newVolume();
   const created = await lockholm(['backup', 'create', path('backup'), '--data', follower.node.data]);
-  assert.match(created.stdout + created.stderr, new RegExp(volume));
+  assert.equal(created.code, 0, created.stderr);
+  await follower.call('ec2:DeleteVolume', { VolumeId: deleted });
+  const files = () => readdirSync(path('host', 'volumes'), { recursive: true }).join();
+  await until(async () => !files().includes(deleted) && !files().includes('backup-'));
   const store = ['--store', await postgres.createDatabase()];
   const data = path('restored');
   const { stderr } = await lockholm([
@@ -257,6 +247,9 @@ test('a restored database has its volumes, but only once the host is given to it
   host = await startHost('host', address);
   await until(async () =>
     (await restored.call('ec2:DescribeVolumes', { 'VolumeId.1': volume })).includes('>available<'),
+  );
+  await until(async () =>
+    (await restored.call('ec2:DescribeVolumes', { 'VolumeId.1': deleted })).includes('>error<'),
   );
   await restored.attach(volume);
   using client = await NbdClient.open(await restored.connection(volume), volume);

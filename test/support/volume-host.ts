@@ -1,8 +1,29 @@
 /** Volume hosts without a server, and volumes on them. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { defaultBackoff } from '../../src/platform/processes/backoff.ts';
 import { VolumeClient } from '../../src/volume-host/client.ts';
 import { VolumeProcess } from '../../src/volume-host/host-process.ts';
+import { shellBlocks } from './documents.ts';
+import { lockholmMain, programEnvironment } from './environment.ts';
+
+/** Starts `lockholm volume-host` as its page says. */
+export async function startVolumeHost(data: string, listen: string) {
+  const [, ...args] = shellBlocks('docs/operate/volume-host.md')
+    .join('')
+    .replace('/var/lib/lockholm-volumes', data)
+    .replace('0.0.0.0:4570', `${listen} --volume-listen 127.0.0.1:0`)
+    .trim()
+    .split(' ');
+  const child = spawn(process.execPath, [lockholmMain, ...args], { env: programEnvironment });
+  child.stderr.resume();
+  const exited = once(child, 'exit');
+  const [printed] = await Promise.race([once(child.stdout, 'data'), exited]);
+  const [, address = assert.fail(`${printed}`)] = / keeps volumes at (\S+) /.exec(`${printed}`) ?? [];
+  return { address, stop: (signal: NodeJS.Signals) => child.kill(signal) && exited };
+}
 
 /** Starts the process as `serve` does. It is restarted if it is killed. */
 export function startVolumeProcess(data: string, port = 0) {

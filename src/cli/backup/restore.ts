@@ -27,6 +27,7 @@ interface Options extends ObjectOptions {
   readonly data: string;
   readonly config?: string;
   readonly at?: number;
+  readonly volumeData?: string;
   readonly inPlace?: boolean;
   readonly store?: string;
   readonly json?: boolean;
@@ -50,6 +51,11 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     );
   addStoreOptions(addObjectOptions(command))
     .option(
+      '--volume-data <folder>',
+      'with --store, a new or empty folder that takes the volumes, for a new volume host',
+      parsePath,
+    )
+    .option(
       '--in-place',
       'PostgreSQL has put the database back to the time of --at: only mark it as restored',
     )
@@ -57,7 +63,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
     .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.')
     .action(async (folder: string, options: Options, self: Command) => {
-      const { data, at, objects, inPlace, json } = options;
+      const { data, at, objects, inPlace, volumeData, json } = options;
       const objectBucket = objectBucketOf(options);
       const { store, storePasswordFile } = settings.store(settingFlags(self));
       if (inPlace && (store === null || at === undefined || objects !== undefined))
@@ -65,6 +71,8 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
           'Give --in-place with --store, with --at set to the time that the database is of, and without --objects.',
           EXIT_USAGE,
         );
+      if (volumeData !== undefined && (store === null || inPlace))
+        throw new Failure('Give --volume-data only with --store, and without --in-place.', EXIT_USAGE);
       await using closing = new AsyncDisposableStack();
       const postgres =
         store === null
@@ -87,6 +95,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         losses,
         lastComplete,
         volumeTimes = {},
+        keepsVolumeHost,
       } = await restoreBackup({
         backup: client?.url ?? resolve(folder),
         repository,
@@ -97,6 +106,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
         objectBucket,
         database: postgres?.database,
         inPlace,
+        volumeData,
         progress: (bytes) => line.show(`${readableSize(bytes)} read`),
         chosen(time, known) {
           line.end();
@@ -113,6 +123,10 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
       }));
       for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
         print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
+      if (keepsVolumeHost)
+        printNotice(
+          'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
+        );
       if (json)
         printJson({
           BackupId: mark.backup,
@@ -147,13 +161,18 @@ function nextSteps(
   options: Options,
   flags: string,
 ): readonly string[] {
-  const { data, config } = options;
+  const { data, config, volumeData } = options;
   const where = `--data ${quoteForShell(data)}`;
   const serve = `  lockholm serve ${where}${options.store === undefined ? '' : ' --store URL'}${flags}${config === undefined ? '' : ` --config ${quoteForShell(resolve(config))}`}${objectFlags(options)}`;
   return [
     store === undefined
       ? `Restored into ${data}.`
       : `The database is restored. Start one node with ${where}; the others wait for it.`,
+    ...(volumeData === undefined
+      ? []
+      : [
+          `Start lockholm volume-host --data ${quoteForShell(volumeData)}, and give the nodes its address and its new key.`,
+        ]),
     ...(existsSync(seal) ? [] : [`Put your copy of the seal at ${seal}, with mode 600.`]),
     ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',

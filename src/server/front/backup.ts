@@ -11,7 +11,6 @@ import { SharedBackup } from '../../operator/backup/nodes/shared-backup.ts';
 import { listBackups } from '../../operator/backup/record.ts';
 import type { Suspension } from '../../operator/backup/restore/suspension.ts';
 import { Captures } from '../../operator/backup/volumes/captures.ts';
-import { noCaptures } from '../../operator/backup/volumes/uncaptured.ts';
 import type { Backup } from '../../operator/backup/write/backup.ts';
 import { CommitTracker } from '../../operator/backup/write/commit-tracker.ts';
 import { ContinuousBackup } from '../../operator/backup/write/continuous.ts';
@@ -75,9 +74,7 @@ export async function bindBackup(
     authenticator,
     domain,
     clusters: { take: (known, renew, save) => clusters.take(known, renew, save, tracker?.hasUnsavedHsmKeys) },
-    captures: postgres
-      ? noCaptures(rows)
-      : new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
+    captures: new Captures({ data, rows, clock, log, host: volumeHost, signal: stopping.signal, mayRemove }),
     bucket: objects && closing.adopt(new ContentBucket(objects, data), (open) => open.close()),
     isContinuous: path !== null,
     tableNamed,

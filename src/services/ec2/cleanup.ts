@@ -21,6 +21,7 @@ export interface VolumeJobs {
   'settle-volume': Named;
   'forget-volume-request': Named;
   'copy-image': Named;
+  'check-image': Named;
 }
 
 const schedule = schedulerOf<VolumeJobs>();

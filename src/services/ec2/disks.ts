@@ -1,6 +1,8 @@
 /** One view of volumes and snapshots, for the custody report, backups and monitoring. */
-import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
+
+import type { Rows, RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { joinChanges, type Table } from '../../platform/database/table.ts';
 import { parseResourceArn } from '../../platform/service/resource.ts';
 import { holdingsOf, release, scheduleFor } from './cleanup.ts';
 import { arnOf, isWellFormed, resourceOf, rowId, volumeResource } from './resources.ts';
@@ -69,18 +71,28 @@ export async function* settleRestoredDisks(
 ): AsyncGenerator<RowsChange> {
   for (const table of tables)
     for await (const row of scanAll(rows, table, '')) {
-      const { copy: _, attachment, ...image } = row.value;
-      const isLost = image.state !== 'error' && !(await hasImage(image.id));
-      if (!isLost && attachment === undefined) continue;
-      yield table.update(row, {
-        ...image,
-        ...(isLost && {
-          state: 'error',
-          stateMessage: 'The server was restored from a backup that lacks this content.',
-        }),
-        ...(attachment && { attachment: { ...attachment, state: 'detaching' } }),
-      });
-      if (isLost) yield release(image, holdingsOf(row.value), now);
-      if (attachment) yield scheduleFor('settle-volume', image, now);
+      const isLost = row.value.state !== 'error' && !(await hasImage(row.value.id));
+      if (isLost || row.value.attachment) yield settleRestoredDisk(table, row, isLost, now);
     }
+}
+
+export function settleRestoredDisk(
+  table: Table<Either>,
+  row: Stored<Either>,
+  isLost: boolean,
+  now: number,
+): RowsChange {
+  const { copy: _, attachment, ...image } = row.value;
+  return joinChanges(
+    table.update(row, {
+      ...image,
+      ...(isLost && {
+        state: 'error',
+        stateMessage: 'The server was restored from a backup that lacks this content.',
+      }),
+      ...(attachment && { attachment: { ...attachment, state: 'detaching' } }),
+    }),
+    isLost ? release(image, holdingsOf(row.value), now) : {},
+    attachment ? scheduleFor('settle-volume', image, now) : {},
+  );
 }

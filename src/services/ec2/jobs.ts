@@ -5,6 +5,7 @@ import { handlersOf } from '../../platform/service/jobs.ts';
 import { VolumeError } from '../../volume-host/errors.ts';
 import { isProxyOutage } from '../kms/index.ts';
 import { holdingsOf, type Named, release, scheduleFor, sourceImageOf, type VolumeJobs } from './cleanup.ts';
+import { settleRestoredDisk } from './disks.ts';
 import type { Ec2 } from './ec2.ts';
 import { openKey, retireGrants } from './keys.ts';
 import { arnOf, resourceOf, rowId } from './resources.ts';
@@ -36,7 +37,24 @@ export const volumeJobs = (ec2: Ec2) =>
       },
     },
     'copy-image': { destructive: false, isSerial: true, run: (image) => continueCopy(ec2, image) },
+    'check-image': { destructive: false, isSerial: true, run: (image) => checkImage(ec2, image) },
   });
+
+/** After a restore that kept its host, fails a volume or snapshot that was deleted after the restored time. */
+async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promise<void> {
+  const isMissing = await volumeHost.call('describe', { id: name.id }).then(
+    () => false,
+    (error: VolumeError) =>
+      error.code === 'unavailable' ? Promise.reject(error) : error.code === 'not-found',
+  );
+  if (!isMissing) return;
+  const { table } = resourceOf(name.id);
+  await retryConflicts(async () => {
+    const found = await rows.get(table, rowId(name, name.id));
+    if (found?.value.state === 'ready')
+      await rows.commit(settleRestoredDisk(table.as(), found, true, clock.now()));
+  });
+}
 
 type Outcome = { readonly next: number } | Pick<ImageRecord, 'state' | 'stateMessage'>;
 

@@ -64,7 +64,7 @@ export async function finishRestore(mark: RestoreMark, parts: FinishParts): Prom
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
       await (mark.store === undefined
         ? settleVolumes(rows, parts.volumeHost, started)
-        : settleHostedVolumes(rows, started)),
+        : settleHostedVolumes(rows, mark, started)),
     );
     const facts = { restore: id, restoredTo: isoTime(time), isRollback: newestPoint === null };
     const own = encodeServerEvent(parts, 'RestoreCompleted', {

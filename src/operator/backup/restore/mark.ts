@@ -22,6 +22,8 @@ export interface RestoreMark {
   readonly seal?: number;
   /** Set if the rows are in PostgreSQL. A restore in place has read nothing, so it has no proofs. */
   readonly store?: 'filled' | 'in-place';
+  /** Set if the restore has filled the folder of a new volume host: its id, and the ids of its images. */
+  readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
   readonly clusters: readonly ClusterImage[];
   /** What the first start authenticates, as rows with content and MAC in hexadecimal. */
   readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];

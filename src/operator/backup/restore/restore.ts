@@ -42,7 +42,8 @@ import { rowOfRecord, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { copyName } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
-import { type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
+import { captureTable } from '../volumes/capture.ts';
+import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
 import type { WantedContent, WantedRef } from './content.ts';
 import { findWanted, restoreContent } from './content.ts';
 import { toLaterCall } from './later-calls.ts';
@@ -53,6 +54,7 @@ import { lastCompleteTime, planRestore } from './plan.ts';
 import { TargetBucket } from './target-bucket.ts';
 import { syncTree, TargetFiles } from './target-files.ts';
 import { markInPlace, moveRows, requireNoLocalData, restoreInPlace } from './target-store.ts';
+import { TargetVolumes } from './target-volumes.ts';
 
 export interface RestoreOptions {
   readonly backup: string;
@@ -69,6 +71,8 @@ export interface RestoreOptions {
   readonly objectBucket?: BucketSettings | undefined;
   /** An empty database that takes the rows. The data folder is then that of the first node. */
   readonly database?: Database | undefined;
+  /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
+  readonly volumeData?: string | undefined;
   /** Only marks the database, which PostgreSQL has put back to the time `at`, as restored. */
   readonly inPlace?: boolean | undefined;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
@@ -81,6 +85,8 @@ export interface Restored {
   readonly mark: RestoreMark;
   readonly losses: readonly string[];
   readonly volumeTimes?: RestoredVolumes['volumeTimes'];
+  /** Whether the rows have volumes or snapshots whose content was left on their host. */
+  readonly keepsVolumeHost?: boolean;
   /** If content is missing, the time of the last point that has all of its content. */
   readonly lastComplete?: number | undefined;
 }
@@ -106,16 +112,19 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
     throw new BackupError('target', `${partial} cannot be created (${code}): ${advice}`);
   });
   using bucket = options.objectBucket && new TargetBucket(options.objectBucket, partial);
+  let volumes: TargetVolumes | undefined;
   try {
+    if (options.volumeData !== undefined) volumes = await TargetVolumes.open(options.volumeData, data);
     await openDataFolder(partial);
     const restored = inPlace
       ? {
           mark: await markInPlace(repositoryOf(options), backup, assertDefined(options.at, 'time')),
           losses: [],
         }
-      : await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint, bucket);
+      : await fill(options, partial, isLegacyBackup(backup) ? restoreLegacy : restorePoint, bucket, volumes);
     await writeFile(restoreMarkPath(partial), `${canonicalJson(restored.mark)}\n`, { mode: 0o600 });
     await syncTree(partial);
+    await volumes?.finish();
     if (database && inPlace) await restoreInPlace(database, restored.mark, options.tables);
     else if (database) await moveRows(partial, database, restored.mark);
     // This replaces an empty folder, but fails for any other (rename(2)).
@@ -123,7 +132,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
     await syncFolder(dirname(data));
     return restored;
   } catch (error) {
-    if (existsSync(partial)) await bucket?.discard();
+    if (existsSync(partial)) await Promise.all([bucket?.discard(), volumes?.discard()]);
     throw error;
   } finally {
     await rm(partial, { recursive: true, force: true });
@@ -138,12 +147,13 @@ async function fill(
   folder: string,
   restore: typeof restorePoint,
   bucket: TargetBucket | undefined,
+  volumes: TargetVolumes | undefined,
 ): Promise<Restored> {
   if ((bucket || options.database) && restore !== restorePoint)
     throw new BackupError('target', 'a backup in the earlier format can only be restored into a folder');
   using files = new TargetFiles(folder);
   using wanted = openDiskMap<WantedRef>(join(folder, 'wanted.db'));
-  const restored = await restore(options, files, wanted, bucket);
+  const restored = await restore(options, files, wanted, bucket, volumes);
   const missing = new Set<string>();
   let more = 0;
   for (const [, { row }] of wanted.entries('')) {
@@ -160,6 +170,7 @@ async function restorePoint(
   files: TargetFiles,
   wanted: WantedContent,
   bucket?: TargetBucket,
+  host?: TargetVolumes,
 ): Promise<Restored> {
   const { backup: path, at, tables, database } = options;
   if (options.objects !== undefined)
@@ -190,11 +201,21 @@ async function restorePoint(
   await appendMissing(files.folder, point.node, events);
   store.finish(point.position);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });
-  await findWanted(wanted, files.folder, tables);
-  if (database) await requireNoLocalData(point, wanted, files.folder, bucket !== undefined);
+  // `restoreVolumes` reads the manifests of captures.
+  await findWanted(
+    wanted,
+    files.folder,
+    tables.filter(({ name }) => name !== captureTable.name),
+  );
+  if (database)
+    await requireNoLocalData(point, wanted, files.folder, {
+      hasBucket: bucket !== undefined,
+      hasVolumeFolder: host !== undefined,
+    });
   await bucket?.claim(files);
   await restoreContent(repository, point.number, wanted, files, bucket);
-  const volumes = database ? { volumeTimes: {}, losses: [] } : await restoreVolumes(repository, files.folder);
+  const volumes =
+    database && !host ? undefined : await restoreVolumes(repository, files.folder, (host ?? files).folder);
   const clusters: ClusterImage[] = [];
   for (const image of point.clusters) {
     const file = { path: `${HSM_BACKUPS_FOLDER}/${image.backupId}`, sha256: image.content.sha256 };
@@ -218,10 +239,12 @@ async function restorePoint(
       clusters,
       proofs,
       ...(database && { store: 'filled' }),
+      ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
       ...(point.seal !== undefined && { seal: point.seal }),
     },
-    losses: [...losses, ...volumes.losses],
-    volumeTimes: volumes.volumeTimes,
+    losses: [...losses, ...(volumes?.losses ?? [])],
+    volumeTimes: volumes?.volumeTimes ?? {},
+    keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
     lastComplete: wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
   };
 }

@@ -19,14 +19,13 @@ import type { RowAuthenticator, Rows } from '../../../platform/database/rows-con
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../../platform/database/sqlite/store.ts';
 import type { Table } from '../../../platform/database/table.ts';
-import { listDisks, volumeMachines } from '../../../services/ec2/index.ts';
+import { hasVolumeHost, listDisks } from '../../../services/ec2/index.ts';
 import { claimTable, generationOf, unusedContentTable } from '../../../services/s3/index.ts';
 import { journalPath, nodePath, storePath } from '../../data-files.ts';
 import { BackupError } from '../errors.ts';
 import { segmentId, segmentTable } from '../nodes/records.ts';
 import type { Point } from '../repository/point.ts';
 import { type Repository, readIdentity } from '../repository/repository.ts';
-import { listCaptures } from '../volumes/captures.ts';
 import type { WantedContent } from './content.ts';
 import { type RestoreMark, readRestoreMark } from './mark.ts';
 
@@ -35,7 +34,7 @@ export async function requireNoLocalData(
   { clusters, staleClusters }: Point,
   wanted: WantedContent,
   folder: string,
-  hasBucket: boolean,
+  { hasBucket, hasVolumeFolder }: Readonly<Record<'hasBucket' | 'hasVolumeFolder', boolean>>,
 ): Promise<void> {
   const refuse = (what: string, advice: string) =>
     new BackupError('target', `the backup has ${what}, and nodes keep nothing on disk. ${advice}`);
@@ -46,9 +45,8 @@ export async function requireNoLocalData(
     throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));
   using rows = openUnverifiedRows(storePath(folder));
   const [disk] = await listDisks(rows);
-  // Only a single server captures its volumes. Those of nodes stay on their host.
-  const isOnHost = (await volumeMachines(rows)).length > 0 && (await listCaptures(rows)).length === 0;
-  if (disk && !isOnHost) throw refuse(`volumes or snapshots (${disk.id})`, remove('them'));
+  if (disk && !hasVolumeFolder && !(await hasVolumeHost(rows)))
+    throw refuse(`volumes or snapshots (${disk.id})`, 'Name a folder for a volume host with --volume-data');
   for (const [, ref] of wanted.entries('')) {
     if (generationOf(ref) === undefined) throw refuse(`the file of ${ref.row}`, remove('that'));
     if (!hasBucket) throw refuse('objects', 'Name a bucket for them with --objects');

@@ -1,29 +1,26 @@
 /** Captures volumes and snapshots for backups, and drops the captures that are no longer needed. */
 
 import { createHash, hash, randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { type Clock, DAY_MS } from '../../../core/clock.ts';
 import { accountRegionPrefix } from '../../../core/ids.ts';
 import type { Log } from '../../../core/log.ts';
 import { TaskQueue } from '../../../core/task-queue.ts';
-import { syncFolder } from '../../../platform/database/durable-file.ts';
-import { ignoreMissing } from '../../../platform/database/missing-files.ts';
-import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
+import { ignoreConflict, retryConflicts } from '../../../platform/database/conflict.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { backedUpPoolTable, type Disk, findDisk, listDisks } from '../../../services/ec2/index.ts';
 import type { VolumeClient } from '../../../volume-host/client.ts';
 import { VolumeError } from '../../../volume-host/errors.ts';
+import { manifestIds } from '../../../volume-host/manifests.ts';
 import { MAX_PAGE } from '../../../volume-host/messages.ts';
 import {
-  CAPTURES_FOLDER,
   type Capture,
   captureTable,
   encodeEntry,
+  ignoreLostOnHost,
   Manifest,
   type ManifestEntry,
-  manifestPath,
 } from './capture.ts';
 
 export interface CapturesParts {
@@ -43,6 +40,8 @@ export interface Taken {
   readonly obsolete: readonly Capture[];
   /** The ids of the volumes and snapshots that could not be captured. */
   readonly failed: readonly string[];
+  /** The ids of the others. */
+  readonly captured: readonly string[];
 }
 
 /** Returns all captures, oldest first. */
@@ -61,18 +60,18 @@ export class Captures {
 
   /** Captures whatever has no capture, and each volume whose capture is a day old. With `renew`, that is every volume. */
   take(renew: boolean): Promise<Taken> {
-    const { rows, clock, log, data } = this.#parts;
+    const { rows, clock, log } = this.#parts;
     return this.#queue.run(async () => {
       const all = await listCaptures(rows);
       const byDisk = new Map(all.map((each) => [each.disk, each]));
       const byPool = new Map(all.map((each) => [each.pool, each]));
       const current = new Set<Capture | undefined>();
-      const failed: string[] = [];
+      const [captured, failed]: [string[], string[]] = [[], []];
       let isHostDown = false;
       const isDue = async ({ kind }: Disk, last: Capture) =>
         kind === 'volume'
           ? renew || clock.now() - last.time >= DAY_MS
-          : renew && !(await Manifest.read(data, last));
+          : renew && !isHostDown && !(await this.readManifest(last));
       for (const disk of (await listDisks(rows)).filter(({ hasContent }) => hasContent)) {
         const last = byDisk.get(disk.id);
         try {
@@ -80,6 +79,7 @@ export class Captures {
           // Each attempt would wait for the host, and delay the backup of the keys by that much.
           else if (isHostDown) throw new VolumeError('unavailable', 'the volume host does not answer');
           else byPool.set(disk.pool, await this.#capture(disk.id, last ?? byPool.get(disk.pool)));
+          captured.push(disk.id);
         } catch (error) {
           this.#parts.signal.throwIfAborted();
           isHostDown ||= error instanceof VolumeError && error.code === 'unavailable';
@@ -90,78 +90,106 @@ export class Captures {
           current.add(last);
         }
       }
-      return { obsolete: all.filter((each) => !current.has(each)), failed };
+      return { obsolete: all.filter((each) => !current.has(each)), failed, captured };
     });
   }
 
   /** Deletes the rows of these captures, or of all. Their images and manifests follow when no backup reads them. */
   async drop(captures?: readonly Capture[]): Promise<void> {
-    const { rows, data, clock, log } = this.#parts;
-    const unused = await this.#queue.run(async () => {
-      const kept = new Map((await listCaptures(rows)).map((each) => [each.id, each]));
-      for (const { id, pool } of captures ?? [...kept.values()]) {
-        kept.delete(id);
-        const until = kept.values().some((each) => each.pool === pool) ? null : clock.now();
-        const row = await rows.get(captureTable, id);
-        if (row)
-          await rows.commit(joinChanges(captureTable.delete(row), await this.#recordPool(pool, until)));
-      }
-      return ((await readdir(join(data, CAPTURES_FOLDER)).catch(ignoreMissing)) ?? []).filter(
-        (id) => !kept.has(id),
-      );
+    const { rows, log } = this.#parts;
+    await this.#queue.run(async () => {
+      const dropped = captures ?? (await listCaptures(rows));
+      if (dropped.length > 0) await retryConflicts(() => this.#deleteRows(dropped));
     });
     // After a failure, the next call finds the manifests again.
-    if (unused.length > 0)
-      this.#remove(unused).catch((error: unknown) => log.warn('a capture was not removed', { error }));
+    this.#removeUnused().catch((error: unknown) => log.warn('a capture was not removed', { error }));
   }
 
-  /** Returns a stored block, or undefined if it is gone or damaged. Rejects if the volume host does not answer. */
+  /** Returns undefined if the manifest is gone or damaged. Rejects if the volume host does not answer. */
+  readManifest(capture: Capture): Promise<Manifest | undefined> {
+    return Manifest.readFromHost(this.#parts.host, capture);
+  }
+
+  /** Like `readManifest`, for a stored block. */
   async readBlock({ id }: Capture, [index, sha256]: ManifestEntry): Promise<Uint8Array | undefined> {
-    const block = await this.#parts.host.call('readStored', { id, index }).catch((error: VolumeError) => {
-      if (error.code === 'unavailable') throw error;
-    });
+    const block = await this.#parts.host.call('readStored', { id, index }).catch(ignoreLostOnHost);
     return block && hash('sha256', block.data, 'hex') === sha256 ? block.data : undefined;
   }
 
-  async #remove(ids: readonly string[]): Promise<void> {
-    const { host, data, mayRemove } = this.#parts;
-    if (!(await mayRemove())) return;
-    for (const id of ids.filter((each) => each.startsWith('backup-'))) {
-      await host.call('remove', { id });
-      await rm(join(data, manifestPath(id)), { force: true });
+  /** The rows of the pools are read first, so that a capture by another node causes a conflict. */
+  async #deleteRows(captures: readonly Capture[]): Promise<void> {
+    const { rows, clock } = this.#parts;
+    const ids = new Set(captures.map(({ id }) => id));
+    const pools = await Array.fromAsync(
+      new Set(captures.map(({ pool }) => pool)),
+      async (pool) => [pool, await rows.get(backedUpPoolTable, pool)] as const,
+    );
+    const byPool = Map.groupBy(
+      await Array.fromAsync(scanAll(rows, captureTable, '')),
+      ({ value }) => value.pool,
+    );
+    for (const [pool, record] of pools) {
+      const all = byPool.get(pool) ?? [];
+      const dropped = all.filter(({ id }) => ids.has(id));
+      const until = dropped.length < all.length ? null : clock.now();
+      if (dropped.length > 0)
+        await rows.commit(
+          joinChanges(dropped.map(captureTable.delete), backedUpPoolTable.upsert(pool, record, { until })),
+        );
     }
   }
 
-  async #recordPool(pool: string, until: number | null): Promise<RowsChange> {
-    return backedUpPoolTable.upsert(pool, await this.#parts.rows.get(backedUpPoolTable, pool), { until });
+  async #removeUnused(): Promise<void> {
+    const { host, rows, mayRemove } = this.#parts;
+    const unused = await this.#queue.run(() => this.#listUnused());
+    if (unused.length === 0 || !(await mayRemove())) return;
+    // Another node may have completed its capture meanwhile. The commit also fails if this node no longer leads.
+    for (const id of unused)
+      if (await rows.commit(captureTable.expectAbsent(id)).then(() => true, ignoreConflict))
+        await host.call('remove', { id });
+  }
+
+  /** Returns the manifests that have no row. A local host is not started just to be asked. */
+  async #listUnused(): Promise<readonly string[]> {
+    const { host, rows, data } = this.#parts;
+    const ids = host.machine === undefined ? await manifestIds(data) : [];
+    while (host.machine !== undefined && host.state === 'connected') {
+      const page = await host.call('listManifests', { after: ids.at(-1) ?? '' });
+      ids.push(...page.ids);
+      if (page.ids.length < MAX_PAGE) break;
+    }
+    const kept = new Set((await listCaptures(rows)).map(({ id }) => id));
+    return ids.filter((id) => id.startsWith('backup-') && !kept.has(id));
   }
 
   async #capture(disk: string, base: Capture | undefined): Promise<Capture> {
-    const { host, data, rows, clock } = this.#parts;
+    const { host, rows, clock } = this.#parts;
     const id = `backup-${randomUUID()}`;
-    if (await mkdir(join(data, CAPTURES_FOLDER), { recursive: true, mode: 0o700 })) await syncFolder(data);
     // The manifest comes first, so that `drop` finds the image after a crash.
-    await using file = await open(join(data, manifestPath(id)), 'ax', 0o600);
-    await syncFolder(join(data, CAPTURES_FOLDER));
+    await host.call('writeManifest', { id, at: 0, data: Buffer.alloc(0) });
     // The newest capture must sort last, even if the clock was set back.
     const time = Math.max(clock.now(), base?.disk === disk ? base.time + 1 : 0);
     await host.call('clone', { id, source: disk, frozen: true, size: undefined });
     const digest = createHash('sha256');
-    for await (const page of this.#manifestPages(id, base)) {
-      digest.update(page);
-      await file.appendFile(page);
+    let at = 0;
+    for await (const data of this.#manifestPages(id, base)) {
+      digest.update(data);
+      await host.call('writeManifest', { id, at, data });
+      at += data.length;
     }
-    await file.sync();
     const { pool, size, encrypted } = await host.call('describe', { id });
     const capture = { id, disk, time, pool, size, encrypted, sha256: digest.digest('hex') };
-    await rows.commit(joinChanges(captureTable.insert(id, capture), await this.#recordPool(pool, null)));
+    await retryConflicts(async () => {
+      const record = backedUpPoolTable.upsert(pool, await rows.get(backedUpPoolTable, pool), { until: null });
+      await rows.commit(joinChanges(captureTable.insert(id, capture), record));
+    });
     return capture;
   }
 
-  /** Reads only the blocks that the image does not share with `base`. */
+  /** The host hashes only the blocks that the image does not share with `base`. */
   async *#manifestPages(id: string, base: Capture | undefined): AsyncGenerator<Buffer> {
-    const { host, data } = this.#parts;
-    const known = base && (await Manifest.read(data, base));
+    const { host } = this.#parts;
+    const known = base && (await this.readManifest(base));
     for (let from: number | undefined = 0; from !== undefined; ) {
       const range: { from: number; limit: number } = { from, limit: MAX_PAGE };
       const { blocks, next } = await host.call('listBlocks', { id, ...range });
@@ -173,7 +201,7 @@ export class Captures {
         const same = versions.get(index) === version ? known?.get(index) : undefined;
         return encodeEntry([
           index,
-          same ?? hash('sha256', (await host.call('readStored', { id, index })).data, 'hex'),
+          same ?? Buffer.from((await host.call('hashStored', { id, index })).sha256).toString('hex'),
         ]);
       });
       yield Buffer.concat(entries);

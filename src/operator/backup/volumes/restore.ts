@@ -4,13 +4,21 @@ import { hash } from 'node:crypto';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
-import { type Disk, listDisks, settleRestoredDisks } from '../../../services/ec2/index.ts';
+import {
+  type Disk,
+  listDisks,
+  replaceHost,
+  scheduleFor,
+  settleRestoredDisks,
+} from '../../../services/ec2/index.ts';
 import type { VolumeClient } from '../../../volume-host/client.ts';
 import type { VolumeError } from '../../../volume-host/errors.ts';
+import { BLOCK_SIZE } from '../../../volume-host/layout.ts';
 import { storePath } from '../../data-files.ts';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
+import type { RestoreMark } from '../restore/mark.ts';
 import { blockPath, type Capture, captureTable, Manifest } from './capture.ts';
 import { listCaptures } from './captures.ts';
 
@@ -18,6 +26,8 @@ export interface RestoredVolumes {
   /** The time of each volume's content, in milliseconds since the epoch. */
   readonly volumeTimes: Readonly<Record<string, number>>;
   readonly losses: readonly string[];
+  /** The ids of the volumes, snapshots and captures that the host has. */
+  readonly images: readonly string[];
 }
 
 interface Loaded extends Capture {
@@ -27,17 +37,21 @@ interface Loaded extends Capture {
 
 const UNMAPPED = Buffer.alloc(0);
 
-/** The rows and manifests MUST be in the data folder already. */
-export async function restoreVolumes(repository: Repository, data: string): Promise<RestoredVolumes> {
+/** Fills the data folder `target`. The rows MUST be in the folder `data` already. */
+export async function restoreVolumes(
+  repository: Repository,
+  data: string,
+  target: string,
+): Promise<RestoredVolumes> {
   using rows = openUnverifiedRows(storePath(data));
   const disks = (await listDisks(rows)).filter(({ hasContent, isPending }) => hasContent || isPending);
-  const [volumeTimes, losses]: [Record<string, number>, string[]] = [{}, []];
-  if (disks.length === 0) return { volumeTimes, losses };
+  const [volumeTimes, losses, images]: [Record<string, number>, string[], string[]] = [{}, [], []];
+  if (disks.length === 0) return { volumeTimes, losses, images };
   const { openLocalVolumes } = await import('../../../volume-host/local.ts');
-  await using local = await openLocalVolumes(data);
+  await using local = await openLocalVolumes(target);
   const ids = new Set(disks.map(({ id }) => id));
   const wanted = (await listCaptures(rows)).filter(({ disk }) => ids.has(disk));
-  const loaded = await Array.fromAsync(loadCaptures(repository, local.client, data, wanted));
+  const loaded = await Array.fromAsync(loadCaptures(repository, local.client, wanted));
   const byDisk = Map.groupBy(loaded, ({ disk }) => disk);
   for (const disk of disks) {
     const { id, kind, size } = disk;
@@ -52,12 +66,20 @@ export async function restoreVolumes(repository: Repository, data: string): Prom
       frozen: kind === 'snapshot',
       size: Math.max(size, best.size),
     });
+    images.push(id);
     if (kind === 'volume') volumeTimes[id] = best.time;
     if (best.missing > 0)
       losses.push(`${id} lacks ${best.missing} of its blocks of 512 KiB, which now read as zeros`);
   }
-  for (const { id, missing } of loaded) if (missing > 0) await local.client.call('remove', { id });
-  return { volumeTimes, losses };
+  for (const { id, missing } of loaded)
+    if (missing > 0) await local.client.call('remove', { id });
+    else images.push(id);
+  return { volumeTimes, losses, images };
+}
+
+export async function hasDisks(data: string): Promise<boolean> {
+  using rows = openUnverifiedRows(storePath(data));
+  return (await listDisks(rows)).length > 0;
 }
 
 /** The remains of a volume may still be of use, but a snapshot must never change. */
@@ -68,7 +90,6 @@ const bestCapture = ({ kind }: Disk, captures: readonly Loaded[]): Loaded | unde
 async function* loadCaptures(
   repository: Repository,
   host: VolumeClient,
-  data: string,
   captures: readonly Capture[],
 ): AsyncGenerator<Loaded> {
   for (const related of Map.groupBy(captures, ({ pool }) => pool).values()) {
@@ -76,8 +97,10 @@ async function* loadCaptures(
     // A clone cannot be smaller than its source.
     for (const capture of related.sort((a, b) => a.size - b.size)) {
       const { id, size } = capture;
-      const manifest = await Manifest.read(data, capture);
+      const manifest = await Manifest.readFromRepository(repository, capture);
       if (manifest === undefined) continue;
+      for (let at = 0; at === 0 || at < manifest.bytes.length; at += BLOCK_SIZE)
+        await host.call('writeManifest', { id, at, data: manifest.bytes.subarray(at, at + BLOCK_SIZE) });
       await (base
         ? host.call('clone', { id, source: base.id, frozen: false, size })
         : host.call('create', capture));
@@ -118,17 +141,34 @@ export async function settleVolumes(
       () => true,
       (error: VolumeError) => (error.code === 'not-found' ? false : Promise.reject(error)),
     );
+  return [await replaceHost(rows, ''), ...(await settle(rows, exists, now))];
+}
+
+/** Like `settleVolumes`, for nodes. No host is asked, because keys must be restored while it is down or serves another database. */
+export async function settleHostedVolumes(
+  rows: Rows,
+  { volumeHost, newestPoint }: RestoreMark,
+  now: number,
+): Promise<readonly RowsChange[]> {
+  const complete = (await listDisks(rows)).filter(({ hasContent }) => hasContent);
+  // After a rollback, the earlier host may have dropped any capture.
+  const kept = [...complete, ...(newestPoint === null ? [] : await listCaptures(rows))];
+  const images = new Set(volumeHost?.images ?? kept.map(({ id }) => id));
+  return [
+    ...(volumeHost
+      ? [await replaceHost(rows, volumeHost.id)]
+      : complete.map((disk) => scheduleFor('check-image', disk, now))),
+    ...(await settle(rows, async (id) => images.has(id), now)),
+  ];
+}
+
+async function settle(
+  rows: Rows,
+  exists: (id: string) => Promise<boolean>,
+  now: number,
+): Promise<readonly RowsChange[]> {
   const changes = await Array.fromAsync(settleRestoredDisks(rows, exists, now));
   for await (const row of scanAll(rows, captureTable, ''))
     if (!(await exists(row.id))) changes.push(captureTable.delete(row));
   return changes;
-}
-
-/**
- * Like `settleVolumes`, for nodes. Their host is not asked, because keys must be restored while it is down or still serves
- * the earlier database. Complete images are taken to exist.
- */
-export async function settleHostedVolumes(rows: Rows, now: number): Promise<readonly RowsChange[]> {
-  const complete = new Set((await listDisks(rows)).flatMap(({ id, hasContent }) => (hasContent ? id : [])));
-  return Array.fromAsync(settleRestoredDisks(rows, async (id) => complete.has(id), now));
 }

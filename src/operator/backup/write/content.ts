@@ -17,6 +17,7 @@ import { isHole, offsetOf } from '../repository/point.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { BucketContent } from './bucket-content.ts';
+import { type Patiently, patienceOf } from './patience.ts';
 import type { BackupSource } from './source.ts';
 
 /** This many references are sorted together, so that neighbouring ranges share a read. */
@@ -41,6 +42,7 @@ export class ContentWriter {
   readonly #repository: RepositoryAccess;
   readonly #source: BackupSource;
   readonly #bucket: BucketContent | undefined;
+  readonly #patiently: Patiently;
   readonly #index: ArchiveWriter;
   readonly #archive: ArchiveWriter;
   readonly #files: Named[] = [];
@@ -50,7 +52,8 @@ export class ContentWriter {
   #lost = 0;
 
   constructor(repository: RepositoryAccess, source: BackupSource, name: string, isLone: boolean) {
-    this.#bucket = source.bucket && new BucketContent(source.bucket, repository, isLone);
+    this.#patiently = patienceOf(repository, isLone);
+    this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#patiently);
     this.#name = name;
     this.#repository = repository;
     this.#source = source;
@@ -73,7 +76,7 @@ export class ContentWriter {
     await this.#archive.publish({}, authenticator);
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
-    for (const capture of this.#captures) await this.#copyBlocks(capture);
+    for (const capture of this.#captures) await this.#copyCapture(capture);
     return (await this.#index.publish({ lost: this.#lost }, authenticator)).summary;
   }
 
@@ -82,12 +85,12 @@ export class ContentWriter {
     if (table.files === 'none') return;
     const stored = decodeRow<object>(raw);
     const row = `${raw.table} ${raw.id}`;
-    if (table.name === captureTable.name) this.#captures.push(stored.value as Capture);
+    if (table.name === captureTable.name) return void this.#captures.push(stored.value as Capture);
     for (const ref of table.files.of(stored.value)) {
       this.#addRef(ref, row);
       if (!ref.isList) continue;
       const list = () => this.#source.listedFiles(table, stored);
-      const listed = await (this.#bucket?.patiently(list) ?? list()).catch((error: unknown) => {
+      const listed = await this.#patiently(list).catch((error: unknown) => {
         // These failures are temporary, so the copy is retried.
         if (error instanceof EngineError || error instanceof StoreError || error instanceof BucketError)
           throw error;
@@ -137,18 +140,22 @@ export class ContentWriter {
   }
 
   /** Blocks are named by their hashes, so each is copied once, however many captures have it. */
-  async #copyBlocks(capture: Capture): Promise<void> {
-    const { data, captures } = this.#source;
-    const row = capture.disk;
-    const manifest = await Manifest.read(data, capture);
-    if (manifest === undefined) return this.#addLost({ path: manifestPath(capture.id), row });
-    for (const entry of manifest) {
-      const path = blockPath(entry[1]);
+  async #copyCapture(capture: Capture): Promise<void> {
+    const [repository, { captures }] = [this.#repository, this.#source];
+    const copy = async (path: string, read: () => Promise<Uint8Array | undefined>): Promise<void> => {
       const isCopied =
-        (await this.#repository.copy(copyName(path), null)) ||
-        (await this.#repository.copy(copyName(path), (await captures.readBlock(capture, entry)) ?? null));
-      await (isCopied ? this.#index.add(['file', path]) : this.#addLost({ path, row }));
-    }
+        (await repository.copy(copyName(path), null)) ||
+        (await repository.copy(copyName(path), (await this.#patiently(read)) ?? null));
+      await (isCopied ? this.#index.add(['file', path]) : this.#addLost({ path, row: capture.disk }));
+    };
+    const path = manifestPath(capture.id);
+    // A capture that the repository has must not need the host, which may be down.
+    const manifest =
+      (await Manifest.readFromRepository(repository, capture)) ??
+      (await this.#patiently(() => captures.readManifest(capture)));
+    if (manifest === undefined) return this.#addLost({ path, row: capture.disk });
+    await copy(path, async () => manifest.bytes);
+    for (const entry of manifest) await copy(blockPath(entry[1]), () => captures.readBlock(capture, entry));
   }
 
   /** The backup has them as ranges of their packs, so that it can be restored into a folder too. */

@@ -26,6 +26,7 @@ import { backupIdAt } from '../remove.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import { initRepository } from '../repository/folder.ts';
 import { staleClusterText } from '../repository/point.ts';
+import { capturedTimes } from '../volumes/captures.ts';
 import { PointWriter } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
 
@@ -99,11 +100,16 @@ export class LoneSnapshots {
     await this.#dropCaptures();
   }
 
-  async #dropCaptures(): Promise<void> {
-    if (this.#source.isContinuous) return;
-    await this.#source.captures
-      .drop()
-      .catch((error: unknown) => this.#log.warn('captures were not dropped', { error }));
+  async #dropCaptures(ended?: string): Promise<void> {
+    const { isContinuous, rows, captures } = this.#source;
+    if (isContinuous) return;
+    try {
+      const running = (await listBackups(rows)).filter(({ value }) => value.status === 'Running');
+      // The snapshot of another node needs them, and drops them when it ends.
+      if (running.every(({ id }) => id === ended)) await captures.drop();
+    } catch (error) {
+      this.#log.warn('captures were not dropped', { error });
+    }
   }
 
   async stop(): Promise<void> {
@@ -115,7 +121,7 @@ export class LoneSnapshots {
   async #run(record: BackupRecord, child: CallProcess): Promise<void> {
     const failure = await this.#write(record, child).then(() => '', messageOf);
     child.kill();
-    await this.#dropCaptures();
+    await this.#dropCaptures(record.id);
     // If this fails, the next start repairs the record.
     await this.#settle(record, failure).catch((error: unknown) =>
       this.#log.error('a backup was not recorded', { error }),
@@ -128,7 +134,7 @@ export class LoneSnapshots {
     const { id, path } = record;
     await initRepository(partialPath(record), id);
     const access = accessThrough(child, this.#abort.signal);
-    const { failed } = await source.captures.take(true);
+    const { failed, captured } = await source.captures.take(true);
     const losses = failed.map(
       (disk) => `the content of ${disk} could not be read: the server's log has the reason`,
     );
@@ -143,6 +149,12 @@ export class LoneSnapshots {
       failed: () => undefined,
       lost: () => losses.push('the server has lost some content: lockholm backup verify names it'),
     }).write(true);
+    const taken = new Set(captured);
+    for (const disk of await capturedTimes(source.rows))
+      if (disk.captured === undefined && taken.has(disk.id))
+        losses.push(
+          `the content of ${disk.id} may be missing, because another node dropped its capture: try again`,
+        );
     losses.push(...point.staleClusters.map(staleClusterText));
     await updateBackup(source.rows, id, () => ({ ...withPoint(record, point), losses }));
     await rename(partialPath(record), path);

@@ -36,7 +36,7 @@ export interface BackupSource {
   readonly authenticator: RowAuthenticator;
   readonly domain: Pick<Domain, 'inForce'>;
   readonly clusters: Pick<ClusterImages, 'take'>;
-  readonly captures: Pick<Captures, 'take' | 'drop' | 'readBlock'>;
+  readonly captures: Pick<Captures, 'take' | 'drop' | 'readManifest' | 'readBlock'>;
   /** Where the content of objects is, unless it is in the data folder. */
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
   /** Whether the server has a repository. If not, captures last only as long as a lone snapshot is being written. */

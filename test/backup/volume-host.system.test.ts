@@ -1,0 +1,143 @@
+/** One repository follows a volume from SQLite to nodes and their volume host, through the loss of both, and back. */
+
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { promisify } from 'node:util';
+import { callOperator } from '../../src/cli/operator-client.ts';
+import { initRepository } from '../../src/operator/backup/repository/folder.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
+import { anyCaller, element, succeeded } from '../support/any-service.ts';
+import { lockholm } from '../support/command-line.ts';
+import { NbdClient } from '../support/nbd-client.ts';
+import { startPostgres } from '../support/postgres.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startProcess } from '../support/server.ts';
+import { startVolumeHost } from '../support/volume-host.ts';
+import { filesIn, until } from './site.ts';
+
+await requirePrograms('postgres', 'nbdcopy');
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-backup-volumes-'));
+const path = (...names: string[]): string => join(folder, ...names);
+const closing = new AsyncDisposableStack();
+closing.defer(() => rmSync(folder, { recursive: true }));
+const postgres = closing.adopt(await startPostgres(), (each) => each.destroy());
+after(() => closing.disposeAsync());
+await initRepository(path('repo'), 'repo');
+
+const start = async (name: string, ...args: readonly string[]) =>
+  closing.adopt(
+    await startProcess({ data: path(name), args: ['--seal', path('seal'), ...args] }),
+    async (each) => void (await each.stop()),
+  );
+const backup = ['--backup', path('repo')];
+let server = await start('single', ...backup);
+const { credentialsFile } = server;
+const call = async (action: string, input: object) =>
+  succeeded(await anyCaller({ ...server, credentialsFile })(action, input));
+const operator = <T>(name: string, input = {}) => callOperator<T>(server.data, name, input);
+const stateOf = async (id: string) =>
+  element(await call('ec2:DescribeVolumes', { 'VolumeId.1': id }), 'status');
+const newVolume = async () =>
+  element(
+    await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true }),
+    'volumeId',
+  );
+const restore = (name: string, ...args: readonly string[]) =>
+  lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
+
+async function startHost(name: string) {
+  const host = closing.adopt(
+    await startVolumeHost(path(name), '127.0.0.1:0'),
+    async (each) => void (await each.stop('SIGKILL')),
+  );
+  return {
+    ...host,
+    args: ['--volume-host', host.address, '--volume-host-key', path(name, 'volume-host-key')],
+  };
+}
+
+async function attach(VolumeId: string) {
+  await until(async () => (await stateOf(VolumeId)) === 'available');
+  await call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' });
+  const given = JSON.parse(await call('lockholm:GetVolumeConnection', { VolumeId }));
+  return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
+}
+
+const volume = await newVolume();
+const [FIRST, SECOND] = [Buffer.alloc(4096, 'single'), Buffer.alloc(600 * 1024, 'ledger')];
+let host: Awaited<ReturnType<typeof startHost>>;
+let store: readonly string[];
+let uncaptured: string;
+
+test('the volumes of a single server move to a volume host', async () => {
+  {
+    using client = await NbdClient.open(await attach(volume), volume);
+    await client.write(0, FIRST);
+  }
+  await operator('PruneBackup');
+  await server.stop();
+  store = ['--store', await postgres.createDatabase()];
+  assert.match((await restore('first', ...store, '--volume-data', path('single'))).stderr, /is not empty/);
+  const { code, stderr } = await restore('first', ...store, '--volume-data', path('host'));
+  assert.equal(code, 0, stderr);
+  host = await startHost('host');
+  server = await start('first', ...store, ...backup, ...host.args);
+  await operator('PromoteServer', { UpToDate: true });
+  const target = await attach(volume);
+  using client = await NbdClient.open(target, volume);
+  assert.deepEqual(await client.read(0, FIRST.length), FIRST);
+
+  writeFileSync(path('keys.psk'), `${target.identity}:${target.psk.toString('hex')}\n`);
+  writeFileSync(path('content'), SECOND);
+  const uri = `nbds://${target.identity}@127.0.0.1:${target.port}/${volume}?tls-psk-file=${path('keys.psk')}`;
+  await promisify(execFile)('nbdcopy', [path('content'), uri]);
+});
+
+test('the leader copies ciphertext, and removes the capture that it has replaced', async () => {
+  const [before = ''] = readdirSync(path('host', 'volume-captures'));
+  await operator('PruneBackup');
+  for (const [name, text] of await filesIn(path('repo'))) assert.ok(!text.includes('ledgerledger'), name);
+  await until(async () => !existsSync(path('host', 'volume-captures', before)));
+  assert.equal(readdirSync(path('host', 'volume-captures')).length, 1);
+});
+
+test('the backup of keys continues while the host is down', async () => {
+  uncaptured = await newVolume();
+  await host.stop('SIGKILL');
+  await assert.rejects(operator('PruneBackup'), /could not be read, so nothing is pruned/);
+  await call('kms:CreateKey', {});
+  assert.match((await operator<Status>('GetStatus')).Backup.NotBackedUp.join(), new RegExp(uncaptured));
+});
+
+test('after the loss of database and host, a restore has the same bytes, and fails what it lacks', async () => {
+  await server.kill();
+  rmSync(path('host'), { recursive: true });
+  store = ['--store', await postgres.createDatabase()];
+  const { code, stderr } = await restore('second', ...store, '--volume-data', path('new-host'));
+  assert.equal(code, 3, stderr);
+  assert.match(stderr, new RegExp(`the content of ${uncaptured} is not in the backup`));
+  host = await startHost('new-host');
+  server = await start('second', ...store, ...backup, ...host.args);
+  assert.ok(!existsSync(path('new-host', 'volume-host-owner')), 'a drill has connected to the host');
+  await operator('PromoteServer', { UpToDate: true });
+  assert.equal(await stateOf(uncaptured), 'error');
+  using client = await NbdClient.open(await attach(volume), volume);
+  assert.deepEqual(await client.read(0, SECOND.length), SECOND);
+});
+
+test('the volumes of nodes move back into a folder', async () => {
+  await server.stop();
+  const { code, stderr } = await restore('back');
+  assert.equal(code, 0, stderr);
+  server = await start('back', ...backup);
+  await operator('PromoteServer', { UpToDate: true });
+  using client = await NbdClient.open(await attach(volume), volume);
+  assert.deepEqual(await client.read(0, SECOND.length), SECOND);
+  // The earlier host has none of the later writes.
+  const refused = await restore('refused', '--store', await postgres.createDatabase());
+  assert.match(refused.stderr, /Name a folder for a volume host with --volume-data/);
+});
