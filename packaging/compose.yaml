@@ -3,12 +3,13 @@ name: lockholm
 
 x-node: &node
   image: ${IMAGE:-lockholm}
-  # A secret has the owner and mode of its file on the host. The server accepts only a private file as its seal.
+  # A secret has the owner and mode of its file on the host. The server accepts only private files as its seal and the keys of hosts.
   entrypoint:
     - sh
     - -ec
     - |
-      install -D -m 600 /run/secrets/seal /run/lockholm/private/seal
+      install -d -m 700 /run/lockholm/private
+      install -m 600 /run/secrets/* /run/lockholm/private
       exec lockholm serve
   environment:
     LOCKHOLM_STORE: postgres://lockholm@database/lockholm?sslmode=disable

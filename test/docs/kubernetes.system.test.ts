@@ -2,17 +2,28 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import { parse, parseAllDocuments } from 'yaml';
 import { lockholmVersion } from '../../src/cli/version.ts';
+import { until } from '../backup/site.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres, unusedPort } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { endpointOf } from '../support/server.ts';
+import { startVolumeHost } from '../support/volume-host.ts';
 
 await requirePrograms('postgres', 'helm', 'docker-compose', 'openssl');
 const project = join(import.meta.dirname, '..', '..');
@@ -83,6 +94,18 @@ async function start(t: TestContext, { command, env, mounts }: Container) {
   };
 }
 
+/** A host records its owner once a node has authenticated with its key. */
+async function startHost(t: TestContext, name: string) {
+  const { address, stop } = await startVolumeHost(join(folder, name), '127.0.0.1:0');
+  t.after(() => stop('SIGTERM'));
+  return {
+    address,
+    secret: { 'volume-host-key': read(`${name}/volume-host-key`) },
+    connected: () => until(async () => existsSync(join(folder, name, 'volume-host-owner'))),
+  };
+}
+
+const HOST_KEY = '/run/lockholm/private/volume-host-key';
 const FIRST_KEY = ['lockholm', 'account', 'create-access-key', '000000000000'];
 
 test('the chart passes the linter, and refuses unsafe values', async () => {
@@ -107,10 +130,19 @@ test('the pod of the chart serves, passes its probes, gives a first key, and lea
   const pem = ['-keyout', 'tls.key', '-out', 'tls.crt', '-subj', '/CN=localhost', '-nodes'];
   await run(['openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', ...pem]);
   const url = await newDatabase();
+  const host = await startHost(t, 'chart-host');
   const { files, settings } = parse(read('values.yaml'));
   writeFileSync(
     join(folder, 'values.json'),
-    JSON.stringify({ files, settings: { init: settings.init, 'key-quota': 1_000_000 } }),
+    JSON.stringify({
+      files,
+      settings: {
+        init: settings.init,
+        'key-quota': 1_000_000,
+        'volume-host': host.address,
+        'volume-host-key': HOST_KEY,
+      },
+    }),
   );
   const rendered = await template(
     '--values',
@@ -128,7 +160,7 @@ test('the pod of the chart serves, passes its probes, gives a first key, and lea
 
   const sources: Record<string, Files> = {
     lockholm: objects.ConfigMap.data,
-    'lockholm-seal': { seal: read('seal') },
+    'lockholm-seal': { seal: read('seal'), ...host.secret },
     'lockholm-database': { password: POSTGRES_PASSWORD },
     'lockholm-tls': { 'tls.crt': read('tls.crt'), 'tls.key': read('tls.key') },
   };
@@ -140,6 +172,7 @@ test('the pod of the chart serves, passes its probes, gives a first key, and lea
   for (const { name, value } of container.env) env[name] = value;
   const node = await start(t, { command: container.command, env, mounts });
   assert.match(node.endpoint, /^https:/);
+  await host.connected();
   for (const probe of [container.startupProbe, container.livenessProbe, container.readinessProbe])
     assert.equal((await fetch(`http://${node.admin}${probe.httpGet.path}`)).status, 200);
   assert.match(await node.exec(FIRST_KEY), /AKIA[A-Z0-9]{16}/);
@@ -154,13 +187,20 @@ test('a node of the Compose file serves, passes its health check, and gives a fi
     await run(['docker-compose', '--file', file, 'config', '--format', 'json']),
   );
   const { entrypoint, environment: env, healthcheck } = services['node-1'];
-  const secrets = { seal: read('seal'), 'database-password': `${POSTGRES_PASSWORD}\n` };
+  const host = await startHost(t, 'compose-host');
+  const secrets = { seal: read('seal'), ...host.secret, 'database-password': `${POSTGRES_PASSWORD}\n` };
   const node = await start(t, {
     command: entrypoint,
-    env: { ...env, LOCKHOLM_STORE: env.LOCKHOLM_STORE.replace(/^[^?]+/, await newDatabase()) },
+    env: {
+      ...env,
+      LOCKHOLM_VOLUME_HOST: host.address,
+      LOCKHOLM_VOLUME_HOST_KEY: HOST_KEY,
+      LOCKHOLM_STORE: env.LOCKHOLM_STORE.replace(/^[^?]+/, await newDatabase()),
+    },
     mounts: { '/data': {}, '/run/lockholm': {}, '/run/secrets': secrets },
   });
   await node.exec(healthcheck.test.slice(1));
+  await host.connected();
   assert.match(await node.exec(FIRST_KEY), /AKIA[A-Z0-9]{16}/);
   assert.equal(await node.stop(), 0);
 });

@@ -11,7 +11,7 @@ database:
   passwordSecret: lockholm-database
   passwordKey: password
 
-# A Secret with the key `seal`. All its keys become private files in /run/lockholm/private, as `hsm-host-key` must be.
+# A Secret with the key `seal`. All its keys become private files in /run/lockholm/private, as the keys of hosts must be.
 sealSecret: lockholm-seal
 
 tls:
