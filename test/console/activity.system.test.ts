@@ -67,6 +67,8 @@ test('a legal order appears with its approvers', async (t) => {
     .getByRole('row', { name: /Example Court \(US\).*ben, dee/ })
     .getByText(MARKUP)
     .waitFor();
+  await later.getByText(/^lockholm\/.*\+/).waitFor();
+  await later.getByText('None. Only a checkpoint that you saved').waitFor();
   await checkPage(later, 'operator');
   await later.getByRole('button', { name: 'ProduceOrder' }).click();
   await later.getByRole('dialog').getByText('ana, ben, dee').waitFor();

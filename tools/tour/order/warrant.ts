@@ -14,8 +14,8 @@ import { fact, line, step } from '../screen.ts';
 import { lockholm, type Server } from '../server.ts';
 import type { Tenant } from '../tenant/tenant.ts';
 import { assertSameFile, type TourFile } from '../tour-file.ts';
+import { copyFolder } from './copy-folder.ts';
 import { coverUp } from './cover-up.ts';
-import { SeizedFolder } from './seized-folder.ts';
 
 interface Parts {
   readonly server: Server;
@@ -30,7 +30,7 @@ export async function followWarrant(parts: Parts): Promise<void> {
   await establishCustodians(data);
   step('the rules: a disclosure needs two of three custodians, and counsel');
   const earlier = join(parts.folder, 'before-the-warrant');
-  await SeizedFolder.take(data, earlier);
+  await copyFolder(data, earlier);
   const identity = await generateIdentity();
   const id = await openOrder(parts, await identityToRecipient(identity));
   await approveOrder(parts, id);
