@@ -1,5 +1,6 @@
 /** Verifies a recorded export and a recorded report, and each way in which a server or a thief could change them. */
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -110,6 +111,19 @@ test('an approval needs valid signatures, a quorum, and this server', () => {
   assert.match(problem({ approvers: ['zoe'] }), /other people/);
   assert.match(problem({ signatures: 7 }), /malformed/);
   assert.match(problem({}, head.Rules, 'another'), /another server/);
+});
+
+test('a forged approval fails the check, which names its entry', async () => {
+  const forge = (entry: Entry): Entry => {
+    const Body = btoa(atob(entry.Body ?? '').replace('"reason":"', '"reason":"not '));
+    const body = hash('sha256', Buffer.from(Body, 'base64'));
+    return { ...entry, Body, Envelope: JSON.stringify({ ...JSON.parse(entry.Envelope), body }) };
+  };
+  const forged = entries.map((entry) => (isNamed('ProduceOrder')(entry) ? forge(entry) : entry));
+  await assert.rejects(
+    check(withEntries(forged)),
+    /the approval in entry \d+ \(ProduceOrder .* is not valid/,
+  );
 });
 
 test('the recorded report is verified, unless it is changed, incomplete or under another key', async () => {
