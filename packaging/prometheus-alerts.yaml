@@ -321,6 +321,15 @@ groups:
         annotations:
           summary: PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.
           description: Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.
+      - alert: LockholmCommitsLost
+        expr: lockholm_problem{kind="CommitsLost"} == 1
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: A loss of commits was accepted within the last seven days, so revoked rights may be valid again.
+          description: "`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations and
+            the disabling of keys from the time before the failover."
       - alert: LockholmNotPromoted
         expr: lockholm_problem{kind="NotPromoted"} == 1
         for: 30m

@@ -160,13 +160,14 @@ test('a loss is found from the file of a stopped node, and refused by all until 
     await sleeper.position();
   });
   const lost = readFileSync(file, 'utf8').trim().split(' ')[3] ?? '';
+  const accepting = (mark: string) => ({ acceptLoss: { mark, custodians: 'custodian-rules' } });
   const namesIt = new RegExp(`lacks commit ${lost}.*--accept-lost-commit`);
   await open(t, other, { file: postgres.writeFile('moved-node', readFileSync(file, 'utf8')) });
   await assert.rejects(open(t, url, { file }), namesIt);
   await assert.rejects(open(t, url), namesIt);
-  await assert.rejects(open(t, url, { acceptLoss: crypto.randomUUID() }), namesIt);
+  await assert.rejects(open(t, url, accepting(crypto.randomUUID())), namesIt);
 
-  await open(t, url, { acceptLoss: lost });
+  await open(t, url, accepting(lost));
   await assert.rejects(sleeper.position(), isCode('corrupt'));
   await sleeper.failed;
   await open(t, url, { file: second });

@@ -141,11 +141,11 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     });
 }
 
-/** A restore in place is the operator's answer to lost commits. */
+/** A restore in place is the operator's answer to lost commits. Until it has succeeded, nodes refuse the database. */
 const connect = (url: string, passwordFile: string | null, inPlace = false) =>
   connectToStore(url, passwordFile, async (address) =>
     (await import('../../platform/database/postgres/store.ts')).openPostgresStore(address, {
-      acceptLoss: inPlace ? 'any' : null,
+      isForRestore: inPlace,
     }),
   );
 

@@ -246,6 +246,15 @@ export const problemRows = {
     summary: 'PostgreSQL replicates asynchronously, so a failover can lose keys and undo revocations.',
     advice: 'Set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
   },
+  CommitsLost: {
+    level: 'warning',
+    minutes: 0,
+    summary:
+      'A loss of commits was accepted within the last seven days, so revoked rights may be valid again.',
+    advice:
+      '`lockholm audit tail --event LostCommitsAccepted` shows when. Have every tenant repeat the revocations ' +
+      'and the disabling of keys from the time before the failover.',
+  },
   NotPromoted: {
     level: 'warning',
     minutes: 30,

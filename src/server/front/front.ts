@@ -3,6 +3,7 @@
 import { systemClock } from '../../core/clock.ts';
 import type { Log } from '../../core/log.ts';
 import type { HsmHosts } from '../../hsm-host/hosts.ts';
+import { recordAcceptedLoss } from '../../operator/lost-commits.ts';
 import type { CallSeal } from '../../operator/seal/state.ts';
 import type { HttpListener } from '../../platform/api/http/listener.ts';
 import type { VolumeClient } from '../../volume-host/client.ts';
@@ -75,7 +76,10 @@ export class Front {
       return undefined;
     }
     await recordOpening(state, storage);
-    if (storage.postgres !== undefined) await ensureFirstAccount(unsealed.rows, storage.events);
+    if (storage.postgres !== undefined) {
+      await ensureFirstAccount(unsealed.rows, storage.events);
+      await recordAcceptedLoss(storage.postgres.database, unsealed.rows, storage.events);
+    }
     // The values that custodians approved are known only now.
     opening.settings = live.current;
     closing.defer(() => saveRowStates(opening, storage));

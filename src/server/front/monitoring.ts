@@ -5,6 +5,7 @@ import { DAY_MS } from '../../core/clock.ts';
 import { listBackups } from '../../operator/backup/record.ts';
 import { type CapturedDisk, capturedTimes } from '../../operator/backup/volumes/captures.ts';
 import { journalPath, objectsPath } from '../../operator/data-files.ts';
+import { lossAcceptedAt } from '../../operator/lost-commits.ts';
 import { FailedAuthentication } from '../../operator/monitoring/failed-authentication.ts';
 import { type Detectors, Monitor } from '../../operator/monitoring/monitor.ts';
 import type { SealState } from '../../operator/seal/state.ts';
@@ -39,6 +40,8 @@ export interface StoredState extends HsmInventory {
   readonly backedUp: number;
   readonly overdueReviews: number;
   readonly isReplicationAsynchronous: boolean;
+  /** In ms since the epoch; 0 if no loss of commits was ever accepted. */
+  readonly lossAccepted: number;
   readonly hasOtherBackup: boolean;
   readonly seal: SealState;
   readonly tree: TreeStatus;
@@ -93,6 +96,8 @@ function detectorsOf(
   const { refused } = storage.freshRows;
   const { backups } = services;
   const staleMs = backups.path === null ? STALE_MS.snapshot : STALE_MS.repository;
+  const inLastWeek = (time = 0) =>
+    time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
   return {
     // A sealed server has no front, so the supervisor reports this (server/seal/sealed.ts).
     Sealed: () => undefined,
@@ -130,10 +135,8 @@ function detectorsOf(
               (kind === 'volume' || captured === undefined) &&
               (captured ?? created) < clock.now() - STALE_MS.snapshot,
           ),
-    JournalTampered() {
-      const time = storage.shared?.journal.tamperedAt ?? 0;
-      return time > clock.now() - 7 * DAY_MS ? `last at ${new Date(time).toISOString()}` : undefined;
-    },
+    JournalTampered: () => inLastWeek(storage.shared?.journal.tamperedAt),
+    CommitsLost: (stored) => inLastWeek(stored?.lossAccepted),
     RowsRefused: () => (refused.size > 0 ? `${refused.size} found so far` : undefined),
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     CheckpointFailing: (stored) => stored?.tree.problem,
@@ -189,6 +192,7 @@ async function readState({ seal, clock, storage, unsealed, services }: Monitored
     overdueReviews: (await listActions(unsealed.rows)).filter((one) => isReviewOverdue(one, clock.now()))
       .length,
     isReplicationAsynchronous: (await storage.postgres?.isReplicationAsynchronous()) ?? false,
+    lossAccepted: await lossAcceptedAt(unsealed.rows),
     hasOtherBackup: await services.backups.differsFromLeader(),
     volumes: await capturedTimes(unsealed.rows),
     volumeHost: await volumeHostStatus(services),

@@ -5,6 +5,7 @@ import type { Log } from '../../core/log.ts';
 import { awaitsRestore } from '../../operator/backup/restore/target-store.ts';
 import { lastCommitPath } from '../../operator/data-files.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import { rulesTable } from '../../platform/service/custodians/rules.ts';
 import { answerProbes } from '../probes.ts';
 import type { Settings } from '../settings/settings.ts';
 import { isOutage } from './outage.ts';
@@ -34,12 +35,13 @@ function waitingFor(reason: string, { adminListen }: Settings, log: Log) {
 /** Waits while the database has an older schema. Rejects with StoreError. */
 export async function connectToPostgres(url: string, settings: Settings, log: Log): Promise<PostgresStore> {
   const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
+  const mark = settings.acceptLostCommit;
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
   return await connectToStore(url, settings.storePasswordFile, (address) =>
     openPostgresStore(address, {
       whileOlder: waiting.pause,
       file: lastCommitPath(settings.data),
-      acceptLoss: settings.acceptLostCommit,
+      acceptLoss: mark === null ? undefined : { mark, custodians: rulesTable.name },
     }),
   );
 }

@@ -39,7 +39,8 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
       advice:
         'The database has lost acknowledged commits, as after a failover to an asynchronous standby. ' +
         'Revoked rights and disabled keys may be valid again: read docs/operate/several-nodes.md, ' +
-        'then start one node with --accept-lost-commit and the id of that commit',
+        'then start one node with --accept-lost-commit and the id of that commit, ' +
+        'or, if there are custodians, run lockholm backup restore',
     },
   ],
 ]);

@@ -41,6 +41,8 @@ const CHANGES = `
 
 export interface PostgresOptions extends WitnessOptions {
   readonly keepChanges?: number;
+  /** Opens a database that has lost commits, without accepting the loss. Only `database` can then be used. */
+  readonly isForRestore?: boolean;
   /** If the database has an older schema, this is awaited, and then the schema is read again. */
   readonly whileOlder?: () => Promise<void>;
 }
@@ -48,7 +50,7 @@ export interface PostgresOptions extends WitnessOptions {
 /** Connects, and creates the tables in a new database. Rejects with StoreError `newer-schema`, `corrupt` or `unavailable`. */
 export async function openPostgresStore(
   address: PostgresAddress,
-  { keepChanges = KEEP_CHANGES, whileOlder, ...options }: PostgresOptions = {},
+  { keepChanges = KEEP_CHANGES, whileOlder, isForRestore, ...options }: PostgresOptions = {},
 ): Promise<PostgresStore> {
   const database = new Database(address);
   let store: PostgresStore | undefined;
@@ -56,7 +58,7 @@ export async function openPostgresStore(
     await ensureSchema(database);
     while (whileOlder !== undefined && (await readSchema(database)) < newestSchema()) await whileOlder();
     store = new PostgresStore(database, await Witness.open(database, address, options), keepChanges);
-    await store.position();
+    if (!isForRestore || (await readSchema(database)) !== newestSchema()) await store.position();
     return store;
   } catch (error) {
     await (store ?? database).close();

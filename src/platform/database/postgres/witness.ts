@@ -3,7 +3,7 @@
  * that all nodes refuse it. Format: docs/formats/store-postgres.md, "Lost commits".
  */
 import { closeSync, constants, openSync, readFileSync, writeSync } from 'node:fs';
-import type { StoreError } from '../contract.ts';
+import { StoreError, type TableName } from '../contract.ts';
 import type { PostgresAddress } from './address.ts';
 import { Database } from './database.ts';
 
@@ -22,14 +22,19 @@ interface History {
 export interface WitnessOptions {
   /** The file in which the last commit outlasts the process. */
   readonly file?: string;
-  /** The mark of a lost commit that the operator accepts, or `any` for a restore in place. */
-  readonly acceptLoss?: string | null;
+  /** The mark of a lost commit that the operator accepts. That is refused if the custodians' table has a row. */
+  readonly acceptLoss?: { readonly mark: string; readonly custodians: TableName } | undefined;
 }
 
 const LINE = /^([0-9a-f-]{36}) (\d{10}) (\d{18}) ([0-9a-f-]{36})\n$/;
 
-const ACCEPT = `UPDATE lockholm.head SET lost = '{}', accepted = accepted + 1 
-  WHERE $1::text = ANY (lost::text[]) OR ($1 = 'any' AND lost <> '{}')`;
+const ACCEPT = `UPDATE lockholm.head SET lost = '{}', accepted = accepted + 1, unrecorded = unrecorded || lost
+  WHERE $1::uuid = ANY (lost) AND NOT EXISTS (SELECT FROM lockholm.stored_row WHERE tbl = $2)`;
+const STILL_LOST = 'SELECT FROM lockholm.head WHERE $1::uuid = ANY (lost)';
+const NEEDS_CUSTODIANS =
+  'has custodians, so --accept-lost-commit is refused: the loss may bring back revoked rights. ' +
+  'Run lockholm backup restore, with --in-place to keep this database, and have them approve the promotion ' +
+  '(docs/operate/several-nodes.md). Nothing was changed';
 /** A node that slept through an acceptance reports a loss that the operator already knows. */
 const RECORD = `UPDATE lockholm.head SET lost = lost || $3::uuid
   WHERE id = $1 AND accepted <= $2 AND $3 <> ALL (lost) AND NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $3)`;
@@ -59,7 +64,11 @@ export class Witness {
 
   /** Rejects with StoreError, or if the file cannot be opened. */
   static async open(database: Database, address: PostgresAddress, { file, acceptLoss }: WitnessOptions) {
-    if (acceptLoss) await database.query(ACCEPT, [acceptLoss]);
+    if (acceptLoss) {
+      await database.query(ACCEPT, [acceptLoss.mark, acceptLoss.custodians]);
+      if ((await database.query(STILL_LOST, [acceptLoss.mark])).length > 0)
+        throw new StoreError('corrupt', `database ${database.name} ${NEEDS_CUSTODIANS}`);
+    }
     const [history = { id: '', accepted: 0 }] = await database.query<History>(
       'SELECT id, accepted FROM lockholm.head WHERE lockholm.require_primary()',
     );

@@ -47,7 +47,8 @@ CREATE TABLE lockholm.head (
   mark     uuid    NOT NULL,
   id       uuid    NOT NULL DEFAULT gen_random_uuid(),
   lost     uuid[]  NOT NULL DEFAULT '{}',
-  accepted integer NOT NULL DEFAULT 0
+  accepted integer NOT NULL DEFAULT 0,
+  unrecorded uuid[] NOT NULL DEFAULT '{}'
 );
 INSERT INTO lockholm.head VALUES (true, 0, 0, 0, gen_random_uuid());
 INSERT INTO lockholm.commit_mark SELECT mark, 0, '[]' FROM lockholm.head;
