@@ -1,11 +1,13 @@
 /** Backups that are copied to another Region or shared with another account, and what the custody report says. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { EncryptCommand } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { type RawOptions, rawCaller } from '../clients/raw.ts';
+import { keyInStore } from '../custody/key-in-store.ts';
 import { type RunningServer, startRunning } from '../custody/running.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
-import { HsmUser, SUBNETS, waitFor } from '../support/cloudhsm.ts';
+import { HsmUser, SUBNETS, waitFor, ZONES } from '../support/cloudhsm.ts';
 
 const GUEST = '222233334444';
 const west = { region: 'us-west-2' };
@@ -137,10 +139,18 @@ test('a cluster from a shared backup outlasts the share, and so does its path in
   assert.match(JSON.stringify(await server.report(ClusterId)), /Its cluster comes from the HSM backup/);
 });
 
-test('the server follows a replaced cluster key, and makes a backup that has it', async () => {
+test('the server and a connected key store follow a replaced cluster key, and a backup is made', async () => {
   assert.doesNotMatch(await report(), /nobody copied the cluster key/);
-  const { length } = await user.backups(cluster);
   const hsm = (await user.cluster(cluster))?.Hsms?.[0]?.HsmId ?? '';
-  await (await user.login(cluster, hsm)).call('replaceClusterKey', {});
+  await user.hsmReaches(cluster, await user.createHsm(cluster, ZONES[1]), 'ACTIVE');
+  const { length } = await user.backups(cluster);
+  const { arn: KeyId } = await keyInStore(server, user, cluster, hsm);
+  assert.match(
+    JSON.stringify(await server.report(KeyId)),
+    /does not have this key, but has the cluster’s key/,
+  );
+  const encrypt = () => server.kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('kept') }));
+  await Promise.all([(await user.login(cluster, hsm)).call('replaceClusterKey', {}), encrypt()]);
   await user.readyBackups(cluster, length + 1);
+  await encrypt();
 });
