@@ -139,6 +139,8 @@ test('the leader builds the tree of a journal whose beginning is gone, and reten
   // The entry of the domain state is recent, so the clock must be ahead of it.
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 3 * 86_400_000 });
   journal.keepFrom(Number.POSITIVE_INFINITY);
+  // The domain moves that limit in the background.
+  t.mock.method(journal, 'keepFrom', () => undefined);
   await expire();
   const { first } = journal;
   assert.ok(first > 300);
