@@ -1,0 +1,42 @@
+/** The captures of two nodes that share rows and a volume host. */
+
+import assert from 'node:assert/strict';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { captureTable } from '../../src/operator/backup/volumes/capture.ts';
+import { Captures, type CapturesParts } from '../../src/operator/backup/volumes/captures.ts';
+import { BLOCK_SIZE } from '../../src/volume-host/layout.ts';
+import { openLocalVolumes } from '../../src/volume-host/local.ts';
+import { manifestIds } from '../../src/volume-host/manifests.ts';
+import { startKms } from '../support/kms.ts';
+import { until } from './site.ts';
+
+test('a capture is not removed if another node completes it while the removal waits for the backup', async () => {
+  await using closing = new AsyncDisposableStack();
+  const data = closing.adopt(await mkdtemp(join(tmpdir(), 'lockholm-captures-')), (path) =>
+    rm(path, { recursive: true }),
+  );
+  const { rows, clock } = closing.adopt(await startKms(), (kms) => kms.stop());
+  const { client: host } = closing.use(await openLocalVolumes(data));
+  const [completed, abandoned] = ['backup-a', 'backup-b'];
+  for (const id of [completed, abandoned])
+    await host.call('writeManifest', { id, at: 0, data: Buffer.alloc(0) });
+  const capture = {
+    id: completed,
+    disk: 'vol',
+    time: 0,
+    pool: 'pool',
+    size: BLOCK_SIZE,
+    encrypted: true,
+    sha256: '',
+  };
+  const mayRemove = () => rows.commit(captureTable.insert(completed, capture)).then(() => true);
+  const log = { warn: assert.fail } as unknown as CapturesParts['log'];
+  await new Captures({ data, rows, clock, log, host, signal: new AbortController().signal, mayRemove }).drop(
+    [],
+  );
+  await until(async () => !(await manifestIds(data)).includes(abandoned));
+  assert.deepEqual(await manifestIds(data), [completed]);
+});
