@@ -21,7 +21,8 @@ export interface Scope {
 }
 
 export async function signPage(tree: Pick<ReportTree, 'sign'>, report: string, scope: Scope) {
-  const Statement = JSON.stringify({ ...scope, report: hash('sha256', report) });
+  const [after, next] = [scope.after, scope.next].map((cursor) => cursor && hash('sha256', cursor));
+  const Statement = JSON.stringify({ ...scope, after, next, report: hash('sha256', report) });
   const signature = await tree.sign('custody-report', Buffer.from(Statement));
   return { Statement, Signature: signature.toString('base64') };
 }
