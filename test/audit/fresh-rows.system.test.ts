@@ -1,13 +1,14 @@
 /** An attacker who can write to the database puts back, removes and revives rows, on both stores. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, describe, test } from 'node:test';
 import * as kms from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { credentialsSection } from '../../src/operator/aws-files.ts';
 import { storePath } from '../../src/operator/data-files.ts';
 import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
@@ -149,6 +150,12 @@ for (const open of [onSqlite, onPostgres])
       await encrypt(denied, revoked);
       assert.equal((await check(server)).Count, 0);
       assert.match((await run(server, 'custody', 'report')).stdout, /were accepted/);
+      const env = { AWS_SHARED_CREDENTIALS_FILE: join(folder, 'credentials'), XDG_STATE_HOME: folder };
+      await writeFile(env.AWS_SHARED_CREDENTIALS_FILE, credentialsSection('tenant', revoked));
+      const verify = `audit verify --quiet --profile tenant --region us-east-1 --endpoint-url ${server.endpoint}`;
+      const verified = await lockholm(verify.split(' '), { env });
+      assert.match(verified.stderr, /^WARNING: .* the operator accepted rows/);
+      assert.equal(verified.code, 0);
     });
   });
 

@@ -207,6 +207,11 @@ test('a data folder that was put back is detected, and a new log is explained', 
   await server.stop();
   server = await startServer({ data: join(folder, 'earlier') });
   await assert.rejects(check(saved), /it was shortened/);
+  const witnesses = [verifierKey('witness', 'silent.test', Buffer.alloc(32, 9))];
+  await assert.rejects(
+    checkLog(fetchEvidence(client(), saved), { ...expecting(saved), witnesses }),
+    /it was shortened/,
+  );
   for (let i = 0; i < 40; i++) await encrypt();
   await assert.rejects(check(saved), /it was rewritten/);
 

@@ -174,6 +174,9 @@ test('a tree that is put back or removed is never signed, also after a restart',
     assert.match((await each.status()).problem ?? '', /no longer has/);
   }
   assert.match((await site.verify()).stderr, /does not extend the saved checkpoint/);
+  const unsaved = await site.verify('--state', join(site.data, 'none'));
+  assert.match(unsaved.stderr, /this node has seen a tree/);
+  assert.equal(unsaved.code, 3);
   const head = await site.node.rows.get(treeTable, TREE_ROW);
   assert.ok(head);
   await site.node.rows.commit(treeTable.delete(head));

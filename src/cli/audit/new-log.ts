@@ -27,6 +27,7 @@ export function registerNewLog(audit: Command): void {
     await callOperator(data, 'BeginNewLog', {});
     if (json) return printJson({});
     print('A new log has begun. Give its key to the witnesses: lockholm audit checkpoint');
+    print('Tell the tenants why: their checks fail until they run them with --accept-loss.');
     print('If HSMs run on other machines, restart their hosts and all nodes, as after a restore.');
   });
 }

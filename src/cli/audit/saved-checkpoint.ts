@@ -36,7 +36,11 @@ export function keyOption(type: VerifierKey['type'], text: string): VerifierKey 
   try {
     return parseVerifierKey(type, text);
   } catch (error) {
-    throw new Failure(`${text} is refused: ${(error as Error).message}.`, EXIT_USAGE, error);
+    throw new Failure(
+      `${text || 'An empty key'} is refused: ${(error as Error).message}.`,
+      EXIT_USAGE,
+      error,
+    );
   }
 }
 
@@ -45,6 +49,9 @@ export const checkWitnesses = (note: Note, witnesses: readonly VerifierKey[]) =>
   witnesses.map((witness) => {
     const found = findCosignature(note, witness);
     if (found === undefined)
-      throw new TlogError('mismatch', `${witness.name} has not cosigned the checkpoint`);
+      throw new TlogError(
+        'mismatch',
+        `${witness.name} has not cosigned the checkpoint. Ask its owner whether it was down, does not know this log, or refused a log that was put back`,
+      );
     return { Name: witness.name, Cosigned: new Date(found.time).toISOString() };
   });

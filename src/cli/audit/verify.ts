@@ -5,7 +5,9 @@ import { openCheckpoint } from '../../core/tlog/checkpoint.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
 import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog/note.ts';
 import { TileTree } from '../../core/tlog/tiles.ts';
+import { readSeenHeads, requireExtendsSeen } from '../../operator/tree/stored-tree.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
+import { headOf } from '../../platform/audit/tree/rows.ts';
 import { verifyEntries } from '../../platform/audit/tree/verify.ts';
 import { RowError } from '../../platform/database/rows-contract.ts';
 import { addProfileOptions } from '../api-profile.ts';
@@ -99,6 +101,8 @@ async function verifyLog(
   saved: SavedCheckpoint | undefined,
   witnesses: readonly VerifierKey[],
 ) {
+  // The database is read after these, so a concurrent extension cannot make it look older.
+  const heads = await readSeenHeads(data);
   using log = await openStoredLog(data);
   const { first = 0, checkpoint: signed } = log.record ?? {};
   if (signed === undefined) {
@@ -107,7 +111,6 @@ async function verifyLog(
   }
   const key = trusted ?? parseVerifierKey('log', String(signed.key));
   const checkpoint = openCheckpoint(String(signed.note), key);
-  const Witnesses = checkWitnesses(checkpoint.note, witnesses);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
   const progress = progressLine();
@@ -121,6 +124,10 @@ async function verifyLog(
         saved.origin === checkpoint.origin ? '' : '. A restore or `audit new-log` has begun a new log since';
       throw new TlogError('mismatch', `it does not extend the saved checkpoint: ${error.message}${cause}`);
     });
+  const seen = heads?.get(checkpoint.origin);
+  if (seen !== undefined && log.record !== undefined)
+    await requireExtendsSeen(await TileTree.open(headOf(log.record), first, log.readTile), seen);
+  const Witnesses = checkWitnesses(checkpoint.note, witnesses);
   return {
     note: signed.note,
     key: verifierKey('log', checkpoint.origin, key.publicKey),

@@ -37,13 +37,14 @@ async function verify(file: string, options: Options): Promise<void> {
   if (options.show)
     print(`${reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH)}\n`);
   const distinct = (word: (page: (typeof pages)[number]) => string) => new Set(pages.map(word));
+  const times = pages.map((page) => page.report.validAt.time).sort();
   print('The report is complete and unchanged. Its signature shows who made it, not that it is true.');
   printFacts([
     [
       'About',
       `${scope.subject ?? 'everything'}, for ${scope.account ? `account ${scope.account}` : 'the operator'}`,
     ],
-    ['Made', ...distinct((page) => page.report.validAt.time)],
+    ['Made', [...new Set([times[0], times.at(-1)])].join(' to ')],
     ['Checkpoint', ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${size} entries`)],
     ['Signed by', key.text, ...(trust.key ? [] : [UNPINNED])],
     ['Cosigned by', ...trust.witnesses.map(({ name }) => name)],

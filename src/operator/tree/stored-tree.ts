@@ -25,7 +25,8 @@ export interface CurrentTree {
   readonly tree: TileTree;
 }
 
-type SeenHeads = Map<string, Pick<TreeRecord, 'size' | 'root'>>;
+type SeenHead = Pick<TreeRecord, 'size' | 'root'>;
+type SeenHeads = Map<string, SeenHead>;
 
 /** How many earlier logs are remembered. */
 export const KEPT_LOGS = 16;
@@ -75,10 +76,7 @@ export class StoredTree {
     const { size, root } = stored.value;
     const isKnown = this.#last?.size === size && this.#last.root.toString('base64') === root;
     const tree = (isKnown && this.#last) || (await openTree(treeRows, stored.value));
-    if (seen !== undefined)
-      await tree.requireExtends(headOf(seen)).catch((error: unknown) => {
-        throw error instanceof TlogError ? replaced(seen.size, error.message) : error;
-      });
+    if (seen !== undefined) await requireExtendsSeen(tree, seen);
     const latest = heads.get(origin)?.size ?? -1;
     if (size >= latest) [this.#last, this.needed] = [tree, firstNeeded(stored.value)];
     if (size > latest) {
@@ -94,19 +92,33 @@ export class StoredTree {
   });
 
   async #readSeen(): Promise<SeenHeads> {
-    const path = treeHeadsPath(this.#parts.data);
-    const text = (await readFileIfExists(path)) ?? '{}';
-    try {
-      this.#seen ??= new Map(Object.entries(JSON.parse(text)));
-    } catch {
+    const { data } = this.#parts;
+    const heads = await readSeenHeads(data);
+    if (heads === undefined)
       throw new TlogError(
         'malformed',
-        `${path} is damaged: run lockholm audit verify, then remove that file`,
+        `${treeHeadsPath(data)} is damaged: run lockholm audit verify, then remove that file`,
       );
-    }
+    this.#seen ??= heads;
     return this.#seen;
   }
 }
+
+/** The last head of each log that the node of this data folder saw, or undefined if the file is damaged. */
+export async function readSeenHeads(data: string): Promise<SeenHeads | undefined> {
+  const text = (await readFileIfExists(treeHeadsPath(data))) ?? '{}';
+  try {
+    return new Map(Object.entries(JSON.parse(text)));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Rejects with TlogError unless the tree extends the head that the node saw. */
+export const requireExtendsSeen = (tree: TileTree, seen: SeenHead): Promise<void> =>
+  tree.requireExtends(headOf(seen)).catch((error: unknown) => {
+    throw error instanceof TlogError ? replaced(seen.size, error.message) : error;
+  });
 
 const replaced = (size: number, how: string): TlogError =>
   new TlogError(

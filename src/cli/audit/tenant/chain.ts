@@ -14,6 +14,8 @@ export interface Tally {
   orders: number;
   /** The entries without a body, because it may name resources of other accounts. */
   withoutBody: number;
+  /** When the operator last accepted rows that contradicted the journal. */
+  rowsAccepted?: string | undefined;
   since?: string | undefined;
   /** The time of the call with the evidence's nonce. */
   until?: string | undefined;
@@ -96,6 +98,7 @@ export class DigestChain {
     tally.since ??= time;
     if (body === undefined) tally.withoutBody += 1;
     if (type === 'LockholmEvent' && name.includes('Order')) tally.orders += 1;
+    if (type === 'LockholmEvent' && name === 'AcceptRows') tally.rowsAccepted = time;
     if (name === 'GetCheckpoint' && body?.requestParameters?.nonce === this.#head.Nonce) tally.until = time;
   }
 
@@ -114,6 +117,7 @@ export class DigestChain {
   #close({ name, from, count, hash: expected, sum, tally, leaf }: OpenDigest): void {
     if (tally.entries === count && sum.digest('hex') === expected) {
       for (const key of ['entries', 'orders', 'withoutBody'] as const) this.tally[key] += tally[key];
+      if (tally.rowsAccepted) this.tally.rowsAccepted = tally.rowsAccepted;
       this.tally.since ??= tally.since;
       this.tally.until ??= tally.until;
     } else if (from < this.#head.First && tally.entries < count) {

@@ -44,6 +44,8 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   let loss = acceptLoss(expected.saved && findRestore(head, checkpoint, expected.saved, key), expected);
   const saved = loss === undefined ? expected.saved : undefined;
   const extended = saved && requireExtends(head, checkpoint, openCheckpoint(saved.note, key));
+  // A missing cosignature has harmless causes too, so it must not hide what the saved checkpoint proves.
+  checkWitnesses(checkpoint.note, expected.witnesses);
 
   const approvals = new ApprovalCheck(serverOf(checkpoint), head.Rules);
   const chain = new DigestChain(head, saved, approvals);
@@ -74,12 +76,11 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   };
 }
 
-function verifyCheckpoint(head: Head, { key: given, saved, witnesses }: Expected) {
+function verifyCheckpoint(head: Head, { key: given, saved }: Expected) {
   const key = given ?? parseVerifierKey('log', saved?.key ?? head.LogKey);
   const checkpoint = openCheckpoint(head.Note, key);
   if (saved !== undefined && saved.account !== head.Account)
     throw mismatch(`this is the log of account ${head.Account}, but the saved check was of ${saved.account}`);
-  checkWitnesses(checkpoint.note, witnesses);
   return { key, checkpoint };
 }
 

@@ -5,7 +5,7 @@ import { printableJson } from '../../../core/printable.ts';
 import { recordOf } from '../../../platform/audit/cloudtrail.ts';
 import { ApiClient } from '../../api-client.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
-import { print, printFacts, printJson } from '../../output.ts';
+import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
@@ -44,6 +44,11 @@ export async function verifyAsTenant(file: string | undefined, options: TenantVe
   };
   const verified = await checkLog(evidence, expected).finally(line.end).catch(failCheck);
   if (path !== undefined) await writeState(path, verified.saved);
+  if (verified.rowsAccepted)
+    printNotice(
+      `WARNING: At ${verified.rowsAccepted} the operator accepted rows that contradicted the journal.\n` +
+        'Access that you revoked before then may work again. Check your access keys, policies and grants.',
+    );
   if (options.quiet || options.events) return;
   if (options.json) return printJson({ ...verified, witnesses: trust.witnesses.map(({ name }) => name) });
   show(verified, expected, path);
