@@ -55,7 +55,7 @@ export function custodyApi(reporter: Reporter, tree: ReportTree, account?: strin
       const page = Subject === undefined ? asked(Stopped).page(After, PAGE) : asked(Stopped).about(Subject);
       const { next, ...report } = await page.catch(refuseUnknown);
       const Report = JSON.stringify(packReport(report));
-      const scope = { account, subject: Subject, after: After, next };
+      const scope = { account, subject: Subject, stopped: Stopped || undefined, after: After, next };
       return { Report, Next: next, ...(report.validAt.checkpoint && (await signPage(tree, Report, scope))) };
     },
   };

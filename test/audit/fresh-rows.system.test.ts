@@ -10,6 +10,7 @@ import * as kms from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { credentialsSection } from '../../src/operator/aws-files.ts';
 import { storePath } from '../../src/operator/data-files.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { eventsOf, kmsClient } from '../custodians/tenant.ts';
@@ -28,6 +29,8 @@ after(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
+const args = ['--admin-listen', '127.0.0.1:0'];
+
 interface Target {
   start(): Promise<TestServer>;
   /** `ROWS` stands for the table of rows. */
@@ -38,7 +41,7 @@ interface Target {
 async function onSqlite(): Promise<Target> {
   const data = join(folder, 'data');
   return {
-    start: () => startServer({ data, refusesRows: true }),
+    start: () => startServer({ data, args, refusesRows: true }),
     async edit(statement) {
       using database = new DatabaseSync(storePath(data), { timeout: 10_000 });
       database.exec(statement.replaceAll('ROWS', 'row'));
@@ -49,7 +52,7 @@ async function onSqlite(): Promise<Target> {
 
 async function onPostgres(): Promise<Target> {
   const url = await postgres.createDatabase();
-  const cluster = await startNodes(url, 1, { refusesRows: true });
+  const cluster = await startNodes(url, 1, { args, refusesRows: true });
   const started = [...cluster.nodes];
   return {
     start: async () => started.pop() ?? cluster.add(),
@@ -112,10 +115,13 @@ for (const open of [onSqlite, onPostgres])
       assert.deepEqual((await kinds(server)).sort(), expected);
     });
 
-    test('the log, the journal, the status and the custody report show the refusal', async () => {
+    test('the log, the journal, the status and the metrics show the refusal', async () => {
       assert.match(server.logged(), /contradict the journal/);
       assert.match((await run(server, 'audit', 'tail', '--event', 'RowsRefused')).stdout, /RowsRefused/);
       assert.match((await run(server, 'status', '--check')).stdout, /put back or removed/);
+      const { AdminEndpoint } = await callOperator<Status>(server.data, 'GetStatus', {});
+      const metrics = await (await fetch(`${AdminEndpoint}/metrics`)).text();
+      assert.match(metrics, /^lockholm_problem\{kind="RowsRefused"[^}]*\} 1$/m);
       const { code, stderr } = await run(server, 'rows', 'check');
       assert.equal(code, 1);
       assert.match(stderr, /lockholm rows accept \w{32}/);

@@ -4,9 +4,11 @@ import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
+import { ROWS_CHANGED, splitChange } from '../../src/platform/audit/fresh-rows/entries.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { ignoreConflict } from '../../src/platform/database/conflict.ts';
 import { type Store, StoreError } from '../../src/platform/database/contract.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
@@ -35,7 +37,7 @@ async function setUp(t: TestContext) {
     clock,
     segmentBytes: 4096,
     retentionDays: 1,
-    neededIndex: () => retention.index,
+    needed: () => retention.index,
   };
   const journal = await openJournal(join(dirname(file), 'journal'), options);
   t.after(async () => {
@@ -45,16 +47,22 @@ async function setUp(t: TestContext) {
   const home = { account: '999999999999', region: 'us-east-1' };
   const parts = { journal, clock, home, log: silent, encodeEvent: createEncoder('n'), journalled() {} };
   /** Like a start after a kill: nothing is saved first. */
-  const start = async (through: Store = store) => {
+  const start = async (through: Store = store, isRestored = false) => {
     await journal.settled();
     const fresh = new FreshRows({ ...parts, store: through }, [table]);
-    await fresh.open(authenticator);
+    await fresh.open(authenticator, isRestored);
     fresh.mode = 'serving';
     return { fresh, rows: await openRows(fresh.store, authenticator, { cacheRows: 1 }) };
   };
   const remove = async (name: string, id: string) =>
     store.commit({ delete: [{ table: name, id, version: (await store.get(name, id))?.version ?? 0 }] });
-  return { store, journal, clock, retention, start, remove };
+  const append = async (...change: Parameters<typeof splitChange>) =>
+    journal.append(
+      parts.encodeEvent(
+        lockholmEvent(ROWS_CHANGED, home, clock.now(), (await splitChange(...change))[0] ?? {}),
+      ),
+    );
+  return { store, journal, clock, retention, start, remove, append };
 }
 
 test('states and pages match the vectors', async (t) => {
@@ -134,6 +142,42 @@ test('an old entry that is appended again does not revive its row', async (t) =>
   }
 });
 
+test('an entry that is appended without the key revives no row, and is noticed', async (t) => {
+  const { store, start, append } = await setUp(t);
+  const { rows } = await start();
+  await rows.commit(table.insert('a', {}));
+  const [row, stored] = [await store.get(table.name, 'a'), await rows.get(table, 'a')];
+  assert(row && stored);
+  await rows.commit(table.delete(stored));
+  await store.commit({ put: [row] });
+  await append(
+    { ...authenticator, authenticate: async () => [Buffer.alloc(32)] },
+    { sequence: 99, rows: [[table.name, 'a', stateOf(row)]] },
+  );
+  const next = await start();
+  await assert.rejects(next.rows.get(table, 'a'), /is revived/);
+  assert(next.fresh.log.isIncomplete);
+});
+
+test('an entry whose body is erased is noticed', async (t) => {
+  const { journal, start } = await setUp(t);
+  await (await start()).rows.commit(table.insert('a', {}));
+  await journal.settled();
+  const entries = await Array.fromAsync(journal.read(0), (entry) => ({ ...entry, body: Buffer.alloc(0) }));
+  t.mock.method(journal, 'read', () => entries);
+  assert((await start()).fresh.log.isIncomplete);
+});
+
+test('only a restore reads the entries of nodes from files, so that none can be appended again', async (t) => {
+  const { store, start, append } = await setUp(t);
+  const ofNode = () => append(authenticator, { rows: [[table.name, 'a', ABSENT]] });
+  await ofNode();
+  assert(!(await start(store, true)).fresh.log.isIncomplete);
+  assert(!(await start()).fresh.log.isIncomplete);
+  await ofNode();
+  assert((await start()).fresh.log.isIncomplete);
+});
+
 for (const isApplied of [true, false])
   test(`a commit with a lost answer raises no alarm if it was ${isApplied ? 'applied' : 'dropped'}`, async (t) => {
     const { store, start } = await setUp(t);
@@ -152,6 +196,7 @@ test('the snapshot replaces expired entries, and its loss is then noticed and no
   const { fresh, rows } = await start();
   for (let i = 0; i < 40; i++) {
     await rows.commit(table.insert(String(i), {}));
+    await journal.settled();
     clock.time += DAY_MS;
     if (i === 20) await fresh.log.save();
     retention.index = fresh.neededIndex;

@@ -327,6 +327,34 @@ describe('forged rows', () => {
     assert.deepEqual([...(await after.keyOutputs(keyArn(1))).plaintexts.values()], [2]);
   });
 
+  for (const removed of [['receipt/'], ['inventory/'], ['receipt/', 'inventory/']])
+    it(`include removed ones (${removed.join(' and ')}), also after a later use`, async (t) => {
+      const { folder, server: first, genuine } = await forge(t);
+      await first.close();
+      const server = await serve(t, folder);
+      for (const prefix of removed)
+        for (const { table, id, version } of await server.store.scan('last-usage', prefix, { limit: 10 }))
+          await server.store.commit({ delete: [{ table, id, version }] });
+      await server.append({ ...decrypt, time: START + 2 });
+      await server.finish();
+      assert((await holders(server)).includes('unknown'));
+      assert.equal(server.reported.length, 1);
+      await server.close();
+      assert.deepEqual([...new Set(await holders(await serve(t, folder)))], genuine);
+    });
+
+  it('include an older receipt that is put back', async (t) => {
+    const { server } = await forge(t);
+    const [old] = await server.store.scan('last-usage', 'receipt/', { limit: 1 });
+    assert(old);
+    await server.append({ ...decrypt, time: START + 2 });
+    await server.finish();
+    assert(!(await holders(server)).includes('unknown'));
+    await server.store.commit({ delete: [{ table: old.table, id: old.id, version: old.version + 1 }] });
+    await server.store.commit({ put: [old] });
+    assert((await holders(server)).includes('unknown'));
+  });
+
   it('leave a gap if the journal no longer has their entries', async (t) => {
     const { folder, server } = await forge(t, '');
     await server.abandon();

@@ -69,6 +69,13 @@ test('each change of the evidence is detected', async () => {
     [withEntries(entries, { Nonce: 'another' }), /stale/],
     [withEntries(entries, { Account: '222222222222' }), /another account/],
     [withEntries(entries, { Rules: '{' }), /rules are malformed/],
+    [
+      withEntries(
+        entries.filter((entry) => !isWarrant(entry)),
+        { First: Number.MAX_SAFE_INTEGER },
+      ),
+      /covers \d+ entries, but the server gave/,
+    ],
     [records.slice(0, -1), /ends before its proof/],
     [[...records, end], /continues after its proof/],
     [[], /first record is malformed/],

@@ -60,7 +60,7 @@ async function encrypt({ endpoint }: TestServer, credentials: TestNodes['credent
 }
 
 let server = await start('data', '--admin-listen', '127.0.0.1:0');
-const credentials = await createRootKey(server.data);
+const [credentials, spare] = [await createRootKey(server.data), await createRootKey(server.data)];
 let newest: CheckpointFacts;
 
 test('the witness and the verifier accept the log, across a kill and rotations', async () => {
@@ -86,17 +86,22 @@ test('the witness and the verifier accept the log, across a kill and rotations',
   assert.equal(await verifyWithGo(server.data, first.Key, first.Note), newest.Size);
 });
 
-test('both refuse a log that was put back, first as shortened and then as forked', async () => {
+test('both refuse a log that was put back with its rows, first as shortened and then as forked', async () => {
   await server.stop();
   cpSync(path('data'), path('copy'), { recursive: true });
   server = await start('data');
   await encrypt(server, credentials, 30);
+  const revoked = { AccessKeyId: spare.accessKeyId, Status: 'Inactive' };
+  await callOperator(server.data, 'UpdateAccessKey', revoked);
+  await assert.rejects(encrypt(server, spare, 1));
   newest = await checkpoint(server);
   await verify(server, 'saved');
   const copy = await start('copy');
   assert.match(await problemOf(copy), /it has cosigned a longer log/);
   await assert.rejects(verifyWithGo(copy.data, newest.Key, newest.Note), /invalid inputs in ProveTree/);
-  await encrypt(copy, credentials, 60);
+  // The rows went back with the log, so the revoked key works and no row is refused.
+  await encrypt(copy, spare, 60);
+  assert.ok(!(await problems(copy)).includes('RowsRefused'));
   assert.match(await problemOf(copy), /it has cosigned another history/);
   await assert.rejects(verifyWithGo(copy.data, newest.Key, newest.Note), /invalid transparency proof/);
   assert.ok((await problems(copy)).includes('WitnessDisagrees'));

@@ -10,6 +10,7 @@ import { registerAudit } from '../../src/cli/audit.ts';
 import { isStatementSigned, openCheckpoint } from '../../src/core/tlog/checkpoint.ts';
 import { parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { journalPath, treeHeadsPath } from '../../src/operator/data-files.ts';
+import { recordedSince } from '../../src/operator/domain-keys/recorded-state.ts';
 import { beginNewLog } from '../../src/operator/identity.ts';
 import type { TreeParts } from '../../src/operator/tree/parts.ts';
 import { ServerTree } from '../../src/operator/tree/tree.ts';
@@ -293,4 +294,32 @@ test('a hostile witness gets a clear error, and never stops the checkpoint', asy
     tree.beforeAction('request', { ...testRules, witnesses, cosignatures: 1 }),
     /but has 0/,
   );
+});
+
+test('calls that wait for a slow witness share the next checkpoint', async (t) => {
+  const site = await setUp(t);
+  const key = verifierKey('witness', 'witness.example', Buffer.alloc(32, 9)).text;
+  let asked = 0;
+  const server = createServer((_, response) => {
+    if (++asked === 1) server.emit('stalled', response);
+    else response.writeHead(500).end();
+  }).listen(0, '127.0.0.1');
+  t.after(() => server.close().closeAllConnections());
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const tree = site.tree({ witnesses: () => [{ key, url }], witnessWaitMs: 60_000 });
+  const first = tree.publish(0);
+  const [response] = await once(server, 'stalled');
+  const later = Array.from({ length: 20 }, () => tree.publish(0));
+  response.writeHead(500).end();
+  await Promise.all([first, ...later]);
+  assert.equal(asked, 2);
+});
+
+test('a domain state whose entry lost its body is not skipped', async (t) => {
+  const { journal } = (await setUp(t)).node;
+  async function* read() {
+    for await (const entry of journal.read(0)) yield { ...entry, body: Buffer.alloc(0) };
+  }
+  await assert.rejects(recordedSince({ read }), /its body was erased/);
 });

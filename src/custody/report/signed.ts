@@ -16,6 +16,7 @@ const FORMAT = 'lockholm-signed-custody-report/1';
 export interface Scope {
   readonly account?: string | undefined;
   readonly subject?: string | undefined;
+  readonly stopped?: true | undefined;
   readonly after?: string | undefined;
   readonly next?: string | undefined;
 }
@@ -60,7 +61,8 @@ export function verifySignedReport(pages: readonly SignedPage[], key: VerifierKe
       throw mismatch(`is not signed by the key ${key.text}`);
     const scope: Scope & { readonly report: string } = JSON.parse(Statement);
     if (scope.report !== hash('sha256', Report)) throw mismatch('was changed after it was signed');
-    if (scope.after !== last?.next || (last && (last.next === undefined || scope.account !== last.account)))
+    const isSame = (['account', 'subject', 'stopped'] as const).every((name) => scope[name] === last?.[name]);
+    if (scope.after !== last?.next || (last && (last.next === undefined || !isSame)))
       throw mismatch('does not continue the report');
     last = scope;
     const report = unpackReport(JSON.parse(Report) as PackedReport);

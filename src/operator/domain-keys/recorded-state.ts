@@ -4,7 +4,7 @@
  * hide newer epochs. A forged checkpoint fails its MAC.
  */
 
-import type { Journal, JournalEntry } from '../../platform/audit/contract.ts';
+import { type Journal, type JournalEntry, JournalError } from '../../platform/audit/contract.ts';
 import { parseBody, parseEnvelope } from '../../platform/audit/entry.ts';
 import { isConflict } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -64,6 +64,12 @@ function stateIn(entry: JournalEntry): RecordedState | undefined {
   if (!Buffer.from(buffer, byteOffset, byteLength).includes(NAME_FIELD)) return undefined;
   const { type, name, errorCode } = parseEnvelope(entry);
   if (type !== 'LockholmEvent' || name !== STATE_EVENT || errorCode !== undefined) return undefined;
+  // Erasing a body contradicts no checkpoint, and would make an older state look like the last one.
+  if (entry.body.length === 0)
+    throw new JournalError(
+      'corrupt',
+      `Entry ${entry.index} of the journal recorded a domain state, but its body was erased. Restore the last backup, and find out who can write to the journal.`,
+    );
   const facts = parseBody(entry)?.additionalEventData;
   return typeof facts?.epoch === 'number'
     ? { epoch: facts.epoch, sha256: String(facts.sha256), at: entry.index }

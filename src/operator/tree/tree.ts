@@ -39,7 +39,8 @@ export class ServerTree implements LogTree {
   readonly #intervalMs: number;
   readonly #queue = new TaskQueue();
   readonly #stopping = new AbortController();
-  #published: { readonly at: number; readonly result: Promise<PublishedCheckpoint> } | undefined;
+  /** `at` is infinite until the work has its turn. */
+  #published: { at: number; readonly result: Promise<PublishedCheckpoint> } | undefined;
   #failure: { readonly at: number; readonly message: string } | undefined;
 
   constructor(parts: TreeParts) {
@@ -59,9 +60,17 @@ export class ServerTree implements LogTree {
   }
 
   publish(maxAgeMs: number): Promise<PublishedCheckpoint> {
-    const at = performance.now();
-    if (this.#published === undefined || at - this.#published.at >= maxAgeMs)
-      this.#published = { at, result: this.#publish(true) };
+    // Calls share a checkpoint that is still waiting, or a slow witness would let the queue grow without end.
+    if (this.#published === undefined || performance.now() - this.#published.at >= maxAgeMs) {
+      const turn = this.#queue.run(async () => {
+        next.at = performance.now();
+      });
+      const next = {
+        at: Infinity,
+        result: Promise.all([turn, this.#publish(true)]).then(([, signed]) => signed),
+      };
+      this.#published = next;
+    }
     return within(WAIT_MS.needed, this.#published.result);
   }
 

@@ -49,7 +49,9 @@ export async function checkRowsAtStart(
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
   if (freshRows.log.isIncomplete) {
     freshRows.mode = 'held';
-    log.error(REFUSAL_MESSAGE, { reason: 'the snapshot of their states is missing or too old' });
+    log.error(REFUSAL_MESSAGE, {
+      reason: 'an entry about them is forged or erased, or their snapshot is missing or too old',
+    });
   }
   await freshRows.compare(NEEDED_TO_ACCEPT);
 }

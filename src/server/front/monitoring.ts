@@ -137,7 +137,8 @@ function detectorsOf(
           ),
     JournalTampered: () => inLastWeek(storage.shared?.journal.tamperedAt),
     CommitsLost: (stored) => inLastWeek(stored?.lossAccepted),
-    RowsRefused: () => (refused.size > 0 ? `${refused.size} found so far` : undefined),
+    RowsRefused: () =>
+      refused.size > 0 || storage.freshRows.mode === 'held' ? `${refused.size} found so far` : undefined,
     JournalTruncated: () => (missingEntries > 0 ? `${missingEntries} entries` : undefined),
     CheckpointFailing: (stored) => stored?.tree.problem,
     WitnessDisagrees: (stored) => witnessProblems(stored, true),

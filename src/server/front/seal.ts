@@ -86,7 +86,7 @@ async function requireNoNodes(rows: Rows, postgres: PostgresStore): Promise<void
 export async function rotateSeal(
   { Generation, Retired }: SealState,
   { log }: StartContext,
-  { store, postgres, sealFence, audit, shared }: StoreAndJournal,
+  { store, postgres, sealFence, audit, shared, freshRows }: StoreAndJournal,
   { domain, authenticator, restore, declarations }: Unsealed,
 ): Promise<readonly string[]> {
   const open = () => openRows(domain.guardedStore, authenticator);
@@ -109,7 +109,10 @@ export async function rotateSeal(
       sealFence.generation = Generation;
       await endGeneration(await open(), Generation - 1);
     }
+    await freshRows.log.flush();
     await audit.finish();
+    // The entries so far cannot be verified without the former row key.
+    await freshRows.log.save();
   };
   await replaceKeys(Generation, { domain, store, authenticator, log, finishAudit, journal: shared?.journal });
   // The seal may be a copy from the middle of a rotation that this data completed long ago.

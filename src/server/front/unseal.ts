@@ -52,7 +52,7 @@ export async function unseal(
   // A backup is taken while the server runs, so a restored folder always needs recovery.
   if (restore === undefined) logRecovery(recovery, log);
   if (!domain.inForce.hasRowLog) freshRows.mode = 'trusting';
-  await freshRows.open(authenticator);
+  await freshRows.open(authenticator, restore !== undefined);
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
   await checkRowsAtStart(opening, freshRows, domain, restore !== undefined);

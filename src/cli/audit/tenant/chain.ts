@@ -120,7 +120,7 @@ export class DigestChain {
       if (tally.rowsAccepted) this.tally.rowsAccepted = tally.rowsAccepted;
       this.tally.since ??= tally.since;
       this.tally.until ??= tally.until;
-    } else if (from < this.#head.First && tally.entries < count) {
+    } else if (from < this.#head.First && tally.entries === 0 && count > 0) {
       this.hasGap ||= this.isLinked || this.#saved === undefined;
     } else {
       const problem =

@@ -28,8 +28,10 @@ export async function* fetchEvidence(client: Client, saved: Saved | undefined, o
   for await (const digest of list(client, await findChain(client, head, size), size, true)) {
     yield digest;
     Index = digest.Index;
-    const { to } = digestIn(digest);
-    for (; !next.done && next.value.Index < to; next = await entries.next()) yield next.value;
+    const { from, to, count } = digestIn(digest);
+    // Once some entries of a digest have expired, nothing proves the others.
+    const isWhole = from >= head.First || (await countEntries(client, head.First, to)) >= count;
+    for (; !next.done && next.value.Index < to; next = await entries.next()) if (isWhole) yield next.value;
   }
   yield { Inclusion: (await call(client, 'GetLogProof', { Size: size, Index })).Inclusion };
 }
@@ -63,6 +65,12 @@ async function findChain(
   for await (const digest of list(client, First, size, true))
     if (digestIn(digest).previous === '') start = digest.Index;
   return start;
+}
+
+async function countEntries(client: Client, from: number, to: number): Promise<number> {
+  let count = 0;
+  for await (const _ of list(client, from, to, false)) count += 1;
+  return count;
 }
 
 async function* list(

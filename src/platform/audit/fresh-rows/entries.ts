@@ -1,5 +1,8 @@
 /** The journal entries that say which state of a row is current: docs/formats/fresh-rows.md. */
+import { hash } from 'node:crypto';
+import { assertDefined } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
+import type { MacFacts, RowAuthenticator } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
 import { envelopeIncludes, isOwnEvent, parseBody } from '../entry.ts';
 
@@ -17,8 +20,22 @@ export interface RowsChanged {
 /** An event omits `additionalEventData` above 28 KiB. One row takes at most 14 KiB. */
 const MAX_BYTES = 24 * 1024;
 
+/** A huge MAC would fail the whole message to the engine. */
+const MAX_MAC_BYTES = 64;
+
+/** No table has a slash in its name, so no row has the same input. */
+const macFacts = ({ sequence, rows }: RowsChanged): MacFacts => ({
+  table: 'log/rows',
+  id: 'change',
+  version: 1,
+  content: hash('sha256', JSON.stringify([sequence, rows]), 'buffer'),
+});
+
 /** Returns the `additionalEventData` of as many events as the rows need. */
-export function splitChange({ sequence, rows }: RowsChanged): readonly JsonObject[] {
+export async function splitChange(
+  authenticator: RowAuthenticator,
+  { sequence, rows }: RowsChanged,
+): Promise<readonly JsonObject[]> {
   const parts: RowEntry[][] = [];
   let room = 0;
   for (const row of rows) {
@@ -30,12 +47,34 @@ export function splitChange({ sequence, rows }: RowsChanged): readonly JsonObjec
     parts.at(-1)?.push(row);
     room -= size;
   }
-  return parts.map((part) => ({ rows: part.map((row) => [...row]), ...(sequence && { sequence }) }));
+  const changes = parts.map((part) => ({ rows: part, ...(sequence && { sequence }) }));
+  const macs = await authenticator.authenticate(changes.map(macFacts));
+  return changes.map((change, i) => ({
+    ...change,
+    rows: change.rows.map((row) => [...row]),
+    mac: Buffer.from(assertDefined(macs[i], 'MAC')).toString('base64url'),
+  }));
 }
 
 export const isRowsChanged = (entry: JournalEntry): boolean =>
   envelopeIncludes(entry, NAME_FIELD) && isOwnEvent(entry);
 
-/** Returns undefined for any other entry. */
-export const changeIn = (entry: JournalEntry): RowsChanged | undefined =>
-  isRowsChanged(entry) ? (parseBody(entry)?.additionalEventData as RowsChanged | undefined) : undefined;
+export type ClaimedChange = RowsChanged & { readonly mac?: unknown };
+
+/** Returns what a `RowsChanged` claims. An erased body claims nothing, and has no MAC. */
+export const claimIn = (entry: JournalEntry): ClaimedChange =>
+  (parseBody(entry)?.additionalEventData as ClaimedChange | undefined) ?? { rows: [] };
+
+/** Neither erasing a body nor appending an entry contradicts a checkpoint, so only the MAC shows it. */
+export async function authenticChanges(
+  authenticator: RowAuthenticator,
+  claims: readonly ClaimedChange[],
+): Promise<readonly RowsChanged[]> {
+  const macOf = ({ mac }: ClaimedChange) => Buffer.from(String(mac), 'base64url').subarray(0, MAX_MAC_BYTES);
+  const signed = claims.filter((claim) => typeof claim.mac === 'string' && macOf(claim).length > 0);
+  if (signed.length === 0) return [];
+  const valid = await authenticator.verify(
+    signed.map((claim) => ({ ...macFacts(claim), mac: macOf(claim) })),
+  );
+  return signed.filter((_, i) => valid[i] === true);
+}

@@ -87,9 +87,9 @@ export class FreshRows {
   }
 
   /** Loads the states. The domain state MUST be loaded, and the outbox replayed. */
-  async open(authenticator: RowAuthenticator): Promise<void> {
+  async open(authenticator: RowAuthenticator, isRestored = false): Promise<void> {
     const log = new RowLog(this.#parts, authenticator);
-    await log.load();
+    await log.load(isRestored);
     this.#opened = { log, authenticator };
   }
 

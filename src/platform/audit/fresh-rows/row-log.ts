@@ -12,7 +12,16 @@ import { outboxRow } from '../../database/outbox-row.ts';
 import type { RowAuthenticator } from '../../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts, ServerJournal } from '../contract.ts';
 import { type EventAccount, lockholmEvent } from '../lockholm-event.ts';
-import { changeIn, ROWS_CHANGED, type RowEntry, splitChange } from './entries.ts';
+import {
+  authenticChanges,
+  type ClaimedChange,
+  claimIn,
+  isRowsChanged,
+  ROWS_CHANGED,
+  type RowEntry,
+  type RowsChanged,
+  splitChange,
+} from './entries.ts';
 import { Snapshots } from './snapshot.ts';
 import { keyOf, StateMap, stateOf } from './state-map.ts';
 
@@ -33,11 +42,13 @@ export type EarlierStates = Map<string, string[]>;
 /** A start reads this many entries, or applies this many changes, in a fraction of a second. */
 const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
+const VERIFIED_AT_ONCE = 200;
+
 const entryKey = ([table, id]: RowEntry): string => keyOf({ table, id });
 
 export class RowLog {
   states = new StateMap();
-  /** Whether the snapshot is lost or too old, and retention has removed entries that would replace it. */
+  /** Whether an entry after the snapshot is forged or erased, or retention has removed one. */
   isIncomplete = false;
   /** Retention MUST keep the entries from this index on. */
   savedIndex = 0;
@@ -63,16 +74,16 @@ export class RowLog {
   }
 
   /** The outbox MUST have been replayed. */
-  async load(): Promise<void> {
+  async load(isRestored = false): Promise<void> {
     const { journal } = this.#parts;
     const { index = 0, sequence = 0, pages = [] } = (await this.#snapshots.load()) ?? {};
     await journal.catchUp();
     this.states = new StateMap(pages);
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
-    await this.#readJournal();
-    // A truncated journal will use these indexes again.
-    if (index > journal.size) await this.#save().catch(ignoreConflict);
+    await this.#readJournal(isRestored);
+    // A truncated journal will use these indexes again, and only a restore may read the entries of nodes from files.
+    if (index > journal.size || (isRestored && !journal.isShared)) await this.#save().catch(ignoreConflict);
   }
 
   /** Notes that another node may have changed a table. */
@@ -93,14 +104,14 @@ export class RowLog {
 
   /** Commits a change together with the entry that gives `rows` their new states. */
   async commit(change: StoreChange, rows: readonly RowEntry[]): Promise<CommitResult> {
-    if (this.#parts.journal.isShared) return this.#commitWith(change, this.#encode({ rows }));
+    if (this.#parts.journal.isShared) return this.#commitWith(change, await this.#encode({ rows }));
     const keys = rows.map(entryKey);
     // Commits of one row take turns, so that their sequence numbers are in the order of the commits.
     while (this.#unknown.size > 0 || keys.some((key) => this.#committing.has(key))) await this.catchUp(keys);
     const turn = Promise.withResolvers<void>();
     for (const key of keys) this.#committing.set(key, turn.promise);
     try {
-      const events = this.#encode({ rows, sequence: ++this.#sequence });
+      const events = await this.#encode({ rows, sequence: ++this.#sequence });
       const result = await this.#commitWith(change, events);
       this.#applyAll(rows);
       this.#append(events);
@@ -161,23 +172,35 @@ export class RowLog {
       if (this.#behind.get(table) === mention) this.#behind.delete(table);
   });
 
-  async #readJournal(): Promise<void> {
+  async #readJournal(isRestored = false): Promise<void> {
     const { journal } = this.#parts;
     const [size, floor] = [journal.size, this.#sequence];
     const latest = new Map<string, number>();
-    for await (const entry of journal.read(this.#index, 'own')) {
-      const change = changeIn(entry);
-      this.#index = entry.index + 1;
-      if (change === undefined) continue;
-      const { sequence = this.#sequence + 1, rows } = change;
-      this.#sequence = Math.max(this.#sequence, sequence);
-      // An attacker can put an old event back into the outbox, and so at the end of the journal.
-      const isNew = (row: RowEntry) => sequence > (latest.get(entryKey(row)) ?? floor);
-      for (const row of rows.filter(isNew)) {
-        latest.set(entryKey(row), sequence);
-        this.#applyAll([row]);
+    const claims: ClaimedChange[] = [];
+    let next = this.#index;
+    const apply = async () => {
+      // Nothing would show that an entry without a number was appended to the files a second time.
+      const usable = claims.filter(
+        ({ sequence }) => sequence !== undefined || journal.isShared || isRestored,
+      );
+      const changes = await authenticChanges(this.#authenticator, usable);
+      if (changes.length < claims.length) this.isIncomplete = true;
+      for (const { sequence = this.#sequence + 1, rows } of changes) {
+        this.#sequence = Math.max(this.#sequence, sequence);
+        // An attacker can put an old event back into the outbox, and so at the end of the journal.
+        const isNew = (row: RowEntry) => sequence > (latest.get(entryKey(row)) ?? floor);
+        for (const row of rows.filter(isNew)) {
+          latest.set(entryKey(row), sequence);
+          this.#applyAll([row]);
+        }
       }
+      [this.#index, claims.length] = [next, 0];
+    };
+    for await (const entry of journal.read(next, 'own')) {
+      next = entry.index + 1;
+      if (isRowsChanged(entry) && claims.push(claimIn(entry)) >= VERIFIED_AT_ONCE) await apply();
     }
+    await apply();
     this.#index = Math.max(this.#index, size);
   }
 
@@ -204,8 +227,8 @@ export class RowLog {
     return encodeEvent(lockholmEvent(name, home, clock.now(), facts));
   }
 
-  #encode(change: Parameters<typeof splitChange>[0]): readonly EncodedEvent[] {
-    return splitChange(change).map((facts) => this.#event(ROWS_CHANGED, facts));
+  async #encode(change: RowsChanged): Promise<readonly EncodedEvent[]> {
+    return (await splitChange(this.#authenticator, change)).map((facts) => this.#event(ROWS_CHANGED, facts));
   }
 
   async #commitWith(change: StoreChange, events: readonly EncodedEvent[]): Promise<CommitResult> {

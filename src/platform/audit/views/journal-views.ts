@@ -14,6 +14,7 @@ import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { type CountersView, parseOpenSessions } from './counters.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
 import { type KeyUsage, LastUsageView } from './last-usage.ts';
+import type { Serials } from './receipt-inventory.ts';
 import { type Receipt, ReceiptsView } from './receipts.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
@@ -162,6 +163,7 @@ export class JournalViews {
   async catchUp(row: JsonObject | undefined, hasGap: boolean): Promise<void> {
     const { journal, rows, role } = this.#parts;
     for (const session of parseOpenSessions(row ?? {})) this.counters.begin(session);
+    this.#receipts.inventory.load((row?.inventory ?? {}) as Serials);
     if (role !== 'reader') await this.counters.load(rows);
     if (typeof row?.changedAt === 'number' && role !== undefined) this.permissionsChangedAt = row.changedAt;
     const from = row === undefined ? 0 : this.#applied;
@@ -209,7 +211,7 @@ export class JournalViews {
   /** Checks a row that another node refused, and flushes if that is due. Rejects if the rows cannot be written. */
   async #lead({ type, name, additionalEventData }: EntryFacts): Promise<void> {
     if (type === 'LockholmEvent' && name === ROW_REFUSED)
-      await this.#parts.rows.get(String(additionalEventData?.row));
+      await this.#receipts.recheck(this.#parts.rows, String(additionalEventData?.row));
     if (!this.#isDue) return;
     await this.write();
     if (this.#written !== this.#applied) throw new Error('the journal views could not be stored');
@@ -220,7 +222,11 @@ export class JournalViews {
     this.#needsRebuild = true;
     const { report = process.emitWarning, role } = this.#parts;
     const advice = role ? '' : ', and restart the server to rebuild the row from the journal';
-    report(new Error(`row last-usage ${id} is not authentic. Find out who can write to the store${advice}`));
+    report(
+      new Error(
+        `row last-usage ${id} is not authentic or not current. Find out who can write to the store${advice}`,
+      ),
+    );
   }
 
   /** Writes the rows. Never rejects. */
@@ -283,7 +289,11 @@ export class JournalViews {
       const keyOutputs = await flushing;
       const counters = await this.counters.beginFlush(rows);
       const receipts = await this.#receipts.beginFlush(rows);
-      const position: ViewRowChange = [positionId(node), { ...reached, needsRebuild: this.#needsRebuild }];
+      const inventory = this.#receipts.inventory.serials;
+      const position: ViewRowChange = [
+        positionId(node),
+        { ...reached, inventory, needsRebuild: this.#needsRebuild },
+      ];
       await rows.write([...usage, ...receipts, ...keyOutputs, ...counters, position]);
       this.#lastUsage.commitFlush();
       this.#accessKeys.commitFlush();

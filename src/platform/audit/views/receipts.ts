@@ -4,6 +4,7 @@
  */
 import type { JournalEntry } from '../contract.ts';
 import { type Body, type EntryFacts, parseBody } from '../entry.ts';
+import { nextSerial, ReceiptInventory } from './receipt-inventory.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Receipt = {
@@ -100,13 +101,17 @@ interface IssuedElements {
 type Topics = Map<string, Map<string, Receipt>>;
 const rowPrefix = (topic: string): string => `receipt/${topic}/`;
 
+const GAP: Receipt = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
+
 export class ReceiptsView {
+  readonly inventory: ReceiptInventory;
   #recent: Topics = new Map();
   #flushing: Topics = new Map();
   readonly #node: string;
 
   constructor(node: string) {
     this.#node = node;
+    this.inventory = new ReceiptInventory(node);
   }
 
   get size(): number {
@@ -152,15 +157,28 @@ export class ReceiptsView {
     this.#record(ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
   }
 
-  /** Returns the receipts of all nodes. A pair can occur more than once. An unauthentic row is a gap without end. */
+  /** Returns the receipts of all nodes. A pair can occur more than once. A forged, older or missing row is a gap. */
   async get(rows: ViewRows, topic: string): Promise<readonly Receipt[]> {
     // Read memory before the rows, so that receipts that are written in the meantime are in one of the two.
     const found = [this.#recent, this.#flushing].flatMap((topics) => [
       ...(topics.get(topic)?.values() ?? []),
     ]);
-    for await (const { value } of rows.scan(rowPrefix(topic)))
-      found.push({ holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity, ...value });
-    return found;
+    const expected = await this.inventory.expect(rows, topic);
+    const serials = new Map<string, unknown>();
+    for await (const { id, value } of rows.scan(rowPrefix(topic))) {
+      const { serial, ...receipt } = value ?? { serial: Infinity };
+      serials.set(id, serial);
+      found.push({ ...GAP, ...receipt });
+    }
+    if (expected.areAll(serials)) return found;
+    rows.onUnauthentic(rowPrefix(topic));
+    return [...found, { ...GAP }];
+  }
+
+  /** Reads a row, or the rows of a topic, that another node refused. */
+  async recheck(rows: ViewRows, id: string): Promise<void> {
+    const topic = /^receipt\/(.+)\/$/.exec(id)?.[1];
+    await (topic === undefined ? rows.get(id) : this.get(rows, topic));
   }
 
   /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
@@ -168,21 +186,32 @@ export class ReceiptsView {
     this.#flushing = this.#recent;
     this.#recent = new Map();
     const changes: ViewRowChange[] = [];
-    for (const [topic, receipts] of this.#flushing)
+    for (const [topic, receipts] of this.#flushing) {
+      const expected = await this.inventory.expect(rows, topic);
+      const serials = new Map<string, number>();
       for (const [pair, receipt] of receipts) {
         const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
-        const { value } = (await rows.get(id)) ?? { value: {} };
-        // An unauthentic row stays a gap until it is rebuilt.
-        if (value === undefined) continue;
+        const { value } = (await rows.get(id)) ?? { value: { serial: 0 } };
+        // Such a row stays a gap until it is rebuilt.
+        if (value === undefined || !expected.isCurrent(id, value.serial)) {
+          rows.onUnauthentic(id);
+          continue;
+        }
         widen(receipt, { ...receipt, ...value });
-        changes.push([id, receipt]);
+        const serial = nextSerial(value.serial);
+        serials.set(id, serial);
+        changes.push([id, { ...receipt, serial }]);
       }
-    return changes;
+      this.inventory.add(topic, serials);
+    }
+    return [...changes, ...this.inventory.changes];
   }
   commitFlush(): void {
+    this.inventory.commitFlush();
     this.#flushing = new Map();
   }
   abortFlush(): void {
+    this.inventory.abortFlush();
     for (const [topic, receipts] of this.#flushing)
       for (const each of receipts.values()) this.#record(topic, each);
     this.#flushing = new Map();
