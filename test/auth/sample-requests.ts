@@ -90,6 +90,7 @@ export async function cloudHsmSamples(call: AnyCall, server: Reachable): Promise
         HsmId,
         BackupId,
         SourceBackupId: BackupId,
+        ResourceArn: `arn:aws:cloudhsm:us-east-1:${ACCOUNT}:backup/${BackupId}`,
         TagList: Tags,
         HsmType: 'hsm1.medium',
         SubnetIds: SUBNETS,

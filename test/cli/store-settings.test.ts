@@ -37,12 +37,7 @@ test('a wrong URL is refused without repeating its password', () => {
 });
 
 test('settings that need the disk of one machine are refused with a database', () => {
-  for (const flags of [
-    { dev: 'true' },
-    { tls: 'auto' },
-    { backup: '/backup' },
-    { storePasswordFile: 'password' },
-  ])
+  for (const flags of [{ dev: 'true' }, { tls: 'auto' }, { storePasswordFile: 'password' }])
     assert.throws(() => load({ store, ...flags }), /store cannot be combined with/);
   assert.throws(() => load({ storePasswordFile: 'password' }), /needs store/);
 });

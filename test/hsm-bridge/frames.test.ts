@@ -161,7 +161,7 @@ test('templates, sessions and unfinished operations are bounded', async () => {
   const data = await app.handle(
     'C_CreateObject',
     first,
-    template({ CLASS: CKO.DATA, VALUE: Buffer.alloc(12_000) }),
+    template({ CLASS: CKO.DATA, VALUE: Buffer.alloc(8000) }),
   );
   assert.equal(await app.result('C_GetAttributeValue', first, data, wanting(257)), 'CKR_ARGUMENTS_BAD');
   assert.equal(await app.result('C_GetAttributeValue', first, data, wanting(256)), 'CKR_OK');

@@ -19,7 +19,7 @@ export interface FileOptions {
 export const addFileOption = (command: Command): Command =>
   command.option('--file <file>', 'write the credential to this new file (default: NAME.xks.json)');
 
-/** Creates a credential, and writes it in the format of AWS's console. Resolves with the path of the file. */
+/** Creates a credential, and writes it in the format that AWS's console imports. Resolves with the path of the file. */
 export async function issueCredential(api: ApiClient, Name: string, options: FileOptions): Promise<string> {
   const path = resolve(options.file ?? `${Name}.xks.json`);
   // The secret is returned only once, so the file must exist first.
