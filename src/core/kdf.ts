@@ -25,6 +25,7 @@ export type KdfPurpose =
   | 'hsm-superblock'
   | 'hsm-unlock'
   | 'hsm-unlock-code'
+  | 'log-key'
   | 'object-head'
   | 'object-key'
   | 'object-manifest'

@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { DeclarationsEntry } from '../platform/audit/declaration-entries.ts';
 import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
-import { defineTable } from '../platform/database/table.ts';
+import { defineTable, joinChanges } from '../platform/database/table.ts';
 
 /** A fact about the outside world, as the settings declare it. */
 export interface Declared {
@@ -79,6 +79,11 @@ export async function changedDeclaration(
   }
   // Keep the rows in order even if the clock was set back.
   const from = Math.max(now, (last?.from ?? 0) + 1);
-  const id = String(from).padStart(15, '0');
-  return declarationTable.insert(id, { from, event, ...value });
+  return joinChanges(
+    declarationTable.insert(idOf(from), { from, event, ...value }),
+    // Another node may be recording the same change.
+    declarationTable.expectEmpty({ prefix: '', after: last && idOf(last.from) }),
+  );
 }
+
+const idOf = (from: number): string => String(from).padStart(15, '0');

@@ -107,6 +107,7 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
   'hsm-superblock': 'hsm-storage-key',
   'hsm-unlock': 'hsm-unlock-code',
   'hsm-unlock-code': 'hsm-unlock-code',
+  'log-key': { harmless: 'It signs checkpoints and reports, and opens nothing.' },
   'object-head': noContent,
   'object-key': 'key-material',
   'object-manifest': 'key-material',

@@ -67,7 +67,7 @@ class Life(unittest.TestCase):
             hsm.list_tags(ResourceId="backup-aaaaaaaaaaa")
         with self.assertRaises(hsm.exceptions.CloudHsmInvalidRequestException) as refused:
             hsm.get_resource_policy()
-        self.assertIn("not supported", refused.exception.response["Message"])
+        self.assertIn("must be the ARN of a backup", refused.exception.response["Message"])
         pages = hsm.get_paginator("describe_backups").paginate()
         self.assertEqual([backup for page in pages for backup in page["Backups"]], [])
 

@@ -44,6 +44,7 @@ async function backUp(serving: readonly string[], leaving?: string) {
   const asked: string[] = [];
   const kept: BackupRecord[] = [];
   const parts = {
+    clock: { now: () => 0 },
     backups: { get: async () => ({ version: 1, value }) },
     clusters: { get: async () => ({ version: 1, value: cluster }) },
     host: {
@@ -73,7 +74,7 @@ test('the last backup of an active HSM is made from that HSM', async () => {
 test('the row says whether the seal opens the backup, and how many changes it has', async () => {
   const { content } = await backUp(['hsm-a']);
   const changes = { 'hsm-a': 8, 'hsm-b': 7, 'hsm-c': 7 };
-  assert.deepEqual(content, { size: 1, sha256: '01', keys: 0, hostOpens: true, changes });
+  assert.deepEqual(content, { size: 1, sha256: '01', keys: 0, hostOpens: true, changes, completed: 0 });
 });
 
 const real = new TestCluster();

@@ -109,8 +109,8 @@ test('a restart applies neither an init file nor guarded settings, and a kill re
   await assert.rejects(encryptFromOffice(), { name: 'AccessDeniedException' });
   const refusal = (await eventsOf(data)).findLast(({ name }) => name === 'SettingsRefused');
   assert.deepEqual(refusal?.additionalEventData?.settings, [
-    'attestation-roots',
     'devices',
+    'attestation-roots',
     'trusted-proxies',
     'init',
   ]);

@@ -256,3 +256,13 @@ test('a former holder of a share without a quorum still has the whole seal', asy
   const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
   assert.ok(ways.some(({ needs }) => needs.length === 1 && needs[0]?.of.includes('ann')));
 });
+
+test('of two nodes that record the same declaration at once, one conflicts', async () => {
+  const { rows } = kms;
+  const declaration = { facts: rootIs('cleo'), host: HOST, user: machine.user };
+  const [first, second] = await Promise.all(
+    [100, 101].map((now) => changedDeclaration(rows, now, declaration, `entry ${now}`)),
+  );
+  await rows.commit(first ?? assert.fail());
+  await assert.rejects(rows.commit(second ?? assert.fail()), { code: 'conflict' });
+});

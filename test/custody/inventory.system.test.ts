@@ -18,9 +18,10 @@ const filesIn = async (folder: string): Promise<readonly string[]> =>
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => relative(folder, join(parentPath, name)));
 
-test('each kind of token is in exactly one table, which names it as its secret', () => {
+test('each kind of token is in one table, or two with external key stores, which name it as their secret', () => {
   const named = allTables.filter(({ token }) => token !== 'none').map(({ secret }) => secret);
-  assert.deepEqual(named.sort(), tokenKinds.toSorted());
+  // The proxy has access keys of its own, and its client has credentials of stores.
+  assert.deepEqual(named.sort(), [...tokenKinds, 'access-key-secret', 'store-credential'].sort());
 });
 
 test('no label reaches HKDF without an entry', async () => {

@@ -191,15 +191,15 @@ test('the store of a node refuses the commits of an ended term, and of an ended 
   await put('leader', 1);
   leader.begin(store, { table: 'leader', id: '1', version: 1 });
   const [term = assert.fail()] = terms;
-  await term.run(() => put('setting', 1));
+  await term.run(() => put('job', 1));
   await put('leader', 2);
   await assert.rejects(
-    term.run(() => put('setting', 2)),
+    term.run(() => put('job', 2)),
     /no longer the leader/,
   );
   sealFence.generation = 1;
   await put('ended-seal', 1);
-  await assert.rejects(put('setting', 2), /seal was rotated/);
+  await assert.rejects(put('job', 2), /seal was rotated/);
 });
 
 test('a node with other settings obeys the shared ones until a reload, which holds on all nodes', async () => {

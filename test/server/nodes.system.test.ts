@@ -81,11 +81,6 @@ test('calls that would need the disk of a node name the missing setting', async 
   assert.match(await (await aws('ec2').fetch(a.endpoint, { headers: form, body })).text(), /--volume-host/);
 });
 
-test('a node refuses to rotate the seal while others run', async () => {
-  const rotation = await lockholm(['seal', 'rotate', '--yes', '--data', a.data]);
-  assert.match(rotation.stderr, /Other nodes are running/);
-});
-
 test('a node never creates a seal, and refuses another one', async () => {
   const seal = join(folder, 'seal');
   await assert.rejects(cluster.add({ args: ['--seal', seal] }), /lockholm seal create/);

@@ -236,6 +236,8 @@ export async function startServices(
   shared.whileLeading(() => startRotationSchedule(rotation));
   shared.whileLeading(tree.lead);
   const hostsIdentity = await identityForHosts(settings, rows);
+  // A restored or held server runs no jobs, yet journals at this clock's time. The next start must find the doubt.
+  if (isDrill() || freshRows.mode === 'held') await guard.check(clock.now());
   // From here on the server acts on what it reads, so a refused row is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   let isLive = false;

@@ -82,7 +82,8 @@ export class LeaderBackup {
   }
 
   async #save(): Promise<void> {
-    this.#hasGivenUp = !(await this.continuous.save());
+    // An outage is published as such, and must not outlast its end here.
+    this.#hasGivenUp = !(await this.continuous.save()) && !this.continuous.isDown;
     this.#saving = undefined;
   }
 
