@@ -11,11 +11,11 @@ import { deriveBlocks } from '../core/kdf.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { replaceFileDurably } from '../platform/database/durable-file.ts';
 
-/** What tells the two kinds of host apart, so that neither a key file nor an address fits the other. */
+/** These values tell the two kinds of host apart, so that neither a key file nor an address fits the other. */
 export interface HostKind {
   /** The command that runs it. */
   readonly command: string;
-  /** What it keeps, in the singular. */
+  /** The noun for the things that it keeps, in the singular. */
   readonly noun: string;
   /** The version of its messages. */
   readonly version: number;

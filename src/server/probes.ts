@@ -1,4 +1,4 @@
-/** What a server answers while it waits for the operator, before it has its listeners. */
+/** A server's answers while it waits for the operator, before it has its listeners. */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { explainListenError, listenOn } from './endpoint.ts';

@@ -1,4 +1,4 @@
-/** What the log's key signs: checkpoints (c2sp.org/tlog-checkpoint) and statements. See docs/formats/log-tree.md. */
+/** The log's key signs checkpoints (c2sp.org/tlog-checkpoint) and statements. See docs/formats/log-tree.md. */
 import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError, type TreeHead } from './merkle.ts';
 import { isSignedBy, type Note, parseNote, type VerifierKey, verifierKey, verifyNote } from './note.ts';
@@ -32,7 +32,7 @@ export function openCheckpoint(signed: string, key: VerifierKey): Checkpoint & {
   return { ...checkpoint, note };
 }
 
-/** What the log's key signs besides checkpoints. */
+/** The kinds of statement that the log's key signs besides checkpoints. */
 export const statementPurposes = ['custody-report'] as const;
 export type StatementPurpose = (typeof statementPurposes)[number];
 

@@ -17,7 +17,7 @@ export interface VerifierKey {
 }
 
 export interface Note {
-  /** What was signed, with its last newline. */
+  /** The signed text, with its last newline. */
   readonly text: string;
   /** None of them is verified yet. The bytes begin with the key's id. */
   readonly signatures: readonly { readonly name: string; readonly bytes: Buffer }[];

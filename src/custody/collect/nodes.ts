@@ -1,4 +1,4 @@
-/** What several nodes on PostgreSQL add to a report: more hosts, the database's administrator, and its history. */
+/** The facts that nodes on PostgreSQL add to a report: more hosts, the database's administrator, and its history. */
 
 import { DAY_MS } from '../../core/clock.ts';
 import type { Declared } from '../declarations.ts';

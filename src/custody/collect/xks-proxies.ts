@@ -20,7 +20,7 @@ const CLAIM = /\bxks:[a-z]/i;
 
 export class XksProxies {
   readonly #all: readonly ProxyRecord[];
-  /** By the ARN of a key that they expose. */
+  /** The proxies, by the ARN of a key that they expose. */
   readonly #byKey = new Map<string, Set<ProxyRecord>>();
 
   private constructor(all: readonly ProxyRecord[]) {

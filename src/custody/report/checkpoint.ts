@@ -1,4 +1,4 @@
-/** What a report says about the log's checkpoint and its witnesses. */
+/** A report's statements about the log's checkpoint and its witnesses. */
 import { TlogError } from '../../core/tlog/merkle.ts';
 import type { LogTree, WitnessState } from '../../platform/audit/tree/contract.ts';
 import { ONLY_IN_LOG } from './headline.ts';

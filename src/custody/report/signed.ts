@@ -12,7 +12,7 @@ import type { Report } from './report.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
 
-/** What a page answers. It is signed, so that a part of a report cannot pass for the whole. */
+/** The request that a page answers. It is signed, so that a part of a report cannot pass for the whole. */
 export interface Scope {
   readonly account?: string | undefined;
   readonly subject?: string | undefined;

@@ -1,4 +1,4 @@
-/** What a template may create or change, and what a key may be used for (docs/decisions/hsm-objects.md). */
+/** The rules for templates, and for the uses of a key (docs/decisions/hsm-objects.md). */
 import type { KeyObject } from 'node:crypto';
 import { CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';

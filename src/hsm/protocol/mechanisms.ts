@@ -29,7 +29,7 @@ export const mechanism = struct({
 });
 export type Mechanism = FieldType<typeof mechanism>;
 
-/** By their names in node:crypto. `size` is in bytes. */
+/** The hash functions, by their names in node:crypto. `size` is in bytes. */
 export const hashes = {
   sha1: { type: CKM.SHA_1, mgf: CKG.MGF1_SHA1, size: 20 },
   sha224: { type: CKM.SHA224, mgf: CKG.MGF1_SHA224, size: 28 },
@@ -39,7 +39,7 @@ export const hashes = {
 } as const;
 export type Hash = keyof typeof hashes;
 
-/** By their names in node:crypto. `parameters`: CKA_EC_PARAMS in hexadecimal. `size`: the bytes of a scalar. */
+/** Curves, by their names in node:crypto. `parameters`: CKA_EC_PARAMS in hex. `size`: the bytes of a scalar. */
 export const curves = {
   prime256v1: { parameters: '06082a8648ce3d030107', size: 32 },
   secp384r1: { parameters: '06052b81040022', size: 48 },

@@ -5,7 +5,7 @@ import type { Rows, Stored } from './rows-contract.ts';
 import { scanAll } from './scan-all.ts';
 import { defineTable } from './table.ts';
 
-/** What a node reports about itself. */
+/** A node's report about itself. */
 export interface NodeFacts {
   readonly release: string;
   readonly host: string;
@@ -25,7 +25,8 @@ export interface NodeRecord extends NodeFacts {
   readonly isClockOff: boolean;
 }
 
-const running = {
+/** The properties of a table that describes the running nodes, and that no backup has. */
+export const ofRunningNodes = {
   sinceSchema: 8,
   secret: 'none',
   backup: 'never',
@@ -36,14 +37,14 @@ const running = {
 } as const;
 
 /** The id is the node's name. */
-export const nodeTable = defineTable<NodeRecord>({ name: 'node', ...running });
+export const nodeTable = defineTable<NodeRecord>({ name: 'node', ...ofRunningNodes });
 
 /** The row `LEADER_ROW` names the leader. It is never deleted, so its version numbers the terms. */
-export const leaderTable = defineTable<{ readonly node: string }>({ name: 'leader', ...running });
+export const leaderTable = defineTable<{ readonly node: string }>({ name: 'leader', ...ofRunningNodes });
 export const LEADER_ROW = 'leader';
 
 /** A row for each generation of the seal whose keys are being replaced, or were. The id is its number. */
-export const endedSealTable = defineTable<object>({ name: 'ended-seal', ...running });
+export const endedSealTable = defineTable<object>({ name: 'ended-seal', ...ofRunningNodes });
 
 /** A node that has sent no heartbeat for this long counts as dead, and loses the lead. */
 export const LEASE_MS = 10_000;

@@ -58,7 +58,7 @@ export interface SharedPlatform {
   whileLeading(work: LeaderWork): void;
 }
 
-/** What a node needs because other nodes use its database. */
+/** The parts that a node needs because other nodes use its database. */
 export interface Peers {
   /** Resolves when the cache reflects every commit before this call. Each call and each job begins with it. */
   readonly catchUp: () => Promise<unknown>;

@@ -1,4 +1,4 @@
-/** What differs in a front that is one node of several: docs/operate/several-nodes.md. */
+/** The differences of a front that is one node of several: docs/operate/several-nodes.md. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { connectToStore } from '../../cli/database.ts';
 import type { Log } from '../../core/log.ts';

@@ -59,7 +59,7 @@ export const xksService = defineService({
   operatorOperations: () => [],
 });
 
-// What other folders may use.
+// Other folders may use these.
 
 export { xksProtocol } from './calls/protocol.ts';
 export { listProxies, type ProxyRecord, proxyArn } from './proxies.ts';

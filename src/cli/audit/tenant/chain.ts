@@ -7,7 +7,7 @@ import type { ApprovalCheck } from './approvals.ts';
 import type { Entry, Head } from './evidence.ts';
 import type { Saved } from './saved.ts';
 
-/** What a run of entries contains. Times are in ISO 8601. */
+/** The summary of a run of entries. Times are in ISO 8601. */
 export interface Tally {
   entries: number;
   /** The entries that record a legal order. */

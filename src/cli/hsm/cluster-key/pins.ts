@@ -11,7 +11,7 @@ import type { Selection } from '../selection.ts';
 
 const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
 const FOLDER = 'cluster-keys';
-/** By name, the files that could not be saved. They protect this process, which may be a bridge. */
+/** The files that could not be saved, by name. They protect this process, which may be a bridge. */
 const unsaved = new Map<string, string>();
 
 /** Fingerprints. `family` is that of the cluster's first key. */

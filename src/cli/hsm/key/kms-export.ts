@@ -55,7 +55,7 @@ export async function exportToKms(alias: string, options: ExportOptions): Promis
   await finishTask(options, result);
 }
 
-/** By the curve, or by the type and size of the key. */
+/** The key specs of KMS, by the curve, or by the type and size of the key. */
 const keySpecs: Readonly<Record<string, KeySpec>> = {
   'aes 32': 'SYMMETRIC_DEFAULT',
   'generic-secret 28': 'HMAC_224',

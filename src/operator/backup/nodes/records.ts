@@ -1,19 +1,10 @@
 /** The rows by which the nodes of one database share a backup: docs/formats/nodes.md. */
 
+import { ofRunningNodes } from '../../../platform/database/nodes.ts';
 import { defineTable } from '../../../platform/database/table.ts';
 import type { BackupState } from '../write/backup.ts';
 
-const ofThisDatabase = {
-  sinceSchema: 8,
-  secret: 'none',
-  backup: 'never',
-  isDeciding: false,
-  onReset: 'keep',
-  token: 'none',
-  files: 'none',
-} as const;
-
-/** What the leader publishes. */
+/** The progress that the leader publishes. */
 export interface Progress {
   readonly path: string;
   /** Every commit up to this position is in the repository. */
@@ -27,7 +18,7 @@ export interface Progress {
   readonly state: BackupState;
 }
 
-export const progressTable = defineTable<Progress>({ name: 'backup-progress', ...ofThisDatabase });
+export const progressTable = defineTable<Progress>({ name: 'backup-progress', ...ofRunningNodes });
 export const PROGRESS_ROW = 'progress';
 
 /** Any node asks the leader to prune by writing this row without an outcome. */
@@ -41,7 +32,7 @@ export const PRUNE_ROW = 'prune';
 /** The commit that creates key material names its rows here. The leader deletes the row once they are backed up. */
 export const unsavedKeyTable = defineTable<{ readonly ids: readonly string[] }>({
   name: 'unsaved-key',
-  ...ofThisDatabase,
+  ...ofRunningNodes,
 });
 
 /** The header of a segment in which backups store the journal. The id is its first index, in 12 digits. */
@@ -53,6 +44,6 @@ export interface SegmentStart {
   readonly restoredTo?: number;
 }
 
-export const segmentTable = defineTable<SegmentStart>({ name: 'journal-segment', ...ofThisDatabase });
+export const segmentTable = defineTable<SegmentStart>({ name: 'journal-segment', ...ofRunningNodes });
 
 export const segmentId = (first: number): string => String(first).padStart(12, '0');

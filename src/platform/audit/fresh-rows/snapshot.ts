@@ -44,7 +44,7 @@ interface Inventory {
 export class Snapshots {
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;
-  /** What the table had when this node last read or wrote it. */
+  /** The table's content when this node last read or wrote it. */
   #inventory: Inventory | undefined;
 
   constructor(store: Store, authenticator: RowAuthenticator) {

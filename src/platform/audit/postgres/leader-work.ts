@@ -1,4 +1,4 @@
-/** What the leader does for the journal: numbering, the derived rows, the sessions of dead nodes, and retention. */
+/** The leader's work for the journal: numbering, the derived rows, the sessions of dead nodes, and retention. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../core/errors.ts';
 import type { LeaderWork } from '../../database/leader.ts';

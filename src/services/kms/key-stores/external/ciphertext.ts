@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { GCM_TAG_SIZE } from '../../../../core/gcm.ts';
 import { HEADER_SIZE, NAME_SIZE } from '../../../../engine/protocol/ciphertext.ts';
 
-/** What a proxy returns for an encryption, and needs for the decryption. */
+/** The values that a proxy returns for an encryption, and needs for the decryption. */
 export interface OuterLayer {
   readonly metadata: Buffer;
   readonly iv: Buffer;

@@ -1,4 +1,4 @@
-/** What this node has seen of proxies, for its metrics, alerts and log. No request is decided by it. */
+/** The outcomes of this node's calls to proxies, for its metrics, alerts and log. They decide no request. */
 import type { Clock } from '../../../../core/clock.ts';
 import type { Log } from '../../../../engine/protocol/log.ts';
 import type { ExternalStoreRecord } from '../../external-store.ts';
