@@ -68,7 +68,10 @@ const factsOf = (status: Status): readonly Fact[] => [
   ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
   ['journal', ...journalText(status)],
-  ['checkpoint', ...(status.Checkpoint ? checkpointLines(status.Checkpoint) : ['none'])],
+  [
+    'checkpoint',
+    ...(status.Checkpoint ? checkpointLines(status.Checkpoint, status.Journal.Entries) : ['none']),
+  ],
   ['backup', ...backupText(status)],
   ['accounts', String(status.Accounts), ...status.Backup.SuspendedAccounts.map((id) => `SUSPENDED: ${id}`)],
   ['hsm clusters', ...clustersText(status)],

@@ -1,20 +1,30 @@
 /** Verifies a recorded export and a recorded report, and each way in which a server or a thief could change them. */
 import assert from 'node:assert/strict';
-import { hash } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { generateKeyPairSync, hash, sign } from 'node:crypto';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import { ApprovalCheck } from '../../src/cli/audit/tenant/approvals.ts';
+import { ApprovalCheck } from '../../src/cli/audit/approvals.ts';
 import { checkLog, type Expected } from '../../src/cli/audit/tenant/check.ts';
 import { type Entry, type Head, readEvidence } from '../../src/cli/audit/tenant/evidence.ts';
+import { canonicalJson } from '../../src/core/canonical-json.ts';
+import { checkpointText, statementMessage } from '../../src/core/tlog/checkpoint.ts';
 import { TlogError } from '../../src/core/tlog/merkle.ts';
-import { parseVerifierKey, verifierKey } from '../../src/core/tlog/note.ts';
+import { parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { describeLog, noticedWithWitnesses } from '../../src/custody/report/checkpoint.ts';
 import { ONLY_IN_LOG } from '../../src/custody/report/headline.ts';
-import { parseSignedReport, verifySignedReport } from '../../src/custody/report/signed.ts';
-import { parseBody } from '../../src/platform/audit/entry.ts';
-import type { ApprovedAction } from '../../src/platform/service/custodians/actions.ts';
+import {
+  mergePages,
+  parseSignedReport,
+  type Scope,
+  signPage,
+  verifySignedReport,
+} from '../../src/custody/report/signed.ts';
+import type { Statement } from '../../src/platform/service/custodians/actions.ts';
+import type { Rules } from '../../src/platform/service/custodians/rules.ts';
+import { person, signedBy, testRules } from '../support/custodians.ts';
 
 const vectors = join(import.meta.dirname, '../vectors');
 const records = await Array.fromAsync(readEvidence(join(vectors, 'log-export.jsonl')));
@@ -35,6 +45,22 @@ const check = (changed: readonly unknown[], expected: Partial<Expected> = {}) =>
 const withEntries = (changed: readonly unknown[], more = {}) => [{ ...head, ...more }, ...changed, end];
 const withWarrant = (change: (entry: Entry) => object) =>
   withEntries(entries.map((entry) => (isWarrant(entry) ? change(entry) : entry)));
+
+/** Changes the body of an entry, and its hash in the envelope. */
+function forge(entry: Entry, change: (body: string) => string): Entry {
+  const Body = btoa(change(atob(entry.Body ?? '')));
+  const body = hash('sha256', Buffer.from(Body, 'base64'));
+  return { ...entry, Body, Envelope: JSON.stringify({ ...JSON.parse(entry.Envelope), body }) };
+}
+/** The evidence ends with the changed digest, so that only its own link can be at fault. */
+function withDigest(members: object, at: number) {
+  const change = (text: string) => {
+    const body = JSON.parse(text.slice(16));
+    Object.assign(body.additionalEventData, members);
+    return text.slice(0, 16) + JSON.stringify(body);
+  };
+  return withEntries(entries.slice(0, at + 1).map((entry, i) => (i === at ? forge(entry, change) : entry)));
+}
 
 test('the recorded export is complete, and its state can be used again', async () => {
   const { entries: count, approvals, approvalsWithoutRules, hasGap, saved, size } = await check(records);
@@ -76,11 +102,30 @@ test('each change of the evidence is detected', async () => {
       ),
       /covers \d+ entries, but the server gave/,
     ],
+    [withDigest({ previous: '0'.repeat(64) }, 0), /the digest before .* was withheld/],
+    [withDigest({ previous: '0'.repeat(64) }, second), /the digest before .* was withheld/],
+    [withDigest({ from: 0 }, second), /the digest before .* was withheld/],
     [records.slice(0, -1), /ends before its proof/],
     [[...records, end], /continues after its proof/],
     [[], /first record is malformed/],
   ] as const)
     await assert.rejects(check(changed), { name: 'TlogError', message });
+});
+
+test('a file that is cut, is not JSON or has an endless line is refused', async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), 'lockholm-evidence-'));
+  t.after(() => rm(folder, { recursive: true }));
+  for (const [content, message] of [
+    ['{}\n{}', /line 2 of .* is incomplete/],
+    ['{\n', /line 1 of .* is not JSON/],
+    [' '.repeat(2 ** 21), /is too long/],
+  ] as const) {
+    await writeFile(join(folder, 'export'), content);
+    await assert.rejects(Array.fromAsync(readEvidence(join(folder, 'export'))), {
+      name: 'TlogError',
+      message,
+    });
+  }
 });
 
 test('the key, the witnesses, the account and the last digest must be those expected', async () => {
@@ -105,28 +150,103 @@ test('expiry is reported, and fails the check if it took unchecked entries', asy
   assert.match((await check(expired, { saved: old, acceptsLoss: true })).acceptedLoss ?? '', /expired/);
 });
 
-test('an approval needs valid signatures, a quorum, and this server', () => {
-  const [entry] = entries.filter(isNamed('ProduceOrder'));
-  const body = parseBody({ body: Buffer.from(entry?.Body ?? '', 'base64') });
-  const approval = body?.additionalEventData?.approval as unknown as ApprovedAction;
-  const { statement, signatures } = approval;
-  const problem = (changed: object, rules = head.Rules, server = statement.server) =>
-    String(new ApprovalCheck(server, rules).findProblem({ ...approval, ...changed }));
-  assert.equal(problem({}), 'undefined');
-  assert.match(problem({ statement: { ...statement, reason: 'another' } }), /signature of \w+ is not valid/);
-  assert.match(problem({ signatures: signatures.slice(0, -1) }), /Too few approvals/);
-  assert.match(problem({ approvers: ['zoe'] }), /other people/);
-  assert.match(problem({ signatures: 7 }), /malformed/);
-  assert.match(problem({}, head.Rules, 'another'), /another server/);
+const [SERVER, LOG] = [crypto.randomUUID(), crypto.randomUUID()];
+const rules: Rules = { ...testRules, people: [...testRules.people, person('fay', 'custodian', 'reviewer')] };
+const laterRules: Rules = { ...rules, people: [...testRules.people.slice(0, -1), person('gus', 'reviewer')] };
+const signedAs = (names: readonly string[], signatures: readonly string[]) =>
+  names.map((name, i) => ({ name, sshKey: person(name).sshKey, signature: signatures[i] }));
+
+function approvalBy(names: readonly string[], more: Partial<Statement> = {}) {
+  const statement: Statement = {
+    ...{ v: 1, server: SERVER, log: LOG, id: crypto.randomUUID(), action: 'seal', operation: 'RotateSeal' },
+    ...{
+      input: {},
+      effects: ['Rotate.'],
+      requester: 'ana',
+      reason: 'a test',
+      notAfter: '2026-01-01T00:00:00Z',
+    },
+    rules: hash('sha256', canonicalJson(rules)),
+    ...more,
+  };
+  const { signatures } = signedBy({ statement, signatures: [] }, ...names);
+  const approvers = names.filter((name) => name !== 'ana' && name !== 'gus');
+  return { statement, signatures: signedAs(names, signatures), approvers };
+}
+type Approval = ReturnType<typeof approvalBy>;
+const putRules = (next: Rules) =>
+  ({ action: 'rules', operation: 'PutRules', input: { Rules: JSON.stringify(next) } }) as const;
+const firstRules = () =>
+  approvalBy(
+    rules.people.map(({ name }) => name),
+    { ...putRules(rules), rules: '' },
+  );
+
+const event = (name: string, additionalEventData: object, requestId = 'call') =>
+  ({ envelope: { type: 'LockholmEvent', name, requestId }, body: { additionalEventData } }) as never;
+const ran = (approval: Approval, changed = {}) =>
+  event(approval.statement.operation, { approval: { ...approval, ...changed } });
+function reviewed(approval: Approval, name: string, changed = {}) {
+  const finding = { verdict: 'justified', note: 'I saw the ticket.' } as const;
+  const { signatures } = signedBy({ statement: approval.statement, finding, signatures: [] }, name);
+  return event(
+    'ReviewAction',
+    { approval, review: { ...signedAs([name], signatures)[0], ...finding, ...changed } },
+    'later',
+  );
+}
+function countApprovals(events: readonly never[], current: Rules = rules) {
+  const approvals = new ApprovalCheck({ origin: `lockholm/${SERVER}/${LOG}` }, JSON.stringify(current));
+  for (const each of events) approvals.add(each, 'the entry');
+  return Object.values(approvals.counts);
+}
+
+test('an approval needs valid signatures and a quorum, and serves one call of this server', () => {
+  const approval = approvalBy(['ana', 'ben']);
+  assert.deepEqual(countApprovals([ran(firstRules()), ran(approval), ran(approval)]), [2, 0, 0, 0]);
+  assert.deepEqual(countApprovals([ran(approval)], laterRules), [1, 0, 1, 0]);
+  for (const [events, message] of [
+    [
+      [ran(approval, { statement: { ...approval.statement, reason: 'another' } })],
+      /signature of ana is not valid/,
+    ],
+    [[ran(approvalBy(['ana']))], /Too few approvals/],
+    [[ran(approvalBy([], { rules: 'unknown' }))], /no signatures/],
+    [[ran(approval, { approvers: ['zoe'] })], /other people/],
+    [[ran(approval, { signatures: 7 })], /malformed/],
+    [[ran(approvalBy(['ana', 'ben'], { server: LOG }))], /another server/],
+    [[event('CreateAccessKey', { approval })], /it was given for RotateSeal/],
+    [[ran(approval), event('RotateSeal', { approval }, 'again')], /it was used before/],
+    [[ran(approval), ran(approval, { approvers: [] })], /differs from its earlier copy/],
+    [[ran(firstRules()), ran(firstRules())], /the server had some/],
+    [[event('ProduceOrder', {})], /the entry has no approval/],
+  ] as const)
+    assert.throws(() => countApprovals(events), { name: 'TlogError', message });
+});
+
+test('a review needs the signature of a reviewer who took no part, under the same rules or later ones', () => {
+  const approval = approvalBy(['ana', 'fay']);
+  const change = approvalBy(['ana', 'ben', 'dee', 'gus'], putRules(laterRules));
+  assert.deepEqual(countApprovals([reviewed(approval, 'rae'), reviewed(approval, 'rae')]), [1, 1, 0, 0]);
+  assert.deepEqual(countApprovals([ran(change), reviewed(approval, 'gus')]), [2, 1, 0, 0]);
+  assert.deepEqual(countApprovals([reviewed(approval, 'zoe')], laterRules), [1, 0, 1, 1]);
+  assert.deepEqual(countApprovals([event('ReviewAction', { review: {} })]), [0, 0, 0, 1]);
+  for (const [each, message] of [
+    [
+      reviewed(approval, 'rae', { verdict: 'unjustified' }),
+      /the review in the entry is wrong: the signature of rae/,
+    ],
+    [reviewed(approval, 'rae', { name: 'fay' }), /fay is not a reviewer, or took part/],
+    ...['fay', 'cho', 'gus'].map(
+      (name) => [reviewed(approval, name), /not a reviewer, or took part/] as const,
+    ),
+  ] as const)
+    assert.throws(() => countApprovals([each]), { name: 'TlogError', message });
 });
 
 test('a forged approval fails the check, which names its entry', async () => {
-  const forge = (entry: Entry): Entry => {
-    const Body = btoa(atob(entry.Body ?? '').replace('"reason":"', '"reason":"not '));
-    const body = hash('sha256', Buffer.from(Body, 'base64'));
-    return { ...entry, Body, Envelope: JSON.stringify({ ...JSON.parse(entry.Envelope), body }) };
-  };
-  const forged = entries.map((entry) => (isNamed('ProduceOrder')(entry) ? forge(entry) : entry));
+  const change = (body: string) => body.replace('"reason":"', '"reason":"not ');
+  const forged = entries.map((entry) => (isNamed('ProduceOrder')(entry) ? forge(entry, change) : entry));
   await assert.rejects(
     check(withEntries(forged)),
     /the approval in entry \d+ \(ProduceOrder .* is not valid/,
@@ -148,20 +268,60 @@ test('the recorded report is verified, unless it is changed, incomplete or under
   assert.throws(() => parseSignedReport('{"Pages":[]}'), /was not written by/);
 });
 
+test('pages of two reports cannot be joined, and the warnings of every page are kept', async () => {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const keyOf = (log: string) =>
+    verifierKey(
+      'log',
+      `lockholm/${SERVER}/${log}`,
+      publicKey.export({ format: 'der', type: 'spki' }).subarray(-32),
+    );
+  const tree = {
+    sign: async (purpose: 'custody-report', content: Uint8Array) =>
+      sign(null, statementMessage(purpose, hash('sha256', content, 'buffer')), privateKey),
+  };
+  const { pages } = parseSignedReport(await readFile(join(vectors, 'signed-report.json'), 'utf8'));
+  async function page(scope: Scope, minutes = 0, log: string = LOG) {
+    const text = checkpointText({ origin: keyOf(log).name, size: 1, root: Buffer.alloc(32) });
+    const note = `${text}\n${signatureLine(keyOf(log), sign(null, Buffer.from(text), privateKey))}`;
+    const validAt = { time: new Date(minutes * 60_000).toISOString(), checkpoint: { note } };
+    const Report = JSON.stringify({
+      ...JSON.parse(pages[0]?.Report ?? ''),
+      validAt,
+      warnings: [`at ${minutes}`],
+    });
+    return { Report, ...(await signPage(tree, Report, scope)) };
+  }
+  const first = await page({ next: 'b' });
+  const whole = verifySignedReport([first, await page({ after: 'b' }, 1)], keyOf(LOG));
+  assert.deepEqual(mergePages(whole.pages.map(({ report }) => report)).warnings, ['at 0', 'at 1']);
+  for (const [second, message] of [
+    [await page({ after: 'c' }), /does not continue/],
+    [await page({ after: 'b', stopped: true }), /does not continue/],
+    [await page({ after: 'b', account: '222222222222' }), /does not continue/],
+    [await page({ after: 'b', subject: 'alias/other' }), /does not continue/],
+    [await page({ after: 'b' }, 11), /is from another report/],
+    [await page({ after: 'b' }, -11), /is from another report/],
+    [await page({ after: 'b' }, 0, SERVER), /is from another report/],
+  ] as const)
+    assert.throws(() => verifySignedReport([first, second], keyOf(LOG)), message);
+});
+
 test('a report counts only witnesses of its checkpoint, and never promises that an access is noticed', async () => {
-  const treeWith = (newest: () => object) => ({ newest: async () => newest() }) as never;
+  const logWith = (confirmed: () => object) => describeLog({ confirmed: async () => confirmed() } as never);
   const witnessed = (witness: object) =>
-    treeWith(() => ({ size: 5, witnesses: [{ key: 'w+1+2', ...witness }] }));
-  assert.match(await noticedWithWitnesses(ONLY_IN_LOG, witnessed({ size: 4 })), /No witness has cosigned/);
-  assert.match(
-    await noticedWithWitnesses(ONLY_IN_LOG, witnessed({ size: 5 })),
-    /^Only .* by w, .*proves nothing.*unnoticed/,
-  );
-  assert.equal(
-    await noticedWithWitnesses('Nobody would notice.', witnessed({ size: 5 })),
-    'Nobody would notice.',
-  );
-  assert.match(String((await describeLog(witnessed({ size: 5, disagrees: true }))).warnings), /w claims/);
-  const damaged = await describeLog(treeWith(() => assert.fail(new TlogError('mismatch', 'a tile'))));
+    logWith(() => ({
+      size: 5,
+      time: 0,
+      note: '\n5',
+      witnesses: [{ key: 'w+1+2', size: 5, time: 1, ...witness }],
+    }));
+  const noticed = async (witness: object, answer: string = ONLY_IN_LOG) =>
+    noticedWithWitnesses(answer, await witnessed(witness), 42_000);
+  assert.match(await noticed({ problem: 'down' }), /No witness confirms/);
+  assert.match(await noticed({}), /^Only .* by w up to a checkpoint 42 s behind.*proves nothing.*unnoticed/);
+  assert.equal(await noticed({}, 'Nobody would notice.'), 'Nobody would notice.');
+  assert.match(String((await witnessed({ problem: 'fork', disagrees: true })).warnings), /w claims/);
+  const damaged = await logWith(() => assert.fail(new TlogError('mismatch', 'a tile')));
   assert.deepEqual([damaged.checkpoint, damaged.warnings.length], [undefined, 1]);
 });

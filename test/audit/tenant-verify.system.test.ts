@@ -1,13 +1,8 @@
 /** A tenant verifies its log, and a hostile server changes what it answers. The tests run in order. */
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, sign } from 'node:crypto';
-import { once } from 'node:events';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { ApiClient } from '../../src/cli/api-client.ts';
@@ -18,40 +13,30 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { waitForArchive } from '../../src/cli/orders/archive.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
 import * as model from '../../src/core/shapes/lockholm.ts';
-import { parseNote, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
+import { verifierKey } from '../../src/core/tlog/note.ts';
 import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
 import type { Credentials } from '../clients/environment.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
-import { establishCustodians, runApproved } from '../support/custodians.ts';
+import {
+  approvedRequest,
+  establishCustodians,
+  runApproved,
+  runFile,
+  signedBy,
+} from '../support/custodians.ts';
 import { startServer } from '../support/server.ts';
+import { startCarelessWitness } from '../support/witness.ts';
 
 const [ACME, RIVAL] = ['111111111111', '222222222222'];
 const folder = await mkdtemp(join(tmpdir(), 'lockholm-verify-'));
 const data = join(folder, 'data');
 
-// This witness cosigns anything, like one that the operator runs.
-const pair = generateKeyPairSync('ed25519');
-const witnessKey = verifierKey(
-  'witness',
-  'witness.test',
-  pair.publicKey.export({ format: 'der', type: 'spki' }).subarray(-32),
-);
-const witness = createServer(async (request, response) => {
-  const body = await text(request);
-  const note = parseNote(body.slice(body.indexOf('\n\n') + 2));
-  const [seconds, time] = [Math.floor(Date.now() / 1000), Buffer.alloc(8)];
-  time.writeBigUInt64BE(BigInt(seconds));
-  const signature = sign(null, Buffer.from(`cosignature/v1\ntime ${seconds}\n${note.text}`), pair.privateKey);
-  response.end(signatureLine(witnessKey, Buffer.concat([time, signature])));
-}).listen(0, '127.0.0.1');
-await once(witness, 'listening');
-const witnessUrl = `http://127.0.0.1:${(witness.address() as AddressInfo).port}`;
-
+const witness = await startCarelessWitness();
 let server = await startServer({ data });
 after(async () => {
   await server.stop();
-  witness.close();
+  witness.stop();
   await rm(folder, { recursive: true });
 });
 
@@ -90,7 +75,7 @@ const { CiphertextBlob } = await encrypt();
 await establishCustodians(data, {
   maxNoticeDelayDays: 30,
   cosignatures: 1,
-  witnesses: [{ key: witnessKey.text, url: witnessUrl }],
+  witnesses: [{ key: witness.key, url: witness.url }],
 });
 
 async function produceOrder(more = {}): Promise<string> {
@@ -105,7 +90,10 @@ async function produceOrder(more = {}): Promise<string> {
     Recipient: await identityToRecipient(await generateIdentity()),
     ...{ Scope: [], Ciphertexts: [{ KeyId, CiphertextBlob }], ...more },
   });
-  await runApproved(data, 'ProduceOrder', { OrderId: order.OrderId });
+  const request = await approvedRequest(data, 'ProduceOrder', { OrderId: order.OrderId });
+  await runFile(data, request);
+  const finding = { verdict: 'justified', note: 'I read the warrant.' } as const;
+  await runFile(data, signedBy({ statement: request.statement, finding, signatures: [] }, 'rae'));
   await waitForArchive(data, order.OrderId);
   return order.OrderId;
 }
@@ -131,19 +119,26 @@ test('the commands of docs/use/verify.md work', async () => {
         .slice('lockholm '.length)
         .replace(/ > .*/, '')
         .replace('"$LOG_KEY"', LogKey)
-        .replace('"$WITNESS_KEY"', witnessKey.text),
+        .replace('"$WITNESS_KEY"', witness.key),
     );
     assert.equal(code, 0, `${line}: ${stderr}`);
     return stdout;
   });
+  for (const limit of [
+    /only by a witness or a saved checkpoint/,
+    /Objects and their locks/,
+    /notice is delayed/,
+  ])
+    assert.match(outputs[0] ?? '', limit);
   const [first = '', quiet, , events = '', , report = ''] = outputs;
   assert.match(
     first,
-    /^The log of account 1{12} is complete from 20.* up to 20.*\nApprovals +2 with valid signatures\nCheckpoint/s,
+    /^The log of account 1{12} is complete from 20.* up to 20.*\nApprovals +2 with valid signatures, and 1 of their reviews\nCheckpoint/s,
   );
   assert.equal(quiet, '');
   assert.match(events, /"eventName":"OrderItemDisclosed"/);
   assert.match(report, /cosigned by witness.test.*operator\sruns\sproves\snothing.*complete and unchanged/s);
+  assert.match(report, /It is \d+ s behind this report/);
   assert.match(report, /About +everything, for account 1{12}\n/);
 });
 

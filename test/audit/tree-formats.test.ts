@@ -20,6 +20,8 @@ import { TileTree, TreeEdge } from '../../src/core/tlog/tiles.ts';
 import { deriveLogKey } from '../../src/engine/log-key.ts';
 import { leafHash } from '../../src/platform/audit/entry.ts';
 import { digestHash, parseDigest } from '../../src/platform/audit/tree/digest.ts';
+import { verifyEntries } from '../../src/platform/audit/tree/verify.ts';
+import { checkWitnesses } from '../../src/platform/audit/tree/witnesses.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 
 const vectors = readVectors<{
@@ -93,6 +95,9 @@ test('malformed notes, keys and digests are refused', () => {
     `${checkpoint}x\n`,
     checkpoint.replace('\n8\n', '\n08\n'),
     checkpoint.repeat(300),
+    checkpoint + '— a AAAAAAAA\n'.repeat(100),
+    `${checkpoint}— ${'a'.repeat(70_000)} AAAAAAAA\n`,
+    `${checkpoint}— \u001b AAAAAAAA\n`,
   ])
     assert.throws(() => openCheckpoint(note, parseVerifierKey('log', key)), malformed);
   for (const text of ['', witness, `x${key}`, key.slice(0, -4)])
@@ -101,6 +106,7 @@ test('malformed notes, keys and digests are refused', () => {
     '',
     '{',
     'null',
+    `{"additionalEventData":{"from":0,"to":1,"count":2,"hash":"${'0'.repeat(64)}","previous":""}}`,
     '{"additionalEventData":{"from":0,"to":1,"count":1,"hash":"x","previous":""}}',
   ])
     assert.throws(() => parseDigest({ body: Buffer.from('s'.repeat(16) + json) }), malformed);
@@ -169,4 +175,43 @@ test('blank leaves need no tiles, and real leaves cannot pass as blank', async (
   await tree.requireBlank();
   verifyInclusion(slice(65_950, 65_951), 65_950, tree, await tree.proveInclusion(65_950));
   await assert.rejects((await open(65_901)).requireBlank(), mismatch);
+});
+
+test('a list of witnesses is short, and has distinct keys and plain URLs', () => {
+  const witness = (n: number, url = 'https://w.example') => ({
+    key: verifierKey('witness', `w${n}`, Buffer.alloc(32, n % 100)).text,
+    url,
+  });
+  checkWitnesses([witness(1), witness(2)]);
+  for (const all of [
+    [witness(1), witness(101)],
+    [witness(1, 'https://a:b@w.example')],
+    Array.from({ length: 9 }, (_, n) => witness(n)),
+  ])
+    assert.throws(() => checkWitnesses(all), malformed);
+});
+
+test('a journal must have each entry of its tree once, unless retention has removed it', async () => {
+  const entries = ['a', 'b', 'c'].map((text, index) => {
+    const envelope = Buffer.from(`{"body":"${hash('sha256', text)}"}`);
+    return { index, id: text, envelope, body: Buffer.from(text) };
+  });
+  const edge = TreeEdge.blank(0);
+  edge.append(Buffer.concat(entries.map(({ envelope }) => leafHash(envelope))));
+  const readTile = async () => edge.changed[0]?.hashes;
+  const tree = await TileTree.open(edge, 0, readTile);
+  function verify(indexes: readonly number[], retained = 0, change = {}) {
+    async function* read() {
+      for (const index of indexes) yield { ...entries[index], ...change } as never;
+    }
+    const log = { readTile, read, checksBodies: false, firstRetained: async () => retained };
+    return verifyEntries(tree, 0, log, Number, Boolean);
+  }
+  assert.equal((await verify([1, 2], 1)).removed, 1);
+  await assert.rejects(verify([0, 2]), /entry 1 is missing/);
+  await assert.rejects(verify([0, 1]), /entry 2 is missing/);
+  await assert.rejects(verify([0, 0, 1, 2]), /entry 0 is in the journal twice/);
+  await assert.rejects(verify([], 3), /none of the 3 entries/);
+  await assert.rejects(verify([0, 1, 2], 0, { body: Buffer.from('a') }), /body of entry 1 does not match/);
+  await assert.rejects(verify([0, 1, 2], 0, { envelope: entries[0]?.envelope }), /entry 1 is not the one/);
 });

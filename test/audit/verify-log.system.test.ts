@@ -1,12 +1,14 @@
 /** Whole servers, with litewitness as their witness and Go's sumdb packages as an independent verifier. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { cpSync, mkdtempSync, rmSync, watch, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
+import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { CheckpointFacts } from '../../src/operator/tree/operations.ts';
 import { eventually } from '../operator/node.ts';
@@ -21,6 +23,7 @@ import {
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { createRootKey, startNodes, type TestNodes } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
+import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 import { startWitness, verifyWithGo, witnessPrograms } from '../support/witness.ts';
@@ -29,11 +32,12 @@ await requirePrograms('bash', 'postgres', ...witnessPrograms);
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-verify-'));
 const path = (name: string): string => join(folder, name);
 createSealFile(path('seal'));
-const witness = await startWitness();
+const [witness, postgres] = await Promise.all([startWitness(), startPostgres()]);
 const witnessed = ['--witnesses', `${witness.key} ${witness.url}`];
 const servers: TestServer[] = [];
 after(async () => {
   await Promise.all([witness, ...servers].map((each) => each.stop()));
+  await postgres.destroy();
   rmSync(folder, { recursive: true });
 });
 
@@ -63,6 +67,22 @@ let server = await start('data', '--admin-listen', '127.0.0.1:0');
 const [credentials, spare] = [await createRootKey(server.data), await createRootKey(server.data)];
 let newest: CheckpointFacts;
 
+/** Runs a command as the tenant. */
+function asTenant({ endpoint }: TestServer, ...args: readonly string[]) {
+  const env = { AWS_CONFIG_FILE: path('config'), AWS_SHARED_CREDENTIALS_FILE: path('credentials') };
+  writeFileSync(env.AWS_CONFIG_FILE, configSection('tenant', endpoint, 'us-east-1'));
+  writeFileSync(env.AWS_SHARED_CREDENTIALS_FILE, credentialsSection('tenant', credentials));
+  return lockholm([...args, '--profile', 'tenant'], { env });
+}
+const trusting = (state: string) => ['--state', path(state), '--witness', witness.key];
+const tenantVerify = (at: TestServer, state: string, ...args: readonly string[]) =>
+  asTenant(at, 'audit', 'verify', ...trusting(state), ...args);
+async function assertExit(run: ReturnType<typeof lockholm>, expected: number, message = /./): Promise<void> {
+  const { code, stdout, stderr } = await run;
+  assert.match(stdout + stderr, message);
+  assert.equal(code, expected, stderr);
+}
+
 test('the witness and the verifier accept the log, across a kill and rotations', async () => {
   const first = await checkpoint(server);
   assert.ok((await problems(server)).includes('WitnessFailing'));
@@ -86,6 +106,31 @@ test('the witness and the verifier accept the log, across a kill and rotations',
   assert.equal(await verifyWithGo(server.data, first.Key, first.Note), newest.Size);
 });
 
+test('a kill while the tree is extended raises no alarm', async () => {
+  const before = await checkpoint(server);
+  for (const _ of [1, 2]) {
+    await encrypt(server, credentials, 100);
+    const [front = 0] = processesOf(server.pid, 'server/front');
+    // The node saves the head after the commit of the digests, and before the commit that adds them to the tree.
+    const watcher = watch(server.data, (_, name) => name?.startsWith('tree-heads') && watcher.emit('saving'));
+    const interrupted = checkpoint(server).catch(() => undefined);
+    await once(watcher, 'saving').finally(() => watcher.close());
+    process.kill(server.pid, 'SIGSTOP');
+    process.kill(front, 'SIGKILL');
+    await Promise.all([server.kill(), interrupted]);
+    server = await start('data');
+    assert.equal(await problemOf(server), '');
+    assert.doesNotMatch(String(await problems(server)), /Witness|Checkpoint/);
+  }
+  await verifyWithGo(server.data, before.Key, before.Note);
+  await assertExit(
+    verify(server, 'saved'),
+    0,
+    /only by a witness or a saved checkpoint. Objects and their locks/,
+  );
+  await assertExit(tenantVerify(server, 'tenant'), 0, /Witnesses +witness.example/);
+});
+
 test('both refuse a log that was put back with its rows, first as shortened and then as forked', async () => {
   await server.stop();
   cpSync(path('data'), path('copy'), { recursive: true });
@@ -97,6 +142,24 @@ test('both refuse a log that was put back with its rows, first as shortened and 
   newest = await checkpoint(server);
   await verify(server, 'saved');
   const copy = await start('copy');
+  const refusal = /The\switness\switness.example\sclaims\sto\shave\sseen\sa\slog/;
+  const report = await asTenant(copy, 'custody', 'report', '--signed', path('report'));
+  assert.match(report.stdout, refusal);
+  assert.doesNotMatch(report.stdout, /is\scosigned/);
+  await assertExit(lockholm(['custody', 'verify', path('report')]), 0, refusal);
+  await assertExit(
+    lockholm(['custody', 'verify', path('report'), '--witness', witness.key]),
+    3,
+    /has not cosigned/,
+  );
+  const KeyId = (await new KMS({ endpoint: copy.endpoint, region: 'us-east-1', credentials }).listKeys({}))
+    .Keys?.[0]?.KeyId;
+  await assertExit(lockholm(['custody', 'ask', 'operator', String(KeyId), '--data', copy.data]), 3, refusal);
+  await assertExit(
+    lockholm(['status', '--data', copy.data]),
+    0,
+    /NOT cosigned by witness.example.* \d+ entries behind/,
+  );
   assert.match(await problemOf(copy), /it has cosigned a longer log/);
   await assert.rejects(verifyWithGo(copy.data, newest.Key, newest.Note), /invalid inputs in ProveTree/);
   // The rows went back with the log, so the revoked key works and no row is refused.
@@ -132,9 +195,11 @@ test('a restore begins a new log, and approved actions wait for its witness', as
   const Rules = JSON.stringify({ ...testRules, witnesses: rules.witnesses.slice(0, 1), cosignatures: 1 });
   await runApproved(server.data, 'PutRules', { Rules, First: false });
   assert.equal((await verify(server, 'saved')).code, 0);
+  await assertExit(tenantVerify(server, 'tenant'), 0, /Approvals +2 with valid/);
   assert.equal((await lockholm(['backup', 'create', path('backup'), '--data', server.data])).code, 0);
   await checkpoint(server);
   await verify(server, 'later');
+  await assertExit(tenantVerify(server, 'tenant-later'), 0);
   await server.stop();
 
   await lockholm(['backup', 'restore', path('backup'), '--data', path('restored')]);
@@ -148,14 +213,61 @@ test('a restore begins a new log, and approved actions wait for its witness', as
     (await verify(server, 'later')).stderr,
     /does not extend the saved checkpoint.*has begun a new log/,
   );
-  await server.stop();
+});
+
+test('after a restore, the tenant learns whether entries that it saw are lost, and how to continue', async () => {
+  await runApproved(server.data, 'ResumeAccount', { AccountId: '000000000000' });
+  for (const [state, loss] of [
+    ['tenant', /after a restore. It has all that your last check saw.*ask the operator.*--accept-loss/],
+    ['tenant-later', /after a restore. It lacks entries that your last check saw.*--accept-loss/],
+  ] as const) {
+    await assertExit(tenantVerify(server, state), 3, loss);
+    await assertExit(
+      tenantVerify(server, state, '--accept-loss'),
+      0,
+      /Accepted +the server began the new log/,
+    );
+    await assertExit(tenantVerify(server, state, '--new'), 0, /It extends the saved one/);
+  }
+});
+
+test('the tree moves to two nodes on PostgreSQL and back, and the tenant verifies it on each', async () => {
+  async function move(from: TestServer, name: string, ...store: readonly string[]): Promise<TestServer> {
+    await assertExit(lockholm(['backup', 'create', path(`to-${name}`), '--data', from.data]), 0);
+    await Promise.all(servers.map((each) => each.stop()));
+    await assertExit(lockholm(['backup', 'restore', path(`to-${name}`), '--data', path(name), ...store]), 0);
+    const moved = await start(name, ...store);
+    await witness.addLog((await checkpoint(moved)).Key);
+    await runApproved(moved.data, 'PromoteServer', { UpToDate: false });
+    await runApproved(moved.data, 'ResumeAccount', { AccountId: '000000000000' });
+    await assertExit(
+      verify(moved, 'saved', '--witness', witness.key),
+      0,
+      /with valid sig.*\n[a-z].*from the earlier log/s,
+    );
+    await assertExit(tenantVerify(moved, 'tenant'), 3, /It has all that your last check saw/);
+    await assertExit(tenantVerify(moved, 'tenant', '--accept-loss'), 0);
+    return moved;
+  }
+  const store = ['--store', await postgres.createDatabase()];
+  const [a, b] = [await move(server, 'a', ...store), await start('b', ...store)];
+  await Promise.all([a, b].map((node) => encrypt(node, credentials, 30)));
+  await assertExit(tenantVerify(b, 'tenant', '--new'), 0, /It extends the saved one/);
+  await assertExit(asTenant(a, 'audit', 'export', path('export'), '--state', path('tenant')), 0);
+  await assertExit(
+    lockholm(['audit', 'verify', path('export'), ...trusting('tenant')]),
+    0,
+    /It extends the saved one/,
+  );
+  const back = await move(b, 'back');
+  await verifyWithGo(back.data, (await checkpoint(back)).Key);
+  await back.stop();
 });
 
 test('nodes on PostgreSQL share one tree, and refuse to sign one that was put back', async (t) => {
-  const postgres = await startPostgres();
   const url = await postgres.createDatabase();
   const cluster = await startNodes(url, 2, { args: witnessed });
-  t.after(() => cluster.stop().then(postgres.destroy));
+  t.after(() => cluster.stop());
   const [a, b] = cluster.nodes as [TestServer, TestServer];
   const first = await checkpoint(a);
   await witness.addLog(first.Key);

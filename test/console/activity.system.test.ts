@@ -6,6 +6,7 @@ import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { startCarelessWitness } from '../support/witness.ts';
 
 await requirePrograms('chromium');
 const { server, open, json, request, createUser } = await startConsole();
@@ -52,7 +53,13 @@ test('the chart and the table count the uses of keys', async (t) => {
 test('a legal order appears with its approvers', async (t) => {
   const page = await open(t, '/activity/operator');
   await page.getByText('This server has no custodians').waitFor();
-  await establishCustodians(server.data);
+  await page.getByText('None. Only a checkpoint that you saved').waitFor();
+  const witness = await startCarelessWitness();
+  t.after(witness.stop);
+  await establishCustodians(server.data, {
+    witnesses: [{ key: witness.key, url: witness.url }],
+    cosignatures: 1,
+  });
   await request('s3', '/mail', { method: 'PUT' });
   await request('s3', '/mail/a', { method: 'PUT', body: 'x' });
   const Recipient = await identityToRecipient(await generateIdentity());
@@ -68,10 +75,16 @@ test('a legal order appears with its approvers', async (t) => {
     .getByText(MARKUP)
     .waitFor();
   await later.getByText(/^lockholm\/.*\+/).waitFor();
-  await later.getByText('None. Only a checkpoint that you saved').waitFor();
+  await later.getByText('witness.test has cosigned it').waitFor();
   await checkPage(later, 'operator');
   await later.getByRole('button', { name: 'ProduceOrder' }).click();
   await later.getByRole('dialog').getByText('ana, ben, dee').waitFor();
+
+  witness.status = 500;
+  await callOperator(server.data, 'CreateCheckpoint', {});
+  const refused = await open(t, '/activity/operator');
+  await refused.getByText('witness.test has not cosigned it').waitFor();
+  await refused.getByText(/Its last cosignature, of .* entries behind/).waitFor();
 });
 
 test('a restricted user is told what is denied', async (t) => {

@@ -7,6 +7,7 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import type { SignedFile } from '../../src/operator/custodians/documents.ts';
 import type { Statement } from '../../src/platform/service/custodians/actions.ts';
 import type { Rules } from '../../src/platform/service/custodians/rules.ts';
+import { lockholm } from '../support/command-line.ts';
 import {
   approvedRequest,
   draft,
@@ -211,4 +212,16 @@ test('new rules need the old quorum and the new keys, and void earlier requests'
   await assertRefused(byQuorum(earlier), /rules have changed/);
   await assertRefused(draft(data, 'AcknowledgeClock', {}), /no entry "clock"/);
   await assertRefused(signedBy(await keyRequest(), 'ana', 'fay'), /could not be reviewed/);
+});
+
+test('the operator’s check verifies every approval and review so far', async () => {
+  const request = await keyRequest();
+  await runFile(data, signedBy(request, 'ana', 'ben'));
+  await runFile(
+    data,
+    signedBy({ ...request, finding: { verdict: 'unjustified', note: 'No ticket.' } }, 'fay'),
+  );
+  await callOperator(data, 'CreateCheckpoint', {});
+  const { stdout, stderr } = await lockholm(['audit', 'verify', '--data', data, '--state', `${data}/saved`]);
+  assert.match(stdout, /^approvals +\d+ with valid signatures, and 2 of their reviews\n[a-z]/m, stderr);
 });

@@ -40,7 +40,7 @@ export interface Given {
 
 const checkpoint = { origin: '', size: 0, root: Buffer.alloc(32), note: '', key: '', time: 0, first: 0 };
 const published = async () => ({ ...checkpoint, witnesses: [], earlier: [] });
-const tree = { newest: published, publish: published, sign: async () => Buffer.alloc(64) };
+const tree = { confirmed: published, sign: async () => Buffer.alloc(64) };
 
 export function reporterOf({ rows, clock }: TestKms, given: Given = {}): Reporter {
   const declared = given.declared ?? commandOnly;

@@ -9,6 +9,7 @@ import { after, type TestContext, test } from 'node:test';
 import { registerAudit } from '../../src/cli/audit.ts';
 import { isStatementSigned, openCheckpoint } from '../../src/core/tlog/checkpoint.ts';
 import { parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
+import { describeLog } from '../../src/custody/report/checkpoint.ts';
 import { journalPath, treeHeadsPath } from '../../src/operator/data-files.ts';
 import { recordedSince } from '../../src/operator/domain-keys/recorded-state.ts';
 import { beginNewLog } from '../../src/operator/identity.ts';
@@ -26,6 +27,7 @@ import { settingTable, type Table } from '../../src/platform/database/table.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { testRules } from '../support/custodians.ts';
 import { startEngines } from '../support/engines.ts';
+import { startCarelessWitness } from '../support/witness.ts';
 import {
   ACCOUNT,
   eventually,
@@ -127,6 +129,38 @@ test('digests cover each entry once, also if two nodes publish at once, and an i
   const key = parseVerifierKey('log', checkpoint.key);
   assert.ok(isStatementSigned(key, 'custody-report', content, await a.sign('custody-report', content)));
   assert.equal((await site.verify()).code, 0);
+});
+
+test('a crash before or after any commit of the tree loses no digest and raises no alarm', async (t) => {
+  const site = await setUp(t);
+  let crashes = 0;
+  for (let hasCrashed = true; hasCrashed; crashes += 1) {
+    await site.write(100);
+    const { rows } = site.node;
+    let left = crashes;
+    const crash = () => assert.ok(left-- > 0, 'crash');
+    const treeRows = {
+      getTogether: rows.getTogether.bind(rows),
+      async commit(change: never) {
+        crash();
+        await rows.commit(change);
+        crash();
+      },
+    } as never;
+    hasCrashed = await site
+      .tree({ treeRows })
+      .publish(0)
+      .then(
+        () => false,
+        (error) => assert.match(error.message, /crash/) ?? true,
+      );
+    await site.node.stop();
+    site.node = await startNode(site.data, engines);
+    assert.equal((await site.tree().publish(0)).size, site.node.journal.size);
+    assert.equal((await site.verify()).code, 0);
+  }
+  assert.ok(crashes > 6);
+  assert.deepEqual(await checkDigests(site.node.journal.read(0), ACCOUNT), Array(crashes).fill(100));
 });
 
 test('the leader builds the tree of a journal whose beginning is gone, and retention waits for it', async (t) => {
@@ -238,6 +272,41 @@ test('verify names the first entry that is changed or missing, and a damaged til
   await assert.rejects(site.tree().publish(0), /of the journal is not the one in its tree/);
 });
 
+test('entries that are dropped before the next checkpoint go unnoticed', async (t) => {
+  const site = await setUp(t);
+  const { size } = await site.tree().publish(0);
+  await site.write(5);
+  assert.equal(JSON.parse((await site.verify('--json')).stdout).Later, 5);
+  await site.rewrite((entries) => entries.slice(0, size));
+  await site.tree().publish(0);
+  assert.equal((await site.verify()).code, 0);
+});
+
+test('verify refuses real leaves that are said to be blank', async (t) => {
+  const site = await setUp(t);
+  await site.write(5);
+  await site.tree().publish(0);
+  const head = await site.node.rows.get(treeTable, TREE_ROW);
+  assert.ok(head);
+  await site.node.rows.commit(treeTable.update(head, { ...head.value, first: 3 }));
+  assert.match((await site.verify()).stderr, /WRONG: the tree of \d+ entries does not extend that of 3/);
+});
+
+test('the engine signs only checkpoints and known statements', async () => {
+  const [refused, root] = [{ code: 'refused' }, Buffer.alloc(32)];
+  await assert.rejects(engines.engine.call('signCheckpoint', { origin: 'other', size: 1, root }), refused);
+  await assert.rejects(engines.engine.call('signStatement', { purpose: 'other', digest: root }), refused);
+});
+
+test('verify names an action that the custodians did not approve', async (t) => {
+  const site = await setUp(t);
+  await site.write(1, ACCOUNT, 'ProduceOrder');
+  await site.tree().publish(0);
+  const { code, stderr } = await site.verify();
+  assert.match(stderr, /entry \d+ \(ProduceOrder at .*\) has no approval/);
+  assert.equal(code, 3);
+});
+
 test('a new log names the last checkpoint of the one before, which cannot be revived', async (t) => {
   const site = await setUp(t);
   const { rows } = site.node;
@@ -273,7 +342,7 @@ test('a hostile witness gets a clear error, and never stops the checkpoint', asy
     [reply(409, '1\n'), /keeps refusing/, true],
     [reply(409, '9999999999999999999\n'), /a longer log/, true],
     [reply(422, ''), /another history/, true],
-    [(response: ServerResponse) => response.destroy(), /cannot be reached/],
+    [(response: ServerResponse) => response.destroy(), /cannot be reached/, true],
   ] as const;
   let answer: (response: ServerResponse) => unknown = () => undefined;
   const server = createServer((request, response) => request.resume().on('end', () => answer(response)));
@@ -314,6 +383,76 @@ test('calls that wait for a slow witness share the next checkpoint', async (t) =
   response.writeHead(500).end();
   await Promise.all([first, ...later]);
   assert.equal(asked, 2);
+});
+
+async function setUpWitnessed(t: TestContext) {
+  const [site, witness] = [await setUp(t), await startCarelessWitness()];
+  t.after(witness.stop);
+  const start = (more: Partial<TreeParts> = {}) => site.tree({ witnesses: () => [witness], ...more });
+  await start().publish(0);
+  return { site, witness, start };
+}
+
+test('a report gives no credit for a cosignature from before this start, even if the log has not grown', async (t) => {
+  const { site, witness, start } = await setUpWitnessed(t);
+  const heard = await describeLog(start());
+  assert.deepEqual([heard.checkpoint?.witnesses, heard.warnings], [['witness.test'], []]);
+  for (const [status, added, warning] of [
+    [
+      500,
+      0,
+      /witness.test has not cosigned the newest checkpoint.* Its last cosignature, of 20.*, is 0 entries behind/,
+    ],
+    [500, 3, /is 4 entries behind/],
+    [422, 0, /witness.test claims to have seen a log that this one does not extend/],
+    // Cutting the witness off does not erase its refusal.
+    [500, 0, /witness.test claims/],
+  ] as const) {
+    witness.status = status;
+    await site.write(added);
+    const { checkpoint, warnings } = await describeLog(start());
+    assert.deepEqual(checkpoint?.witnesses, []);
+    assert.doesNotMatch(checkpoint?.note ?? '', /witness.test/);
+    assert.match(String(warnings), warning);
+  }
+  witness.status = 200;
+  assert.deepEqual((await describeLog(start())).warnings, []);
+});
+
+test('a report names no checkpoint while none can be signed, also on a node that does not lead', async (t) => {
+  const { site, start } = await setUpWitnessed(t);
+  let isDown = false;
+  const call: typeof engines.engine.call = (...args) =>
+    isDown ? Promise.reject(new Error('a detail for the operator')) : engines.engine.call(...args);
+  const engine = { call } as TreeParts['engine'];
+  const [idle, failed] = [start({ engine, intervalMs: 0 }), start({ engine })];
+  for (const tree of [idle, failed]) await tree.publish(0);
+  isDown = true;
+  await assert.rejects(failed.publish(0));
+  assert.match((await failed.status()).doubt ?? '', /no newer checkpoint/);
+  // The first tree would share its last result for a second.
+  const now = performance.now() + 1000;
+  t.mock.method(performance, 'now', () => now);
+  for (const tree of [idle, failed]) {
+    const { checkpoint, warnings } = await describeLog(tree);
+    assert.equal(checkpoint, undefined);
+    assert.match(String(warnings), /^The server cannot sign a checkpoint/);
+    assert.doesNotMatch(String(warnings), /detail/);
+  }
+  await site.rewrite((entries) => entries.slice(0, -1));
+  await site.write(2);
+  const { checkpoint, warnings } = await describeLog(start());
+  assert.equal(checkpoint, undefined);
+  assert.match(String(warnings), /does not match its own tree/);
+});
+
+test('the status doubts cosignatures until a node has asked again, which the leader does at its start', async (t) => {
+  const { site, start } = await setUpWitnessed(t);
+  const [follower, leader] = [start({ data: folder.path }), start()];
+  assert.match((await follower.status()).doubt ?? '', /not been asked since this start/);
+  await site.write(1);
+  const stop = Leadership.sole().whileLeading(leader.lead);
+  await eventually(async () => (await follower.status()).doubt === undefined).finally(stop);
 });
 
 test('a domain state whose entry lost its body is not skipped', async (t) => {

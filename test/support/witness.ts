@@ -1,13 +1,18 @@
 /** litewitness, and a verifier made of Go's sumdb packages. The test file must first require `witnessPrograms`. */
 
 import { execFile, spawn } from 'node:child_process';
+import { generateKeyPairSync, sign } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { openStoredLog } from '../../src/cli/audit/stored-log.ts';
+import { parseNote, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import type { Witness } from '../../src/platform/audit/tree/contract.ts';
 import { freeAddress } from './free-address.ts';
 import { findProgram } from './programs.ts';
@@ -70,6 +75,28 @@ export async function startWitness(name = 'witness.example'): Promise<TestWitnes
       rmSync(cwd, { recursive: true, force: true });
     },
   };
+}
+
+/** A witness that cosigns anything, like one that the operator runs, until its `status` is changed. It needs no program. */
+export async function startCarelessWitness() {
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const key = verifierKey(
+    'witness',
+    'witness.test',
+    publicKey.export({ format: 'der', type: 'spki' }).subarray(-32),
+  );
+  const server = createServer(async (request, response) => {
+    const body = await text(request);
+    const note = parseNote(body.slice(body.indexOf('\n\n') + 2));
+    const [seconds, time] = [Math.floor(Date.now() / 1000), Buffer.alloc(8)];
+    time.writeBigUInt64BE(BigInt(seconds));
+    const signature = sign(null, Buffer.from(`cosignature/v1\ntime ${seconds}\n${note.text}`), privateKey);
+    response.writeHead(witness.status).end(signatureLine(key, Buffer.concat([time, signature])));
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const witness = { key: key.text, url, status: 200, stop: () => server.close().closeAllConnections() };
+  return witness;
 }
 
 /** Checks the log of a data folder, and that it extends the signed note `old`. Resolves with its size. Go caches the build. */

@@ -45,12 +45,18 @@ export function Checkpoint() {
 function Witness({ witness, size }: { readonly witness: LogWitness; readonly size: number }) {
   const [type, words] = witness.Disagrees
     ? (['error', 'claims to have seen another log'] as const)
-    : witness.Size === size
+    : witness.Cosigned
       ? (['success', 'has cosigned it'] as const)
-      : (['warning', `has cosigned ${witness.Size.toLocaleString('en')} entries only`] as const);
+      : (['warning', 'has not cosigned it'] as const);
   return (
     <div>
       <StatusIndicator type={type}>{`${witness.Key.split('+')[0]} ${words}`}</StatusIndicator>
+      {!witness.Cosigned && witness.Time !== undefined && (
+        <div>
+          Its last cosignature, of <Time value={witness.Time} />, is{' '}
+          {(size - witness.Size).toLocaleString('en')} entries behind.
+        </div>
+      )}
     </div>
   );
 }

@@ -20,11 +20,21 @@ export function registerCheckpoint(audit: Command): void {
   });
 }
 
-export const checkpointLines = ({ Size, Root, Signed, Witnesses }: CheckpointFacts): readonly string[] => [
+/** `entries` is the size of the journal. */
+export const checkpointLines = (
+  { Size, Root, Signed, Witnesses, Doubt }: CheckpointFacts,
+  entries = Size,
+): readonly string[] => [
   `${Size} entries, signed ${Signed}, root ${Root}`,
-  ...Witnesses.map(({ Key, Problem }) =>
-    Problem === undefined
-      ? `cosigned by ${witnessName(Key)}`
-      : `NOT cosigned by ${witnessName(Key)}: ${Problem}`,
-  ),
+  ...Witnesses.map((witness) => {
+    const name = witnessName(witness.Key);
+    const behind = `${Math.max(0, entries - witness.Size)} entries behind the journal`;
+    if ((witness.Problem ?? Doubt) === undefined) return `cosigned by ${name}, ${behind}`;
+    const last = witness.Cosigned
+      ? `Its last cosignature, of ${witness.Cosigned}, is ${behind}`
+      : 'It has cosigned nothing of this log';
+    return witness.Problem === undefined
+      ? `NOT confirmed by ${name}: ${Doubt}. ${last}`
+      : `NOT cosigned by ${name}: ${witness.Problem}. ${last}`;
+  }),
 ];

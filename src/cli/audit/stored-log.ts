@@ -4,6 +4,7 @@ import { journalPath, storePath } from '../../operator/data-files.ts';
 import { readRetentionStart } from '../../platform/audit/journal/retention.ts';
 import { TREE_ROW, type TreeRecord, tileId, tileTable, treeTable } from '../../platform/audit/tree/rows.ts';
 import type { StoredLog } from '../../platform/audit/tree/verify.ts';
+import { RULES_ROW, rulesTable } from '../../platform/service/custodians/rules.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { findNode, readJournal } from './journal.ts';
@@ -11,6 +12,8 @@ import { findNode, readJournal } from './journal.ts';
 /** Nothing in it is verified. */
 export interface OpenedLog extends StoredLog, Disposable {
   readonly record: TreeRecord | undefined;
+  /** The custodians' current rules, as JSON. */
+  readonly rules: string | undefined;
 }
 
 const decode = (hashes: unknown) => (typeof hashes === 'string' ? Buffer.from(hashes, 'base64') : undefined);
@@ -19,11 +22,12 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
   const read = (from: number) => readJournal(data, { from });
   const ask = await findNode(data);
   if (ask !== undefined) {
-    const { Record } = await callOperator<{ Record: string }>(data, 'ReadTree', {});
+    const { Record, Rules } = await callOperator<{ Record: string; Rules?: string }>(data, 'ReadTree', {});
     const record: TreeRecord | undefined = JSON.parse(Record) ?? undefined;
     const firstRetained = async () => (await ask({ From: 0, To: 0 })).First;
     return {
       record,
+      rules: Rules,
       read,
       firstRetained,
       checksBodies: false,
@@ -40,6 +44,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
   return {
     record,
+    rules: JSON.stringify((await rows.get(rulesTable, RULES_ROW))?.value.rules),
     read,
     checksBodies: true,
     firstRetained: async () => (await readRetentionStart(journalPath(data))).first,

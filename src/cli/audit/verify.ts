@@ -7,8 +7,9 @@ import { parseVerifierKey, type VerifierKey, verifierKey } from '../../core/tlog
 import { TileTree } from '../../core/tlog/tiles.ts';
 import { readSeenHeads, requireExtendsSeen } from '../../operator/tree/stored-tree.ts';
 import { JournalError } from '../../platform/audit/contract.ts';
+import { isOwnEvent } from '../../platform/audit/entry.ts';
 import { headOf } from '../../platform/audit/tree/rows.ts';
-import { verifyEntries } from '../../platform/audit/tree/verify.ts';
+import { parseEntry, verifyEntries } from '../../platform/audit/tree/verify.ts';
 import { RowError } from '../../platform/database/rows-contract.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { isTenant } from '../custody/connection.ts';
@@ -60,7 +61,7 @@ export function registerVerify(audit: Command): void {
         throw new Failure('--new, --accept-loss and --events need --profile or an export.', EXIT_USAGE);
       const result = await verifyAsOperator(options);
       if (options.json) printJson(result);
-      else if (!options.quiet) printResult(result);
+      else if (!options.quiet) await printResult(result);
     },
   );
 }
@@ -113,9 +114,18 @@ async function verifyLog(
   const checkpoint = openCheckpoint(String(signed.note), key);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
+  const approvals = new (await import('./approvals.ts')).ApprovalCheck(checkpoint, log.rules);
   const progress = progressLine();
-  const entries = await verifyEntries(tree, first, log, (index) =>
-    progress.show(`checking entry ${index} of ${tree.size} (${percent(index, tree.size)})`),
+  const entries = await verifyEntries(
+    tree,
+    first,
+    log,
+    (index) => progress.show(`checking entry ${index} of ${tree.size} (${percent(index, tree.size)})`),
+    (entry) => {
+      if (!isOwnEvent(entry)) return;
+      const { event, name } = parseEntry(entry.index, entry);
+      approvals.add(event, name);
+    },
   ).finally(progress.end);
   if (saved !== undefined)
     await tree.requireExtends(saved).catch((error: unknown) => {
@@ -142,10 +152,12 @@ async function verifyLog(
     Removed: entries.removed,
     ErasedBodies: entries.erasedBodies,
     Later: entries.later,
+    Approvals: approvals.counts,
   };
 }
 
-function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): void {
+async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
+  const { approvalLines } = await import('./approvals.ts');
   const { Extends, Times, Witnesses } = result;
   const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
   printFacts([
@@ -153,6 +165,7 @@ function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): void
     ['checkpoint', `${result.Size} entries, root ${result.Root}`],
     ['witnesses', ...Witnesses.map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
     ['verified', `${result.Checked} entries${Times ? `, from ${Times.join(' to ')}` : ''}`],
+    ['approvals', ...approvalLines(result.Approvals)],
     [
       'not checked',
       ...counted(result.GoneBeforeTree, 'entries that were gone before the tree was built'),

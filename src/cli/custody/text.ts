@@ -52,7 +52,7 @@ export function reportText(
 const ending = (report: Report, width: number, target: Target): readonly string[] =>
   [
     ...assumedWords(report, Boolean(target.profile || target.endpointUrl)),
-    ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt.checkpoint)] : []),
+    ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt)] : []),
     `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
       ? 'For one subject: lockholm custody report NAME. Everything: --details'

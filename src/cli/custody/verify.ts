@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { parseVerifierKey } from '../../core/tlog/note.ts';
+import { checkpointAge } from '../../custody/report/checkpoint.ts';
 import { withDistinctAliases } from '../../custody/report/overview.ts';
 import { packReport } from '../../custody/report/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../custody/report/signed.ts';
@@ -31,11 +32,12 @@ async function verify(file: string, options: Options): Promise<void> {
   const signed = parseSignedReport(await readFile(file, 'utf8'));
   const key = trust.key ?? parseVerifierKey('log', signed.key);
   const { scope, pages } = verifySignedReport(signed.pages, key);
-  for (const { checkpoint } of pages) checkWitnesses(checkpoint.note, trust.witnesses);
+  const cosigned = pages.map(({ checkpoint }) => checkWitnesses(checkpoint.note, trust.witnesses));
   const report = mergePages(pages.map((page) => page.report));
   if (options.json) return printJson(packReport(report), 0);
   if (options.show)
     print(`${reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH)}\n`);
+  else for (const warning of report.warnings) print(`WARNING: ${warning}`);
   const distinct = (word: (page: (typeof pages)[number]) => string) => new Set(pages.map(word));
   const times = pages.map((page) => page.report.validAt.time).sort();
   print('The report is complete and unchanged. Its signature shows who made it, not that it is true.');
@@ -45,8 +47,12 @@ async function verify(file: string, options: Options): Promise<void> {
       `${scope.subject ?? 'everything'}, for ${scope.account ? `account ${scope.account}` : 'the operator'}`,
     ],
     ['Made', [...new Set([times[0], times.at(-1)])].join(' to ')],
-    ['Checkpoint', ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${size} entries`)],
+    [
+      'Checkpoint',
+      ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${size} entries`),
+      `It is ${checkpointAge(report.validAt)}.`,
+    ],
     ['Signed by', key.text, ...(trust.key ? [] : [UNPINNED])],
-    ['Cosigned by', ...trust.witnesses.map(({ name }) => name)],
+    ['Cosigned by', ...(cosigned.at(-1) ?? []).map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
   ]);
 }

@@ -214,6 +214,7 @@ export interface GetCheckpointRequest {
 
 export interface LogWitness {
   readonly Key: string;
+  readonly Cosigned: boolean;
   readonly Size: number;
   readonly Time?: number | undefined;
   readonly Disagrees: boolean;
@@ -745,8 +746,8 @@ const logIndex: Shape = { type: 'long', min: 0 };
 
 const logWitness: StructureShape = {
   type: 'structure',
-  members: { Key: text, Size: logIndex, Time: time, Disagrees: flag },
-  required: ['Key', 'Size', 'Disagrees'],
+  members: { Key: text, Cosigned: flag, Size: logIndex, Time: time, Disagrees: flag },
+  required: ['Key', 'Cosigned', 'Size', 'Disagrees'],
 };
 
 const logWitnesses: Shape = { type: 'list', member: logWitness };

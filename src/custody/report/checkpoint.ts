@@ -1,50 +1,74 @@
 /** A report's statements about the log's checkpoint and its witnesses. */
 import { TlogError } from '../../core/tlog/merkle.ts';
-import type { LogTree, WitnessState } from '../../platform/audit/tree/contract.ts';
+import {
+  hasCosigned,
+  type LogTree,
+  type WitnessState,
+  witnessName,
+} from '../../platform/audit/tree/contract.ts';
+import { toIsoTime } from '../basis.ts';
 import { ONLY_IN_LOG } from './headline.ts';
 import { joinWords } from './party-names.ts';
-import type { ReportCheckpoint } from './report.ts';
+import type { Report, ReportCheckpoint } from './report.ts';
 
-export type ReportTree = Pick<LogTree, 'newest' | 'publish' | 'sign'>;
+export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;
 
-const MAX_AGE_MS = 1000;
+interface LogFacts {
+  readonly checkpoint?: ReportCheckpoint;
+  readonly warnings: readonly string[];
+}
 
-/** A damaged tree yields a warning and no checkpoint, because the report is needed most after an attack. */
-export async function describeLog(
-  tree: ReportTree,
-): Promise<{ readonly checkpoint?: ReportCheckpoint; readonly warnings: readonly string[] }> {
+/** A failure yields a warning and no checkpoint, because the report is needed most after an attack. */
+export async function describeLog(tree: ReportTree): Promise<LogFacts> {
   try {
-    const { note, key, size, witnesses } = (await tree.newest()) ?? (await tree.publish(MAX_AGE_MS));
-    const cosigners = witnesses.filter((witness) => witness.size === size && !witness.disagrees);
+    const { note, key, size, time, witnesses } = await tree.confirmed();
+    const names = witnesses.filter(hasCosigned).map((witness) => witnessName(witness.key));
     return {
-      checkpoint: { note, key, witnesses: cosigners.map(nameOf) },
+      checkpoint: { note, key, time: toIsoTime(time), witnesses: names },
       warnings: witnesses
-        .filter(({ disagrees }) => disagrees)
-        .map(
-          (witness) =>
-            `The witness ${nameOf(witness)} claims to have seen a log that this one does not extend.`,
-        ),
+        .filter((witness) => !hasCosigned(witness))
+        .map((witness) => warningOf(witness, size)),
     };
   } catch (error) {
-    if (!(error instanceof TlogError)) throw error;
-    return {
-      warnings: [`The log does not match its own tree, so this report is not signed: ${error.message}.`],
-    };
+    // Tenants read this, and other errors may name the operator's machines.
+    const cause =
+      error instanceof TlogError
+        ? `The log does not match its own tree: ${error.message}`
+        : 'The server cannot sign a checkpoint of its log';
+    return { warnings: [`${cause}. This report is not signed, and no witness confirms the log.`] };
   }
 }
 
-const nameOf = ({ key }: WitnessState): string => key.slice(0, key.indexOf('+'));
+function warningOf({ key, size, time, disagrees }: WitnessState, newest: number): string {
+  const problem = disagrees
+    ? 'claims to have seen a log that this one does not extend, so entries may have been removed'
+    : 'has not cosigned the newest checkpoint, so it does not confirm this log';
+  const last =
+    time === 0 ? '' : ` Its last cosignature, of ${toIsoTime(time)}, is ${newest - size} entries behind.`;
+  return `The witness ${witnessName(key)} ${problem}.${last}`;
+}
+
+/** Says how far the checkpoint is behind the report. A tenant's report does not have the size of the journal. */
+export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
+  if (checkpoint?.time === undefined) return 'of unknown age';
+  const seconds = Math.max(0, Math.ceil((Date.parse(time) - Date.parse(checkpoint.time)) / 1000));
+  const entries = journalEntries - Number(checkpoint.note.split('\n')[1]);
+  return `${seconds} s${entries > 0 ? ` and ${entries} entries` : ''} behind this report`;
+}
 
 /** The server cannot know who runs a witness, so witnesses never improve `seenBy`. */
-export function witnessSentence(checkpoint: ReportCheckpoint | undefined): string {
-  const names = checkpoint?.witnesses ?? [];
+export function witnessSentence(validAt: Report['validAt']): string {
+  const names = validAt.checkpoint?.witnesses ?? [];
   const protection =
     names.length === 0
-      ? 'No witness has cosigned the log, so only a checkpoint that you saved would reveal a removed entry.'
-      : `The log is cosigned by ${joinWords(names)}, which would reveal a removed entry; a witness that the operator runs proves nothing.`;
+      ? 'No witness confirms the log, so only a checkpoint that you saved would reveal a removed entry.'
+      : `The log is cosigned by ${joinWords(names)} up to a checkpoint ${checkpointAge(validAt)}. ` +
+        'That would reveal a later removal of the entries that it covers; a witness that the operator runs proves nothing.';
   return `${protection} An entry that is dropped before the next checkpoint, or never written, goes unnoticed.`;
 }
 
-/** Adds how far the log can be trusted, if only the log would show an access. */
-export const noticedWithWitnesses = async (noticed: string, tree: ReportTree): Promise<string> =>
-  noticed === ONLY_IN_LOG ? `${noticed} ${witnessSentence((await describeLog(tree)).checkpoint)}` : noticed;
+/** Adds how far the log can be trusted at `now`, if only the log would show an access. */
+export const noticedWithWitnesses = (noticed: string, log: LogFacts, now: number): string =>
+  noticed === ONLY_IN_LOG
+    ? `${noticed} ${witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })}`
+    : noticed;

@@ -28,10 +28,11 @@ export const notices: readonly string[] = [
 ];
 
 /** States the time, the journal head and the checkpoint for which the report is valid. */
-export function validity({ validAt: { time, journalEntries, logHead, checkpoint } }: Report): string {
+export function validity({ validAt }: Report): string {
+  const { time, journalEntries, logHead, checkpoint } = validAt;
   const [origin, size, root] = checkpoint?.note.split('\n') ?? [];
   const named = checkpoint ? ` Checkpoint: ${origin}, size ${size}, root ${root}.` : '';
-  return `Valid at ${time}${logHead === '' ? '' : `; journal: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(checkpoint)}`;
+  return `Valid at ${time}${logHead === '' ? '' : `; journal: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(validAt)}`;
 }
 
 /** Principals that received plaintext or data keys, summed over the subjects. */

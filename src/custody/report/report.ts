@@ -135,6 +135,8 @@ export interface ReportCheckpoint {
   readonly note: string;
   /** The log's verifier key. */
   readonly key: string;
+  /** When it was signed. Earlier versions did not record it. */
+  readonly time?: string;
   /** The names of the witnesses that cosigned it. */
   readonly witnesses: readonly string[];
 }
@@ -146,7 +148,7 @@ export interface Report {
     readonly time: string;
     readonly journalEntries: number;
     readonly logHead: string;
-    /** Absent if the log's tree is damaged. */
+    /** Absent if the server cannot sign checkpoints. */
     readonly checkpoint?: ReportCheckpoint;
   };
   readonly host: string;

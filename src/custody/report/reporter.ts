@@ -26,7 +26,7 @@ import { supposedSentences, supposeHsms, supposeSubject } from '../what-if.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { type BuildParts, subjectReport } from './build.ts';
 import { cell as cellReport } from './cell.ts';
-import { noticedWithWitnesses, type ReportTree } from './checkpoint.ts';
+import { describeLog, noticedWithWitnesses, type ReportTree } from './checkpoint.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { diskNotes } from './disk-subjects.ts';
 import { type FoundSubject, SubjectError } from './found-subject.ts';
@@ -287,6 +287,7 @@ export class Reporter {
     const isForTenant = this.#parts.viewer !== undefined;
     const { seal } = collector.machine;
     const advice = await advise({ who, found, collected, credentials, seal, isForTenant, collect, pause });
+    const log = await describeLog(this.#parts.tree);
     return {
       subject: found.name,
       ...answer,
@@ -306,9 +307,10 @@ export class Reporter {
         };
         return diagramsOf({ ...drawn, calls: collected.paths, changes: (await advice?.changes()) ?? [] });
       },
-      noticed: await noticedWithWitnesses(answer.noticed, this.#parts.tree),
+      noticed: noticedWithWitnesses(answer.noticed, log, this.#parts.now()),
       notes: [
         ...this.#warnings(collector),
+        ...log.warnings,
         ...collected.readNotes,
         ...diskNotes(found, collected),
         ...answer.notes,

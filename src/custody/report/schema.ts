@@ -107,7 +107,9 @@ export function reportSchema(): object {
         time,
         journalEntries: count,
         logHead: Type.String({ pattern: '^(?:[0-9a-f]{64})?$' }),
-        checkpoint: Type.Optional(object({ note: text, key: text, witnesses: list(text) })),
+        checkpoint: Type.Optional(
+          object({ note: text, key: text, time: Type.Optional(time), witnesses: list(text) }),
+        ),
       }),
       host: text,
       endpoint: text,

@@ -11,6 +11,8 @@ import { type PackedReport, unpackReport } from './packed.ts';
 import type { Report } from './report.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
+/** Cursors are the same in every report, so only their times tell the pages of two reports apart. */
+const PAGE_GAP_MS = 10 * 60_000;
 
 /** The request that a page answers. It is signed, so that a part of a report cannot pass for the whole. */
 export interface Scope {
@@ -68,6 +70,12 @@ export function verifySignedReport(pages: readonly SignedPage[], key: VerifierKe
     const report = unpackReport(JSON.parse(Report) as PackedReport);
     return { report, checkpoint: openCheckpoint(report.validAt.checkpoint?.note ?? '', key) };
   });
+  for (const [i, { report, checkpoint }] of verified.entries()) {
+    const before = verified[i - 1] ?? { report, checkpoint };
+    const gap = Math.abs(Date.parse(report.validAt.time) - Date.parse(before.report.validAt.time));
+    if (!(gap <= PAGE_GAP_MS) || checkpoint.origin !== before.checkpoint.origin)
+      throw new TlogError('mismatch', `page ${i + 1} is from another report: it was made at another time`);
+  }
   if (last === undefined || last.next !== undefined)
     throw new TlogError('mismatch', 'the last page of the report is missing');
   return { scope: last, pages: verified };
@@ -79,6 +87,7 @@ export function mergePages(pages: readonly Report[]): Report {
   if (last === undefined) throw new TypeError('a report has at least one page');
   return {
     ...last,
+    warnings: [...new Set(pages.flatMap(({ warnings }) => warnings))],
     subjects: pages.flatMap(({ subjects }) => subjects),
     omitted: pages.flatMap(({ omitted }) => omitted),
     unknown: mergedAssumptions(pages.flatMap(({ unknown }) => unknown)),

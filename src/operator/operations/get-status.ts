@@ -124,7 +124,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
         // If this fails, the size is older, and the problems have the reason.
         journal.catchUp().catch(() => undefined),
       ]);
-      const { checkpoint } = await parts.tree.status();
+      const { checkpoint, doubt } = await parts.tree.status();
       const diskProblem = server.diskProblem();
       const throttling = server.throttling();
       return {
@@ -165,7 +165,7 @@ export const getStatus = (parts: OperatorParts): OperatorOperation =>
           ...(journal.size === 0 ? {} : { LastEntry: isoTime(journal.lastTime) }),
           ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
         },
-        ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint) }),
+        ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         Accounts: accounts.length,
         Backup: await parts.backup(),
         Jobs: jobs(parts.jobs.status()),

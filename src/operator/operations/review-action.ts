@@ -1,3 +1,4 @@
+import { ADDITIONAL_MAX } from '../../platform/audit/event-body.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { actionTable } from '../../platform/service/custodians/actions.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
@@ -31,7 +32,12 @@ export const reviewAction = (parts: GateParts): OperatorOperation =>
         ...file.finding,
         time: call.time,
       };
-      call.record.additionalEventData = { request: id, review };
+      // The finding's signature covers the statement, so a check of only the new entries needs it here.
+      const { statement, signatures, approvers } = action.value;
+      const evidence = { request: id, review, approval: { statement, signatures, approvers } };
+      if (Buffer.byteLength(JSON.stringify(evidence)) > ADDITIONAL_MAX)
+        throw refused('The finding and its request are too long for one entry of the log. Shorten the note.');
+      call.record.additionalEventData = evidence;
       await copyEventTo(action.value.accounts, call, parts.rows);
       await call.commit(
         joinChanges(actionTable.update(action, { ...action.value, review }), rulesTable.expect(rules)),

@@ -29,24 +29,30 @@ export const publishedOf = (
   earlier,
 });
 
-/** A witness that fails is recorded in the result. If nothing has changed, nothing is sent or written. */
+/**
+ * A witness that fails is recorded in the result. If nothing has changed, nothing is written, and a witness that has
+ * cosigned is asked again only with `isFirst`: the stored cosignatures may have been put back with the log.
+ */
 export async function signCheckpoint(
   parts: TreeParts,
   current: CurrentTree,
   witnesses: readonly Witness[],
   stopping: AbortSignal,
+  isFirst: boolean,
 ): Promise<PublishedCheckpoint> {
   const { origin, checkpoint: before } = current.stored.value;
   const { size, root } = current.tree;
   const { signature, publicKey } = await parts.engine.call('signCheckpoint', { origin, size, root });
   const key = verifierKey('log', origin, publicKey);
   const note = `${checkpointText({ origin, size, root })}\n${signatureLine(key, signature)}`;
-  const time = before?.note.startsWith(note) ? before.time : parts.clock.now();
+  const same = before?.note.startsWith(note) ? before : undefined;
+  const kept = isFirst ? undefined : same?.note;
+  const time = same?.time ?? parts.clock.now();
   const timeout = new AbortController();
   using _ = setTimeout(() => timeout.abort(), parts.witnessWaitMs ?? WITNESS_WAIT_MS);
   const signal = AbortSignal.any([stopping, timeout.signal]);
   const answers = await Promise.all(
-    witnesses.map((witness) => askWitness(parts, current, witness, note, signal)),
+    witnesses.map((witness) => askWitness(parts, current, witness, { note, kept, signal })),
   );
   stopping.throwIfAborted();
   const signed: SignedCheckpoint = {
@@ -69,16 +75,18 @@ async function askWitness(
   { treeRows }: TreeParts,
   { stored, tree }: CurrentTree,
   witness: Witness,
-  note: string,
-  signal: AbortSignal,
+  {
+    note,
+    kept,
+    signal,
+  }: { readonly note: string; readonly kept: string | undefined; readonly signal: AbortSignal },
 ): Promise<{ readonly line: string; readonly state: WitnessState }> {
   const { key } = witness;
   const { checkpoint: before } = stored.value;
-  const { size = 0, time = 0 } = before?.witnesses.find((state) => state.key === key) ?? {};
+  const { size = 0, time = 0, disagrees } = before?.witnesses.find((state) => state.key === key) ?? {};
   try {
     const cosignature =
-      (before?.note.startsWith(note) &&
-        findCosignature(parseNote(before.note), parseVerifierKey('witness', key))) ||
+      (kept && findCosignature(parseNote(kept), parseVerifierKey('witness', key))) ||
       (await requestCosignature(witness, { note, tree, oldSize: size, signal }));
     return { line: cosignature.line, state: { key, size: tree.size, time: cosignature.time } };
   } catch (error) {
@@ -89,7 +97,13 @@ async function askWitness(
       other !== undefined && other > tree.size && other <= ((await readRecord(treeRows))?.value.size ?? 0);
     return {
       line: '',
-      state: { key, size, time, problem, ...(other !== undefined && !isOurs && { disagrees: true }) },
+      state: {
+        key,
+        size,
+        time,
+        problem,
+        ...((disagrees || (other !== undefined && !isOurs)) && { disagrees: true }),
+      },
     };
   }
 }

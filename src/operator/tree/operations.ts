@@ -6,6 +6,7 @@ import { tileId, tileTable, treeTable } from '../../platform/audit/tree/rows.ts'
 import { StoreError } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import { getRules } from '../../platform/service/custodians/rules.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import {
   count,
@@ -22,23 +23,28 @@ import type { ServerTree } from './tree.ts';
 
 const PAGE_TILES = 128;
 
-export const checkpointShape = structure({
-  Origin: text,
-  Size: count,
-  /** Base64. */
-  Root: text,
-  Signed: text,
-  Key: text,
-  /** The signed note, with its cosignatures. */
-  Note: text,
-  /** `Size` and `Cosigned` are of the last checkpoint that the witness cosigned. */
-  Witnesses: listOf(
-    structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem']),
-  ),
-});
+export const checkpointShape = structure(
+  {
+    Origin: text,
+    Size: count,
+    /** Base64. */
+    Root: text,
+    Signed: text,
+    Key: text,
+    /** The signed note, with its cosignatures. */
+    Note: text,
+    /** `Size` and `Cosigned` are of the last checkpoint that the witness cosigned. */
+    Witnesses: listOf(
+      structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem']),
+    ),
+    /** Why the cosignatures say nothing about the log as it is now. */
+    Doubt: text,
+  },
+  ['Doubt'],
+);
 export type CheckpointFacts = ValueOf<typeof checkpointShape>;
 
-export const describeCheckpoint = (checkpoint: PublishedCheckpoint): CheckpointFacts => ({
+export const describeCheckpoint = (checkpoint: PublishedCheckpoint, doubt?: string): CheckpointFacts => ({
   Origin: checkpoint.origin,
   Size: checkpoint.size,
   Root: checkpoint.root.toString('base64'),
@@ -51,6 +57,7 @@ export const describeCheckpoint = (checkpoint: PublishedCheckpoint): CheckpointF
     ...(size > 0 && { Cosigned: isoTime(time) }),
     ...(problem !== undefined && { Problem: problem }),
   })),
+  ...(doubt !== undefined && { Doubt: doubt }),
 });
 
 export const treeOperations = (tree: ServerTree, rows: Rows): readonly OperatorOperation[] => [
@@ -72,11 +79,18 @@ export const treeOperations = (tree: ServerTree, rows: Rows): readonly OperatorO
   operatorOperation({
     name: 'ReadTree',
     input: structure({}),
-    output: structure({ Record: text }),
+    output: structure({ Record: text, Rules: text }, ['Rules']),
     readOnly: true,
     approval: 'none',
     audit: [],
-    run: async () => ({ Record: JSON.stringify((await readRecord(rows))?.value ?? null) }),
+    async run() {
+      // The log must be verifiable while the row of the rules is refused.
+      const current = await getRules(rows).catch(() => undefined);
+      return {
+        Record: JSON.stringify((await readRecord(rows))?.value ?? null),
+        ...(current && { Rules: JSON.stringify(current.rules) }),
+      };
+    },
   }),
   operatorOperation({
     name: 'ReadTiles',

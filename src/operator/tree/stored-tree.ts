@@ -50,6 +50,8 @@ export async function currentOrigin(rows: Rows): Promise<string> {
 export class StoredTree {
   /** The first entry that the tree still needs from the journal. */
   needed = 0;
+  /** The head that this start found, or null if there was none. */
+  atStart: TreeRecord | null | undefined;
   readonly #parts: TreeParts;
   #seen: SeenHeads | undefined;
   #last: TileTree | undefined;
@@ -65,6 +67,7 @@ export class StoredTree {
     // The row is read after these, so a concurrent extension cannot make it look older.
     const before = new Map(heads);
     const stored = await readRecord(treeRows);
+    if (this.atStart === undefined) this.atStart = stored?.value ?? null;
     if (stored === undefined && before.size === 0) return undefined;
     const origin = await currentOrigin(rows);
     const seen = before.get(origin);

@@ -24,6 +24,8 @@ import { type CurrentTree, openTree, readRecord, StoredTree } from './stored-tre
 
 const INTERVAL_MS = 60_000;
 const TICKS = 60;
+/** Callers of `confirmed` share an attempt for this long. */
+const SHARED_MS = 1000;
 /** How long a call waits for a checkpoint that it needs, and for one that it can do without. */
 const WAIT_MS = { needed: 25_000, optional: 2000 };
 
@@ -31,6 +33,8 @@ export interface TreeStatus {
   readonly checkpoint: PublishedCheckpoint | undefined;
   /** Why no checkpoints are signed. */
   readonly problem: string | undefined;
+  /** Why the cosignatures of the checkpoint say nothing about the log as it is now. */
+  readonly doubt?: string | undefined;
 }
 
 export class ServerTree implements LogTree {
@@ -42,6 +46,8 @@ export class ServerTree implements LogTree {
   /** `at` is infinite until the work has its turn. */
   #published: { at: number; readonly result: Promise<PublishedCheckpoint> } | undefined;
   #failure: { readonly at: number; readonly message: string } | undefined;
+  /** When this node last signed a checkpoint and asked the witnesses. */
+  #signedAt: number | undefined;
 
   constructor(parts: TreeParts) {
     this.#parts = parts;
@@ -57,6 +63,11 @@ export class ServerTree implements LogTree {
   async newest(): Promise<PublishedCheckpoint | undefined> {
     const record = (await this.#stored.load())?.stored.value;
     return record?.checkpoint && publishedOf(record, record.checkpoint);
+  }
+
+  async confirmed(): Promise<PublishedCheckpoint> {
+    const isRecent = performance.now() - (this.#signedAt ?? -Infinity) < this.#intervalMs;
+    return (isRecent && !this.#failure && (await this.newest())) || this.publish(SHARED_MS);
   }
 
   publish(maxAgeMs: number): Promise<PublishedCheckpoint> {
@@ -89,7 +100,7 @@ export class ServerTree implements LogTree {
     const isRecent = this.#failure && performance.now() - this.#failure.at < 3 * this.#intervalMs;
     const problem = isRecent ? this.#failure?.message : undefined;
     return this.newest().then(
-      (checkpoint) => ({ checkpoint, problem }),
+      (checkpoint) => ({ checkpoint, problem, doubt: checkpoint && this.#findDoubt(checkpoint, problem) }),
       (error: unknown) => ({ checkpoint: undefined, problem: messageOf(error) }),
     );
   }
@@ -119,7 +130,8 @@ export class ServerTree implements LogTree {
     const { journal, report } = this.#parts;
     let due = performance.now() + this.#intervalMs;
     const rounds = repeat({ tickMs: this.#intervalMs / TICKS, report }, signal, async (tick) => {
-      if (tick === 0) await this.status();
+      // Witnesses are asked at once, because only they can reveal that the whole data folder was put back.
+      if (tick === 0 && (await this.status()).checkpoint?.witnesses.length) due = 0;
       if (performance.now() >= due) {
         due = performance.now() + this.#intervalMs;
         await this.#publish(true, [], signal);
@@ -137,6 +149,13 @@ export class ServerTree implements LogTree {
   async close(): Promise<void> {
     this.#stopping.abort(new StoreError('unavailable', 'the server is stopping'));
     await this.#queue.idle();
+  }
+
+  #findDoubt({ origin, size }: PublishedCheckpoint, problem: string | undefined): string | undefined {
+    if (problem !== undefined) return 'no newer checkpoint can be signed';
+    const { atStart } = this.#stored;
+    const isOld = this.#signedAt === undefined && origin === atStart?.origin && size <= atStart.size;
+    return isOld ? 'the witnesses have not been asked since this start' : undefined;
   }
 
   #publish(
@@ -159,7 +178,10 @@ export class ServerTree implements LogTree {
       await addAll(false);
       const all = [...more, ...((await getRules(rows))?.rules.witnesses ?? []), ...witnesses()];
       const distinct = all.filter(({ key }, i) => all.findIndex((other) => other.key === key) === i);
-      return signCheckpoint(this.#parts, await this.#current(), distinct, signal);
+      const isFirst = this.#signedAt === undefined;
+      const signed = await signCheckpoint(this.#parts, await this.#current(), distinct, signal, isFirst);
+      this.#signedAt = performance.now();
+      return signed;
     });
   }
 

@@ -16,7 +16,7 @@ export const EVENT_VERSION = '1.11';
 export const BODY_MAX = 256 * 1024;
 const TEXT_MAX = 1024;
 const PARAMETERS_MAX = 100 * 1024;
-const ADDITIONAL_MAX = 28 * 1024;
+export const ADDITIONAL_MAX = 28 * 1024;
 const DECISION_MAX = 28 * 1024;
 /** The maximum size in bytes of a list of resources or uses that overflows from the envelope into the body. */
 const LIST_MAX = 16 * 1024;

@@ -8,6 +8,7 @@ import { oldestVolumeCapture } from '../../operator/backup/volumes/captures.ts';
 import type { Inspection } from '../../operator/monitoring/monitor.ts';
 import { problemKinds } from '../../operator/monitoring/problems.ts';
 import type { CallObserver } from '../../platform/api/pipeline.ts';
+import { hasCosigned } from '../../platform/audit/tree/contract.ts';
 import { OPERATOR_SERVICE } from '../../platform/auth/authorizer.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import { deviceStates } from '../../services/cloudhsm/index.ts';
@@ -80,9 +81,9 @@ const rows: Readonly<Record<string, Row>> = {
     ({ state }) => (state?.tree.checkpoint?.time ?? 0) / 1000,
   ),
   checkpoint_cosignatures: single(
-    'Witnesses that have cosigned the newest checkpoint.',
+    'Witnesses that have cosigned the newest checkpoint; 0 while checkpoints fail, and until they are asked after a start.',
     ({ state }) =>
-      state?.tree.checkpoint?.witnesses.filter(({ problem }) => problem === undefined).length ?? 0,
+      state?.tree.doubt ? 0 : (state?.tree.checkpoint?.witnesses.filter(hasCosigned).length ?? 0),
   ),
   certificate_expiry_timestamp_seconds: by(
     'use',

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ServiceError, validationError } from '../../core/errors.ts';
 import { TlogError } from '../../core/tlog/merkle.ts';
-import type { LogTree } from '../../platform/audit/tree/contract.ts';
+import { hasCosigned, type LogTree } from '../../platform/audit/tree/contract.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
@@ -16,7 +16,7 @@ export const getCheckpoint = operation('GetCheckpoint', {
   ...reading,
   audit: ['Nonce', 'Fresh'],
   async run({ Fresh }, { account }, _, { tree, journal }) {
-    const checkpoint = await (Fresh ? publishLater(tree) : newest(tree)).catch(refuseDamaged);
+    const checkpoint = await (Fresh ? publishLater(tree) : tree.confirmed()).catch(refuseDamaged);
     await journal.catchUp();
     return {
       Account: account,
@@ -26,11 +26,12 @@ export const getCheckpoint = operation('GetCheckpoint', {
       Size: checkpoint.size,
       Time: checkpoint.time,
       First: Math.max(checkpoint.first, journal.first),
-      Witnesses: checkpoint.witnesses.map(({ key, size, time, disagrees }) => ({
-        Key: key,
-        Size: size,
-        ...(time > 0 && { Time: time }),
-        Disagrees: disagrees === true,
+      Witnesses: checkpoint.witnesses.map((witness) => ({
+        Key: witness.key,
+        Cosigned: hasCosigned(witness),
+        Size: witness.size,
+        ...(witness.time > 0 && { Time: witness.time }),
+        Disagrees: witness.disagrees === true,
       })),
       Earlier: checkpoint.earlier,
     };

@@ -1,9 +1,10 @@
 /** Recomputes an account's digests from its entries, in constant memory. Methods throw TlogError. */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { TlogError } from '../../../core/tlog/merkle.ts';
-import { type Envelope, leafHash, type ParsedEvent, parseEvent } from '../../../platform/audit/entry.ts';
+import { type Envelope, leafHash, type ParsedEvent } from '../../../platform/audit/entry.ts';
 import { type AccountDigest, isDigest, parseDigest } from '../../../platform/audit/tree/digest.ts';
-import type { ApprovalCheck } from './approvals.ts';
+import { parseEntry } from '../../../platform/audit/tree/verify.ts';
+import type { ApprovalCheck } from '../approvals.ts';
 import type { Entry, Head } from './evidence.ts';
 import type { Saved } from './saved.ts';
 
@@ -65,9 +66,7 @@ export class DigestChain {
       return this.#begin({ ...parseDigest(bytes), index: entry.Index, name, leaf, sum, tally: newTally() });
     }
     if (this.#open === undefined) throw mismatch(`no digest covers ${name}: a digest was withheld`);
-    const approval = event.envelope.type === 'LockholmEvent' && event.body?.additionalEventData?.approval;
-    const problem = approval && this.#approvals.findProblem(approval);
-    if (problem) throw mismatch(`the approval in ${name} is wrong: ${problem}`);
+    this.#approvals.add(event, name);
     this.#open.sum.update(leaf);
     this.#count(this.#open.tally, event);
     return event;
@@ -81,10 +80,8 @@ export class DigestChain {
   }
 
   #parse(index: number, bytes: { readonly envelope: Buffer; readonly body: Buffer }) {
-    const event = parseOrUndefined(bytes);
-    if (event === undefined) throw new TlogError('malformed', `entry ${index} is malformed`);
+    const { event, name } = parseEntry(index, bytes);
     const { envelope } = event;
-    const name = `entry ${index} (${envelope.name} at ${envelope.time}, event ${envelope.id})`;
     if (envelope.account !== this.#head.Account) throw mismatch(`${name} belongs to another account`);
     if (bytes.body.length === 0) {
       if (!mayLackBody(envelope)) throw mismatch(`the body of ${name} was withheld`);
@@ -130,17 +127,5 @@ export class DigestChain {
       throw mismatch(`your entries do not match the digest in ${name}: ${problem}`);
     }
     if (leaf.toString('hex') === this.#saved?.digest.leaf) this.isLinked = true;
-  }
-}
-
-function parseOrUndefined(bytes: Parameters<typeof parseEvent>[0]): ParsedEvent | undefined {
-  try {
-    const event = parseEvent(bytes);
-    const { name, time, id } = event.envelope;
-    return [name, time, id].every((text) => typeof text === 'string' && text.length <= 128)
-      ? event
-      : undefined;
-  } catch {
-    return undefined;
   }
 }

@@ -5,9 +5,9 @@ import { TlogError, verifyConsistency, verifyInclusion } from '../../../core/tlo
 import { parseVerifierKey, type VerifierKey } from '../../../core/tlog/note.ts';
 import type { ParsedEvent } from '../../../platform/audit/entry.ts';
 import { Failure } from '../../failure.ts';
+import { ApprovalCheck } from '../approvals.ts';
 import { checkWitnesses } from '../saved-checkpoint.ts';
 import type { Trust } from '../trust.ts';
-import { ApprovalCheck } from './approvals.ts';
 import { DigestChain, type Tally } from './chain.ts';
 import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
 import type { Saved } from './saved.ts';
@@ -20,13 +20,11 @@ export interface Expected extends Trust {
   readonly onEvent?: (event: ParsedEvent, index: number, size: number) => Promise<void> | undefined;
 }
 
-export interface Verified extends Readonly<Tally> {
+export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['counts']> {
   readonly origin: string;
   readonly size: number;
   /** The size of the saved checkpoint, if the log extends it. */
   readonly extended: number | undefined;
-  readonly approvals: number;
-  readonly approvalsWithoutRules: number;
   /** Whether the account has older entries that no check covered. */
   readonly hasGap: boolean;
   readonly acceptedLoss: string | undefined;
@@ -47,7 +45,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   // A missing cosignature has harmless causes too, so it must not hide what the saved checkpoint proves.
   checkWitnesses(checkpoint.note, expected.witnesses);
 
-  const approvals = new ApprovalCheck(serverOf(checkpoint), head.Rules);
+  const approvals = new ApprovalCheck(checkpoint, head.Rules);
   const chain = new DigestChain(head, saved, approvals);
   const proof = await readEntries(records, chain, checkpoint.size, expected);
   const { leaf, index, to } = chain.end();
@@ -62,8 +60,7 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
     origin: checkpoint.origin,
     size: checkpoint.size,
     extended,
-    approvals: approvals.verified,
-    approvalsWithoutRules: approvals.withoutRules,
+    ...approvals.counts,
     hasGap: chain.hasGap,
     acceptedLoss: loss,
     saved: {
@@ -83,8 +80,6 @@ function verifyCheckpoint(head: Head, { key: given, saved }: Expected) {
     throw mismatch(`this is the log of account ${head.Account}, but the saved check was of ${saved.account}`);
   return { key, checkpoint };
 }
-
-const serverOf = ({ origin }: Checkpoint): string => origin.split('/')[1] ?? '';
 
 /** Returns the size of the old checkpoint. */
 function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): number {

@@ -8,6 +8,7 @@ import type { ProfileOptions } from '../../api-profile.ts';
 import { print, printFacts, printJson, printNotice } from '../../output.ts';
 import { percent, progressLine } from '../../progress.ts';
 import { writeState } from '../../user-state.ts';
+import { approvalLines } from '../approvals.ts';
 import { failCheck, parseTrust, type TrustOptions, UNPINNED } from '../trust.ts';
 import { checkLog, type Expected, type Verified } from './check.ts';
 import { readEvidence } from './evidence.ts';
@@ -82,14 +83,7 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
       ),
       ...(found.hasGap ? ['Older entries have expired or were left out, and were not checked.'] : []),
     ],
-    [
-      'Approvals',
-      `${found.approvals} with valid signatures`,
-      ...unless0(
-        found.approvalsWithoutRules,
-        'are under earlier rules, so their signers and quorum were not checked.',
-      ),
-    ],
+    ['Approvals', ...approvalLines(found)],
     [
       'Checkpoint',
       `${found.origin}, ${found.size} entries`,

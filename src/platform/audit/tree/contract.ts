@@ -18,9 +18,11 @@ export interface WitnessState {
   readonly time: number;
   /** Why it did not cosign the newest checkpoint. It is meant for the operator. */
   readonly problem?: string;
-  /** Set if the witness claims to have seen a log that this one does not extend. */
+  /** Set if the witness claims to have seen a log that this one does not extend. Only a cosignature clears it. */
   readonly disagrees?: true;
 }
+
+export const hasCosigned = ({ problem }: WitnessState): boolean => problem === undefined;
 
 export interface PublishedCheckpoint extends Checkpoint {
   /** The signed note, with the cosignatures. */
@@ -38,8 +40,13 @@ export interface PublishedCheckpoint extends Checkpoint {
 
 /** All methods work on every node. They reject with TlogError if the stored tree is damaged or was replaced. */
 export interface LogTree {
-  /** Returns the newest checkpoint, or undefined before the first one of this log. */
+  /** Returns the stored checkpoint, or undefined before the first one of this log. It may be of any age, or put back. */
   newest(): Promise<PublishedCheckpoint | undefined>;
+  /**
+   * Returns the newest checkpoint if this node has signed one and asked the witnesses within the last minute. Otherwise
+   * it publishes one, and rejects if that fails. Statements about witnesses MUST use this.
+   */
+  confirmed(): Promise<PublishedCheckpoint>;
   /**
    * Writes the digests that are due, signs a checkpoint that includes them, and waits a few seconds for the witnesses.
    * If this node began doing so less than `maxAgeMs` ago, that result is returned. Calls of tenants MUST allow an age.

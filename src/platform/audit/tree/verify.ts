@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { HASH_SIZE, TlogError } from '../../../core/tlog/merkle.ts';
 import { type ReadTile, TILE_WIDTH, type TileTree } from '../../../core/tlog/tiles.ts';
 import type { JournalEntry } from '../contract.ts';
-import { entryTime, envelopeIncludes, leafText } from '../entry.ts';
+import { entryTime, envelopeIncludes, leafText, type ParsedEvent, parseEvent } from '../entry.ts';
 
 export interface StoredLog {
   readonly readTile: ReadTile;
@@ -28,13 +28,14 @@ export interface VerifiedEntries {
 
 /**
  * Checks every tile, and every entry from `first` on. Rejects with TlogError or JournalError, which name the first that
- * is wrong. `progress` is called with an index.
+ * is wrong. `progress` is called with an index, and `onEntry` with each entry that is intact.
  */
 export async function verifyEntries(
   tree: TileTree,
   first: number,
   log: StoredLog,
   progress: (index: number) => void,
+  onEntry: (entry: JournalEntry) => void,
 ): Promise<VerifiedEntries> {
   const counts = { checked: 0, removed: 0, erasedBodies: 0, later: 0 };
   let next = first;
@@ -62,6 +63,7 @@ export async function verifyEntries(
     if (tile.index !== Math.floor(next / TILE_WIDTH)) await loadTile(Math.floor(next / TILE_WIDTH));
     checkLeaf(entry, tile.hashes);
     if (!log.checksBodies) checkBody(entry);
+    onEntry(entry);
     if (entry.body.length === 0) counts.erasedBodies += 1;
     [oldest, newest] = [oldest ?? entry, entry];
     counts.checked += 1;
@@ -72,6 +74,22 @@ export async function verifyEntries(
     throw new TlogError('mismatch', `the journal has none of the ${tree.size} entries of the checkpoint`);
   if (next < tree.size) throw new TlogError('mismatch', `entry ${next} is missing from the journal`);
   return { ...counts, times: oldest && newest && [entryTime(oldest), entryTime(newest)] };
+}
+
+/** Parses an entry that is not trusted, and names it for messages. Throws TlogError. */
+export function parseEntry(
+  index: number,
+  bytes: Pick<JournalEntry, 'envelope' | 'body'>,
+): { readonly event: ParsedEvent; readonly name: string } {
+  try {
+    const event = parseEvent(bytes);
+    const { name, time, id } = event.envelope;
+    if ([name, time, id].every((text) => typeof text === 'string' && text.length <= 128))
+      return { event, name: `entry ${index} (${name} at ${time}, event ${id})` };
+  } catch {
+    // A syntax error would quote the entry.
+  }
+  throw new TlogError('malformed', `entry ${index} is malformed`);
 }
 
 function checkLeaf({ index, envelope }: JournalEntry, hashes: Buffer): void {
