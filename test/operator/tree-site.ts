@@ -1,0 +1,72 @@
+/** A node with a real journal, store and engine, for the tests of its tree. */
+import assert from 'node:assert/strict';
+import { cp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { after, type TestContext } from 'node:test';
+import { registerAudit } from '../../src/cli/audit.ts';
+import { journalPath } from '../../src/operator/data-files.ts';
+import type { TreeParts } from '../../src/operator/tree/parts.ts';
+import { ServerTree } from '../../src/operator/tree/tree.ts';
+import type { JournalEntry } from '../../src/platform/audit/contract.ts';
+import { openJournal } from '../../src/platform/audit/journal/journal.ts';
+import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
+import { Leaves } from '../../src/platform/audit/tree/leaves.ts';
+import { TREE_ROW, treeTable } from '../../src/platform/audit/tree/rows.ts';
+import type { Table } from '../../src/platform/database/table.ts';
+import { inThisProcess } from '../support/command-line.ts';
+import { startEngines } from '../support/engines.ts';
+import { ACCOUNT, type NodeOptions, REGION, startNode, temporaryFolder } from './node.ts';
+
+export const [folder, engines] = await Promise.all([temporaryFolder(), startEngines({ domain: false })]);
+// One pair of engines has one domain state, so every test begins with a copy of this folder.
+await (await startNode(join(folder.path, 'first'), engines)).stop();
+after(() => engines.stop().then(folder.remove));
+
+export async function setUp(t: TestContext, options: NodeOptions = {}) {
+  const data = join(folder.path, crypto.randomUUID());
+  await cp(join(folder.path, 'first'), data, { recursive: true });
+  const site = {
+    data,
+    node: await startNode(data, engines, options),
+    /** Each tree stands for a start of the server, or for another node. */
+    tree(more: Partial<TreeParts> = {}) {
+      const { parts, rows, journal } = site.node;
+      const leaves = new Leaves(journal);
+      const [witnesses, report] = [() => [], assert.ifError];
+      const own = { ...parts, leaves, rows, treeRows: rows, engine: engines.engine, data, witnesses, report };
+      journal.onWrite ??= leaves.add;
+      return new ServerTree({ ...own, ...more });
+    },
+    async write(count: number, account: string = ACCOUNT, name = 'Test', time = Date.now()) {
+      const { journal, encodeEvent } = site.node.parts;
+      const event = () => encodeEvent(lockholmEvent(name, { account, region: REGION }, time, {}));
+      await Promise.all(Array.from({ length: count }, () => journal.append(event())));
+    },
+    /** Replaces the journal's files by intact ones with other entries. */
+    async rewrite(change: (entries: JournalEntry[]) => readonly JournalEntry[]) {
+      const entries = change(await Array.fromAsync(site.node.journal.read(0)));
+      await site.node.stop();
+      await rm(journalPath(data), { recursive: true });
+      const journal = await openJournal(journalPath(data), { node: 'node-1' });
+      await Promise.all(entries.map((entry) => journal.append(entry)));
+      await journal.close();
+      site.node = await startNode(data, engines);
+    },
+    /** Returns a function that puts the row back as it is now, with a valid MAC. */
+    async keep<Row extends object>(table: Table<Row>, id: string) {
+      const { rows } = site.node;
+      const kept = await rows.get(table, id);
+      assert.ok(kept);
+      return async () => rows.commit(table.upsert(id, await rows.get(table, id), kept.value));
+    },
+    prefix: async () => (await site.node.rows.get(treeTable, TREE_ROW))?.value.prefix ?? '',
+    verify: (...args: string[]) =>
+      inThisProcess(
+        registerAudit,
+        ['audit', 'verify', '--data', data, '--state', join(data, 'saved'), ...args],
+        {},
+      ),
+  };
+  t.after(() => site.node.stop());
+  return site;
+}
