@@ -10,9 +10,14 @@ import { ApprovalCheck } from '../../src/cli/audit/approvals.ts';
 import { checkLog, type Expected } from '../../src/cli/audit/tenant/check.ts';
 import { type Entry, type Head, readEvidence } from '../../src/cli/audit/tenant/evidence.ts';
 import { canonicalJson } from '../../src/core/canonical-json.ts';
-import { checkpointText, statementMessage } from '../../src/core/tlog/checkpoint.ts';
+import {
+  type Checkpoint,
+  checkpointText,
+  parseCheckpoint,
+  statementMessage,
+} from '../../src/core/tlog/checkpoint.ts';
 import { TlogError } from '../../src/core/tlog/merkle.ts';
-import { parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
+import { parseNote, parseVerifierKey, signatureLine, verifierKey } from '../../src/core/tlog/note.ts';
 import { describeLog, noticedWithWitnesses } from '../../src/custody/report/checkpoint.ts';
 import { ONLY_IN_LOG } from '../../src/custody/report/headline.ts';
 import {
@@ -33,6 +38,14 @@ const isNamed = (name: string) => (entry: Entry) => JSON.parse(entry.Envelope).n
 const [isDigest, isWarrant] = [isNamed('AccountDigest'), isNamed('OrderItemDisclosed')];
 const digests = entries.flatMap((entry, i) => (isDigest(entry) ? [i] : []));
 const stranger = (type: 'log' | 'witness') => verifierKey(type, 'stranger.test', Buffer.alloc(32, 9));
+
+const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+const keyOf = (origin: string) =>
+  verifierKey('log', origin, publicKey.export({ format: 'der', type: 'spki' }).subarray(-32));
+function signedNote(checkpoint: Checkpoint): string {
+  const text = checkpointText(checkpoint);
+  return `${text}\n${signatureLine(keyOf(checkpoint.origin), sign(null, Buffer.from(text), privateKey))}`;
+}
 
 const check = (changed: readonly unknown[], expected: Partial<Expected> = {}) =>
   checkLog(Readable.from(changed), {
@@ -88,6 +101,7 @@ test('each change of the evidence is detected', async () => {
       /an entry was changed or replaced/,
     ],
     [withWarrant((entry) => ({ ...entry, Envelope: 'null' })), /entry \d+ is malformed/],
+    [withEntries(entries.toSpliced(1, second - 1)), /but the server gave 0/],
     [withEntries(entries.slice(1)), /no digest covers/],
     [withEntries(entries.slice(second)), /the digest before .* was withheld/],
     [withEntries(entries.toSpliced(second, third - second)), /the digest before .* was withheld/],
@@ -138,6 +152,27 @@ test('the key, the witnesses, the account and the last digest must be those expe
     [{ saved: { ...saved, digest: { leaf: 'ff', to: 1 } } }, /do not continue those of the last check/],
   ] as const)
     await assert.rejects(check(records, expected), { name: 'TlogError', message });
+});
+
+test('a log that does not extend the saved checkpoint is refused, even under the right key', async () => {
+  const checkpoint = parseCheckpoint(parseNote(head.Note).text);
+  const signed = withEntries(entries, {
+    Note: signedNote(checkpoint),
+    LogKey: keyOf(checkpoint.origin).text,
+  });
+  const { saved } = await check(signed);
+  const origin = `${checkpoint.origin.slice(0, -36)}${crypto.randomUUID()}`;
+  for (const [old, message] of [
+    [{ size: checkpoint.size + 1 }, /it was shortened/],
+    [{ root: Buffer.alloc(32) }, /it was rewritten/],
+    [{ size: checkpoint.size - 1 }, /no proof for the saved checkpoint/],
+    [{ origin }, /It has all that your last check saw/],
+    [{ origin, root: Buffer.alloc(32) }, /It lacks entries/],
+  ] as const)
+    await assert.rejects(
+      check(signed, { saved: { ...saved, note: signedNote({ ...checkpoint, ...old }) } }),
+      message,
+    );
 });
 
 test('expiry is reported, and fails the check if it took unchecked entries', async () => {
@@ -269,21 +304,13 @@ test('the recorded report is verified, unless it is changed, incomplete or under
 });
 
 test('pages of two reports cannot be joined, and the warnings of every page are kept', async () => {
-  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
-  const keyOf = (log: string) =>
-    verifierKey(
-      'log',
-      `lockholm/${SERVER}/${log}`,
-      publicKey.export({ format: 'der', type: 'spki' }).subarray(-32),
-    );
   const tree = {
     sign: async (purpose: 'custody-report', content: Uint8Array) =>
       sign(null, statementMessage(purpose, hash('sha256', content, 'buffer')), privateKey),
   };
   const { pages } = parseSignedReport(await readFile(join(vectors, 'signed-report.json'), 'utf8'));
   async function page(scope: Scope, minutes = 0, log: string = LOG) {
-    const text = checkpointText({ origin: keyOf(log).name, size: 1, root: Buffer.alloc(32) });
-    const note = `${text}\n${signatureLine(keyOf(log), sign(null, Buffer.from(text), privateKey))}`;
+    const note = signedNote({ origin: `lockholm/${SERVER}/${log}`, size: 1, root: Buffer.alloc(32) });
     const validAt = { time: new Date(minutes * 60_000).toISOString(), checkpoint: { note } };
     const Report = JSON.stringify({
       ...JSON.parse(pages[0]?.Report ?? ''),
@@ -293,7 +320,7 @@ test('pages of two reports cannot be joined, and the warnings of every page are 
     return { Report, ...(await signPage(tree, Report, scope)) };
   }
   const first = await page({ next: 'b' });
-  const whole = verifySignedReport([first, await page({ after: 'b' }, 1)], keyOf(LOG));
+  const whole = verifySignedReport([first, await page({ after: 'b' }, 1)], keyOf('any'));
   assert.deepEqual(mergePages(whole.pages.map(({ report }) => report)).warnings, ['at 0', 'at 1']);
   for (const [second, message] of [
     [await page({ after: 'c' }), /does not continue/],
@@ -304,7 +331,7 @@ test('pages of two reports cannot be joined, and the warnings of every page are 
     [await page({ after: 'b' }, -11), /is from another report/],
     [await page({ after: 'b' }, 0, SERVER), /is from another report/],
   ] as const)
-    assert.throws(() => verifySignedReport([first, second], keyOf(LOG)), message);
+    assert.throws(() => verifySignedReport([first, second], keyOf('any')), message);
 });
 
 test('a report counts only witnesses of its checkpoint, and never promises that an access is noticed', async () => {

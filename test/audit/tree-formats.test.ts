@@ -100,7 +100,13 @@ test('malformed notes, keys and digests are refused', () => {
     `${checkpoint}— \u001b AAAAAAAA\n`,
   ])
     assert.throws(() => openCheckpoint(note, parseVerifierKey('log', key)), malformed);
-  for (const text of ['', witness, `x${key}`, key.slice(0, -4)])
+  for (const text of [
+    '',
+    witness,
+    `x${key}`,
+    key.slice(0, -4),
+    verifierKey('log', 'a\u001b', Buffer.alloc(32)).text,
+  ])
     assert.throws(() => parseVerifierKey('log', text), malformed);
   for (const json of [
     '',
@@ -149,6 +155,9 @@ test('a proof that is changed, cut or for another tree is refused', async () => 
     await assert.rejects(tree.requireExtends({ size, root: wrong }), mismatch);
   }
   await assert.rejects(tree.requireExtends(headAt(22)), /a tree of 21 entries does not extend one of 22/);
+  await assert.rejects(tree.requireExtends({ size: 0, root: wrong }), mismatch);
+  await assert.rejects(tree.proveInclusion(0, 22), /has 21 entries, not 22/);
+  assert.throws(() => verifyInclusion(slice(0, 2), 0, headAt(1), []), malformed);
   for (const index of [-1, 0.5, 21]) await assert.rejects(tree.proveInclusion(index), malformed);
 });
 
@@ -158,6 +167,8 @@ test('a tile that is missing, cut or changed is named', async () => {
   await assert.rejects((await open()).leaf(300), /tile 0\/1 does not match the tile above it/);
   tiles.set('0/1', slice(256, 512).subarray(1));
   await assert.rejects((await open()).leaf(300), /tile 0\/1 has 8191 bytes/);
+  tiles.set('0/1', slice(256, 511));
+  await assert.rejects((await open()).leaf(300), /tile 0\/1 has 8160 bytes/);
   tiles.delete('0/1');
   await assert.rejects((await open()).leaf(300), /tile 0\/1 is missing/);
   tiles.set('0/2', slice(0, 88));

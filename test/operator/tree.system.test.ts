@@ -251,6 +251,23 @@ test('a new log names the last checkpoint of the one before, which cannot be rev
   await assert.rejects(site.tree().publish(0), /which has ended/);
 });
 
+test('a new log gets a new tree if the old one was abandoned, or contradicts the journal', async (t) => {
+  const site = await setUp(t);
+  const abandon = async () => {
+    const head = await site.node.rows.get(treeTable, TREE_ROW);
+    assert.ok(head);
+    await site.node.rows.commit(treeTable.update(head, { ...head.value, isAbandoned: true }));
+  };
+  for (const end of [abandon, () => site.rewrite((entries) => entries.slice(0, -2))]) {
+    await site.write(5);
+    await site.tree().publish(0);
+    await end();
+    await site.node.rows.commit(await beginNewLog(site.node.rows));
+    await site.tree().publish(0);
+    assert.equal((await journalled(site.node, 'LogStarted')).at(-1)?.isContinued, false);
+  }
+});
+
 test('a domain state whose entry lost its body is not skipped', async (t) => {
   const { journal } = (await setUp(t)).node;
   async function* read() {
