@@ -79,7 +79,7 @@ export async function serve(
   }
   if (seal.isRotating && settings.nodes > 1)
     throw new Error(
-      'The seal is in the middle of a rotation. Complete it with one start without --nodes, and install the seal that this writes.',
+      'The seal is in the middle of a rotation. Complete it with one start with --nodes 1, and install the file next-seal that this writes to the data folder.',
     );
   const nodes = (await placeNodes(settings, data)).map((place) => ({
     place,

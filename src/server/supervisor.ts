@@ -189,7 +189,8 @@ class Running implements Supervisor {
   async #callSeal(id: number, request: SealRequest): Promise<void> {
     const { seal, isSealShared } = this.#options;
     if (isSealShared && request.call === 'prepare') {
-      const problem = 'To change the seal, first restart the server without --nodes.';
+      const problem =
+        'To change the seal, restart the server with --nodes 1, and repeat this command. Use several nodes again once you have installed the changed seal.';
       return this.#sendToFront({ type: 'seal', id, answer: { problem } });
     }
     const caller = this.#front.pid;

@@ -5,9 +5,9 @@ import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { checkJournal } from '../../src/operator/backup/legacy/journal-files.ts';
-import type { RepositoryAccess } from '../../src/operator/backup/repository/access.ts';
 import { writeCopy } from '../../src/operator/backup/repository/copies.ts';
 import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { guardRemovals, type UnguardedAccess } from '../../src/operator/backup/repository/removals.ts';
 import { restoreBackup } from '../../src/operator/backup/restore/restore.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { PointWriter } from '../../src/operator/backup/write/point-writer.ts';
@@ -70,16 +70,17 @@ export async function setUp(t: TestContext) {
       await journal.append(event());
     },
     /** Returns a writer and a pruner that die after this many changes to the repository. */
-    async open(steps = Infinity, isLone = false) {
+    async open(steps = Infinity, isLone = false, faults: Partial<UnguardedAccess> = {}) {
       let left = steps;
       const step = <T>(work: () => Promise<T>) => (left-- > 0 ? work() : Promise.reject(new Error('killed')));
-      const access: RepositoryAccess = {
+      const access = guardRemovals({
         ...folder,
         publish: (...args) => step(() => folder.publish(...args)),
         remove: (name) => step(() => folder.remove(name)),
         copy: (name, path) => step(() => writeCopy(folder, name, path, () => undefined)),
         isOnDiskOf: async () => true,
-      };
+        ...faults,
+      });
       const pruner = new Pruner(access);
       const ignore = async () => undefined;
       const writer = new PointWriter({

@@ -135,7 +135,8 @@ test('a former leader neither publishes nor removes a file', async (t) => {
   t.after(() => child.kill());
   const access = accessThrough(child, t.signal, () => Promise.reject(new Error('another node leads')));
   await assert.rejects(putFile(access, 'start/000000000009', ''), /another node/);
-  await assert.rejects(access.remove('repository.json'), /another node/);
+  await putFile(folder, 'end/000000000001', '');
+  await assert.rejects(access.removeEndsBefore(2), /another node/);
   assert.deepEqual(await folder.list('start'), []);
-  assert.ok(await folder.size('repository.json'));
+  assert.equal((await folder.list('end')).length, 1);
 });

@@ -1,7 +1,7 @@
 /** What a backup takes from a store that lies. A copy is made only once, so a wrong one would stay. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { RepositoryAccess } from '../../src/operator/backup/repository/access.ts';
+import { guardRemovals, type UnguardedAccess } from '../../src/operator/backup/repository/removals.ts';
 import { BucketContent } from '../../src/operator/backup/write/bucket-content.ts';
 import { manifestOffset } from '../../src/services/s3/envelope/layout.ts';
 import { innerSize } from '../../src/services/s3/envelope/two-layers.ts';
@@ -13,13 +13,13 @@ const generation = 'a'.repeat(32);
 /** Returns whether a backup keeps an object for which the store returns `length` bytes, and how many it writes. */
 async function copy(length: number) {
   const outcome = { isKept: false, written: 0 };
-  const repository = {
+  const repository = guardRemovals({
     copy: async () => false,
     size: async () => undefined,
     append: async (_: unknown, __: number, bytes: Buffer) => (outcome.written += bytes.length),
     publish: async () => (outcome.isKept = true),
     remove: async () => undefined,
-  } as unknown as RepositoryAccess;
+  } as unknown as UnguardedAccess);
   const source = {
     fill: async (buffer: Buffer, at: number) => buffer.subarray(0, length - at),
     close: async () => undefined,

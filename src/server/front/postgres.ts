@@ -17,7 +17,7 @@ const AWAITS_RESTORE =
   'the restore of this database is not complete: start a node with the --data that lockholm backup restore was given';
 
 /** From the first `pause` until it is disposed, the node is alive but not ready, and gives the reason. */
-function waitingFor(reason: string, { adminListen }: Settings, log: Log) {
+export function waitingFor(reason: string, { adminListen }: Settings, log: Log) {
   let stopProbes: (() => void) | undefined;
   return {
     async pause(): Promise<void> {

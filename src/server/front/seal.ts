@@ -1,6 +1,6 @@
 /** The front's calls to the supervisor about the seal, and the start that rotates it. */
 
-import { setTimeout as delay } from 'node:timers/promises';
+import { hostname } from 'node:os';
 import { ServiceError } from '../../core/errors.ts';
 import { assertDefined } from '../../core/ids.ts';
 import { BackupError } from '../../operator/backup/errors.ts';
@@ -16,6 +16,7 @@ import { openRows } from '../../platform/database/rows.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { SealAnswer } from '../ipc.ts';
 import { dropStoredAuthority } from '../tls/stored-authority.ts';
+import { waitingFor } from './postgres.ts';
 import type { StartContext, StoreAndJournal } from './store-and-journal.ts';
 import type { Unsealed } from './unseal.ts';
 
@@ -54,21 +55,38 @@ export async function recordOpening({ OpenedBy }: SealState, { events }: StoreAn
 
 /** The key of the advisory lock: "LkSl". */
 const ROTATION_LOCK = 0x4c6b536c;
-const LOCK_POLL_MS = 200;
+const LOCK_HOLDER = `SELECT pid, application_name AS name FROM pg_locks JOIN pg_stat_activity USING (pid)
+  WHERE locktype = 'advisory' AND objid = $1 AND granted AND datname = current_database()`;
+
+/** `pid` is that of its connection in PostgreSQL. */
+type LockHolder = { readonly pid: number; readonly name: string };
+
+const describeWait = (holder: LockHolder | undefined): string =>
+  holder === undefined
+    ? 'another node rotates the seal'
+    : `another node rotates the seal: ${holder.name}. If its log shows no progress, kill that process. ` +
+      `Only if its machine is off, run SELECT pg_terminate_backend(${holder.pid}) in PostgreSQL`;
 
 /** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */
 export async function lockRotation(
-  { seal, log, closing }: StartContext,
+  { seal, log, closing, settings }: StartContext,
   { postgres }: StoreAndJournal,
 ): Promise<void> {
   if (postgres === undefined || !(await seal({ call: 'describe' })).Rotating) return;
   const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
   await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
-  const tryLock = async () =>
-    (await transaction.query('SELECT WHERE pg_try_advisory_xact_lock($1)', [ROTATION_LOCK])).length > 0;
-  if (await tryLock()) return;
-  log.info('waiting for another node, which rotates the seal');
-  while (!(await tryLock())) await delay(LOCK_POLL_MS);
+  const name = `lockholm process ${process.pid} on ${hostname()}`;
+  await transaction.query("SELECT set_config('application_name', $1, true)", [name]);
+  // A transaction sees only its first state of pg_stat_activity.
+  const findHolder = async () => (await postgres.database.query<LockHolder>(LOCK_HOLDER, [ROTATION_LOCK]))[0];
+  while (
+    (await transaction.query('SELECT WHERE pg_try_advisory_xact_lock($1)', [ROTATION_LOCK])).length === 0
+  ) {
+    const holder = await findHolder();
+    using waiting = waitingFor(describeWait(holder), settings, log);
+    do await waiting.pause();
+    while (holder !== undefined && (await findHolder())?.pid === holder.pid);
+  }
 }
 
 /** Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. */

@@ -28,8 +28,8 @@ import type { RowAuthenticator, Rows } from '../../../platform/database/rows-con
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { JOURNAL_FOLDER } from '../../data-files.ts';
 import { BackupError } from '../errors.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
-import { COPY_CHUNK, type ReadChunk, writeCopy } from '../repository/copies.ts';
+import { COPY_CHUNK, type ReadChunk } from '../repository/copies.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName } from '../repository/repository.ts';
 import { type Instant, type JournalRange, KINDS } from '../write/source.ts';
 import { type SegmentStart, segmentId, segmentTable } from './records.ts';
@@ -163,14 +163,13 @@ export class JournalSegments {
           else if (segment.first === since?.last.first)
             yield* encode(segment, end, { ...since.last, size: since.size });
       },
-      async copySegment(repository: RepositoryAccess, first, kind) {
+      copySegment(repository: RepositoryAccess, first, kind) {
         const { segment, end } = assertDefined(
           spans.find((span) => span.segment.first === first),
           'segment',
         );
         const path = segmentPath(JOURNAL_FOLDER, first, kind);
-        if (await repository.copy(copyName(path), null)) return true;
-        return writeCopy(repository, copyName(path), chunksOf(encode(segment, end), path), () => undefined);
+        return repository.copy(copyName(path), chunksOf(encode(segment, end), path));
       },
     };
   }

@@ -5,13 +5,7 @@ import type { BucketSettings } from '../../../platform/bucket/settings.ts';
 import { CallProcess } from '../../../platform/processes/call-process.ts';
 import type { BackupKey } from '../../seal/state.ts';
 import { BackupError } from '../errors.ts';
-import type { CopySource } from './copies.ts';
-import type { WritableRepository } from './repository.ts';
-
-export interface RepositoryAccess extends WritableRepository {
-  /** See `writeCopy`. */
-  copy(name: string, source: CopySource): Promise<boolean>;
-}
+import { guardRemovals, type RepositoryAccess, type UnguardedAccess } from './removals.ts';
 
 export interface RepositoryPlace {
   /** An absolute path, or the bucket's URL. */
@@ -23,7 +17,7 @@ export const repositoryProcess = ({ path, bucket }: RepositoryPlace): CallProces
   new CallProcess(programFile('operator/backup/repository/main'), { path, bucket });
 
 /** A copy is left out, because it only adds content that never changes. */
-const CONFIRMED: ReadonlySet<keyof RepositoryAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
+const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
 
 /** Returns an access whose calls reject once `signal` aborts. `confirm` precedes each change, and can reject it. */
 export function accessThrough(
@@ -32,7 +26,7 @@ export function accessThrough(
   confirm?: () => Promise<void>,
 ): RepositoryAccess {
   const method =
-    (name: keyof RepositoryAccess) =>
+    (name: keyof UnguardedAccess) =>
     async (...args: readonly unknown[]): Promise<never> => {
       if (confirm !== undefined && CONFIRMED.has(name)) await confirm();
       signal.throwIfAborted();
@@ -40,7 +34,7 @@ export function accessThrough(
         throw error.code === 'damaged' ? new BackupError('damaged', error.message) : error;
       })) as never;
     };
-  return {
+  return guardRemovals({
     list: method('list'),
     size: method('size'),
     read: method('read'),
@@ -52,5 +46,5 @@ export function accessThrough(
     removeEarlierCopies: method('removeEarlierCopies'),
     copy: method('copy'),
     isOnDiskOf: method('isOnDiskOf'),
-  };
+  });
 }

@@ -75,6 +75,24 @@ export class ArchiveWriter {
     authenticator: Pick<RowAuthenticator, 'authenticate'>,
     outline?: Outline,
   ): Promise<Archive<Summary>> {
+    const { archive, isNew } = await this.#finish(facts, authenticator, outline);
+    if (!isNew) throw new BackupError('unavailable', `${archive.name} was written by another process`);
+    return archive;
+  }
+
+  /** Like `publish`, but keeps an archive that has the name already. Returns whether the name now has these records. */
+  async publishUnlessTaken(authenticator: Pick<RowAuthenticator, 'authenticate'>): Promise<boolean> {
+    const { archive, isNew } = await this.#finish({}, authenticator);
+    return (
+      isNew || (await checkArchive(this.#repository, archive.name).catch(ignoreDamage))?.hash === archive.hash
+    );
+  }
+
+  async #finish<Summary extends object>(
+    facts: Summary,
+    authenticator: Pick<RowAuthenticator, 'authenticate'>,
+    outline?: Outline,
+  ): Promise<{ readonly archive: Archive<Summary>; readonly isNew: boolean }> {
     const { name } = this.#upload;
     const rest = this.#takeBuffered();
     const summary = { ...facts, records: { size: this.#size, sha256: this.#digest.digest('hex') } };
@@ -84,14 +102,9 @@ export class ArchiveWriter {
     const end = Buffer.concat([rest, bytes, mac, checksumOf(name, bytes, mac), Buffer.alloc(4)]);
     end.writeUInt32BE(bytes.length, end.length - 4);
     await this.#repository.append(this.#upload, this.#written, end);
-    if (
-      !(await this.#repository.publish(
-        this.#upload,
-        outline && JSON.stringify({ ...outline, hash: proof.hash }),
-      ))
-    )
-      throw new BackupError('unavailable', `${name} was written by another process`);
-    return { ...proof, mac: Buffer.from(mac).toString('hex'), summary };
+    const text = outline && JSON.stringify({ ...outline, hash: proof.hash });
+    const isNew = await this.#repository.publish(this.#upload, text);
+    return { archive: { ...proof, mac: Buffer.from(mac).toString('hex'), summary }, isNew };
   }
 
   #takeBuffered(): Buffer {

@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { damagedFile, missingFile } from '../errors.ts';
 import { readUpTo } from './folder.ts';
-import type { Repository } from './repository.ts';
-import { newUpload } from './repository.ts';
+import type { Repository, WritableRepository } from './repository.ts';
+import { aliasName, listIds, newUpload, RETIRED } from './repository.ts';
 
 export const COPY_CHUNK = 1024 * 1024;
 const HASH_SIZE = 32;
@@ -23,7 +23,7 @@ export type ReadChunk = (at: number) => Promise<Buffer | undefined>;
 
 /** Copies content, unless the repository has it. Returns false if neither has it. */
 export async function writeCopy(
-  repository: Repository,
+  repository: WritableRepository,
   name: string,
   source: CopySource | ReadChunk,
   progress: () => void,
@@ -54,14 +54,32 @@ export async function writeCopy(
   }
 }
 
+/** Yields the files that hold a copy: the one of that name, then its aliases. */
+export async function* storedCopies(repository: Repository, copy: string) {
+  async function* names(): AsyncGenerator<string> {
+    yield copy;
+    if (copy.startsWith('files/'))
+      for (const id of await listIds(repository, RETIRED)) yield aliasName(copy, id);
+  }
+  for await (const name of names()) {
+    const size = await repository.size(name);
+    if (size !== undefined) yield { name, size };
+  }
+}
+
+/** Rejects with BackupError `damaged` if no file holds the copy. */
+export async function findCopy(repository: Repository, copy: string) {
+  for await (const stored of storedCopies(repository, copy)) return stored;
+  throw missingFile(copy);
+}
+
 /** Passes a copy to `take` in chunks. Rejects with BackupError `damaged`, possibly after the last chunk. */
 export async function readCopy(
   repository: Repository,
-  name: string,
+  copy: string,
   take?: (chunk: Buffer, at: number) => unknown,
 ): Promise<void> {
-  const size = await repository.size(name);
-  if (size === undefined) throw missingFile(name);
+  const { name, size } = await findCopy(repository, copy);
   const end = Math.max(0, size - HASH_SIZE);
   const digest = createHash('sha256').update(name);
   for (let at = 0; at === 0 || at < end; at += COPY_CHUNK) {

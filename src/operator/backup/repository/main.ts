@@ -3,13 +3,14 @@
 import { TaskQueue } from '../../../core/task-queue.ts';
 import { BucketClient } from '../../../platform/bucket/client.ts';
 import { serveCalls } from '../../../platform/processes/call-process.ts';
-import type { RepositoryAccess, RepositoryPlace } from './access.ts';
+import type { RepositoryPlace } from './access.ts';
 import { bucketRepository } from './bucket.ts';
 import { RepositoryCipher } from './cipher.ts';
 import { writeCopy } from './copies.ts';
 import { folderRepository } from './folder.ts';
+import type { UnguardedAccess } from './removals.ts';
 
-serveCalls(({ path, bucket }: RepositoryPlace, progress): RepositoryAccess => {
+serveCalls(({ path, bucket }: RepositoryPlace, progress): UnguardedAccess => {
   const repository = bucket
     ? bucketRepository(
         new BucketClient(bucket.settings, { progress }),

@@ -19,15 +19,15 @@ export interface Repository {
   append(upload: Upload, at: number, bytes: Uint8Array): Promise<void>;
   /** Durably and atomically gives an upload its name. Returns false, and drops the upload, if the name is taken. */
   publish(upload: Upload, outline?: string): Promise<boolean>;
-  /** Ignores a missing file. */
-  remove(name: string): Promise<void>;
 }
 
 /** The parts that only a server needs. */
 export interface WritableRepository extends Repository {
+  /** Ignores a missing file. Writers reach it only through removals.ts. */
+  remove(name: string): Promise<void>;
   /** Rejects unless the repository is in place and takes a write. */
   probe(): Promise<void>;
-  /** Removes the copies that only an earlier seal can open. */
+  /** Removes the copies that only an earlier seal can open. No later writer has that seal. */
   removeEarlierCopies(): Promise<void>;
   isOnDiskOf(path: string): Promise<boolean>;
 }
@@ -73,17 +73,27 @@ export const pointNumberOf = (name: string): number => Number.parseInt(basename(
 export const listNumbered = async (repository: Listing, folder: string): Promise<readonly string[]> =>
   (await repository.list(folder)).filter((name) => /^\d{12}(?:-[\w-]+)?$/.test(basename(name)));
 
-/** Lists unfinished uploads. Like all lists for removal it checks the names, because a folder may be a symbolic link. */
-export const listUploads = async (repository: Repository): Promise<readonly string[]> =>
-  (await repository.list('partial')).filter((name) =>
-    /^partial\/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(name),
-  );
+const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
-/** Yields the names of the copies of whole files. */
+/** Lists the UUIDs that name a folder's files. Like all lists for removal it checks them, because a folder may be a symbolic link. */
+export const listIds = async (repository: Listing, folder: string): Promise<readonly string[]> =>
+  (await repository.list(folder)).map((name) => basename(name)).filter((id) => UUID.test(id));
+
+/** The folder with the lists of removals that may still take effect. */
+export const RETIRED = 'retired';
+
+/** Returns the name that a copy takes if such a list has its own. */
+export const aliasName = (name: string, list: string): string => `${name}~${list}`;
+export const withoutAlias = (name: string): string =>
+  name.at(-37) === '~' && UUID.test(name.slice(-36)) ? name.slice(0, -37) : name;
+
+/** Yields the names of the copies of whole files, with their aliases. */
 export async function* listCopies(repository: Repository): AsyncGenerator<string> {
   for (const shard of (await repository.list('files')).filter((name) => /^files\/[0-9a-f]{2}$/.test(name)))
-    for (const name of await repository.list(shard))
-      if (name.includes('+') && name === copyName(basename(name).replaceAll('+', '/'))) yield name;
+    for (const stored of await repository.list(shard)) {
+      const name = withoutAlias(stored);
+      if (name.includes('+') && name === copyName(basename(name).replaceAll('+', '/'))) yield stored;
+    }
 }
 
 /** Returns the name of the copy of a whole file. `path` is relative to the data folder. */

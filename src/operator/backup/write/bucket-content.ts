@@ -3,8 +3,8 @@
 import { assertDefined } from '../../../core/ids.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { AlteredObject, type ContentBucket, MissingObject } from '../../../services/s3/index.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
-import { COPY_CHUNK, writeCopy } from '../repository/copies.ts';
+import { COPY_CHUNK } from '../repository/copies.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Patiently } from './patience.ts';
 
 function ignoreLost(error: unknown): undefined {
@@ -35,7 +35,7 @@ export class BucketContent {
         const end = at + chunk.length;
         return end > max || (chunk.length < COPY_CHUNK && end < min) ? undefined : chunk;
       };
-      return writeCopy(this.#repository, name, read, () => undefined).finally(() => source.close());
+      return this.#repository.copy(name, read).finally(() => source.close());
     });
   }
 

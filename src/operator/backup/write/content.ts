@@ -8,12 +8,12 @@ import { StoreError } from '../../../platform/database/contract.ts';
 import { decodeRow } from '../../../platform/database/row-content.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { generationOf } from '../../../services/s3/index.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
 import { ArchiveWriter } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
 import { pathWithin, readUpTo } from '../repository/folder.ts';
 import type { ContentSummary } from '../repository/point.ts';
 import { isHole, offsetOf } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName, rangesName } from '../repository/repository.ts';
 import { blockPath, type Capture, captureTable, Manifest, manifestPath } from '../volumes/capture.ts';
 import { BucketContent } from './bucket-content.ts';
@@ -70,10 +70,9 @@ export class ContentWriter {
     }
     await this.#flushRanges();
     const { authenticator } = this.#source;
-    // An interrupted attempt may have published the ranges already.
-    const ranges = rangesName(this.#name);
-    if ((await this.#repository.size(ranges)) !== undefined) await this.#repository.remove(ranges);
-    await this.#archive.publish({}, authenticator);
+    // An interrupted attempt may have published the ranges already. If they differ, one of the two lacks some.
+    if (!(await this.#archive.publishUnlessTaken(authenticator)))
+      await this.#addLost({ path: rangesName(this.#name), row: 'some small objects' });
     // Small objects can be restored from here on, however long the large ones take.
     await this.#flushFiles();
     for (const capture of this.#captures) await this.#copyCapture(capture);

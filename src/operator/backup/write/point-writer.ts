@@ -9,7 +9,6 @@ import { canonicalJson } from '../../../core/canonical-json.ts';
 import type { Row, StoreCut } from '../../../platform/database/contract.ts';
 import { getRotationRecord, provesRotation } from '../../seal/rotation-record.ts';
 import { BackupError, damagedFile } from '../errors.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
 import {
   ArchiveWriter,
@@ -21,19 +20,13 @@ import {
 } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import { outlineOf, rowOfRecord } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
-import {
-  copyName,
-  endName,
-  listNumbered,
-  numberedName,
-  pointName,
-  putFile,
-  snapshotName,
-} from '../repository/repository.ts';
+import { endName, numberedName, pointName, putFile, snapshotName } from '../repository/repository.ts';
 import { ContentWriter } from './content.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { closedSegments, writeJournal, writeRows } from './source.ts';
+import { recopySegments, removeStaleSegments } from './stale-segments.ts';
 
 /** How long a point waits for its content. */
 const CONTENT_WAIT_MS = 1000;
@@ -89,6 +82,7 @@ export class PointWriter {
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
   readonly #cuts = new Set<StoreCut>();
+  #isFirstWrite = true;
 
   constructor(parts: PointWriterParts) {
     this.#parts = parts;
@@ -155,12 +149,14 @@ export class PointWriter {
     const { source, repository, isLone } = this.#parts;
     const before = this.#headOfThisSeal();
     const { point, ...instant } = await this.#cut(withSnapshot);
+    if (this.#isFirstWrite && before?.hasChanges === false) await recopySegments(repository, instant, before);
+    this.#isFirstWrite = false;
     if (before && !withSnapshot && (await this.#isRedundant(point, before))) {
       await this.#release(instant.cut);
       return before;
     }
     await this.#parts.announce(point);
-    await this.#removeStaleSegments(instant);
+    await removeStaleSegments(repository, instant, this.head);
     const archive = new ArchiveWriter(repository, pointName(point.number));
     if (before === undefined || !point.hasChanges) {
       const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
@@ -289,18 +285,6 @@ export class PointWriter {
     );
   }
 
-  /** A lost server may have copied segments after its last point. Its successor has other events under those names. */
-  async #removeStaleSegments({ extent }: Instant): Promise<void> {
-    const { repository } = this.#parts;
-    const before = this.head?.summary;
-    const closed = extent.closed.filter(({ first }) => first >= (before?.journal.last.first ?? 0));
-    if (closed.length === 0) return;
-    // If this server has been replaced, the copies belong to its successor.
-    if ((await listNumbered(repository, 'points')).at(-1) !== this.head?.name)
-      throw new BackupError('unavailable', 'another process has changed its points');
-    for (const { path } of closedSegments({ closed })) await repository.remove(copyName(path));
-  }
-
   /** If a promotion were mistaken for an outage, this server would continue to acknowledge changes. */
   async #checkNotReplaced({ number, timeline }: Pick<Point, 'number' | 'timeline'>): Promise<void> {
     const { repository, source } = this.#parts;
@@ -325,9 +309,8 @@ export class PointWriter {
       outlineOf(point),
     );
     // No later point names the newest one, so only this file shows its loss.
-    const earlier = (await listNumbered(repository, 'end')).filter((name) => name < endName(point.number));
     await putFile(repository, endName(point.number), '');
-    for (const name of earlier) await repository.remove(name);
+    await repository.removeEndsBefore(point.number);
     return this.head;
   }
 

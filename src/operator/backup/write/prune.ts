@@ -1,12 +1,11 @@
 /** Removes the points before a complete snapshot, and the files that only they need. */
 
-import { hash } from 'node:crypto';
 import { assertDefined } from '../../../core/ids.ts';
 import { ignoreDamage, missingFile } from '../errors.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
 import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
-import { readCopy } from '../repository/copies.ts';
+import { findCopy, readCopy } from '../repository/copies.ts';
 import type { ContentSummary, Point } from '../repository/point.ts';
+import { fingerprintOf, type RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
@@ -14,15 +13,17 @@ import {
   listCopies,
   listNumbered,
   pointName,
-  pointNumberOf,
   putFile,
   rangesName,
   snapshotName,
   startName,
+  withoutAlias,
 } from '../repository/repository.ts';
 import type { PointWriter } from './point-writer.ts';
 import { openAuthentic } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
+
+const UNUSED_AT_ONCE = 10_000;
 
 export interface KnownSnapshot extends Point {
   /** See `ContentSummary.lost`. Undefined while the content is being copied. */
@@ -51,23 +52,18 @@ export async function listSnapshots(
   return found;
 }
 
-/** A million of these fit in memory. A collision only keeps a file for longer. */
-const fingerprintOf = (name: string): number => hash('sha256', name, 'buffer').readUIntBE(0, 6);
-
 export class Pruner {
   /** The writer MUST use this access, so that a copy is not removed just as a new point comes to rely on it. */
   readonly repository: RepositoryAccess;
   /** Journal segments that were read once. Each snapshot names all of them again. */
   readonly #intact = new Set<string>();
   #used: Set<number> | undefined;
-  #removal: Promise<void> | undefined;
 
   constructor(repository: RepositoryAccess) {
     this.repository = {
       ...repository,
-      copy: async (name, source) => {
+      copy: (name, source) => {
         this.#used?.add(fingerprintOf(name));
-        await this.#removal;
         return repository.copy(name, source);
       },
     };
@@ -84,14 +80,7 @@ export class Pruner {
     for (const name of images) await readCopy(repository, name);
     await this.#checkCopies(kept, content);
     await putFile(repository, startName(kept.number), '');
-    // Failed attempts with the same number are older than the snapshot.
-    const isKept = (name: string): boolean =>
-      pointNumberOf(name) > kept.number ||
-      name.includes(kept.id) ||
-      [...own, ...images, startName(kept.number)].includes(name);
-    for (const folder of ['points', 'snapshots', 'content', 'ranges', 'clusters', 'start'])
-      for (const name of await listNumbered(repository, folder))
-        if (!isKept(name)) await repository.remove(name);
+    await repository.removePointsBefore(kept);
     this.#used = new Set();
     try {
       // Earlier copies are in an index after this, and later ones add themselves.
@@ -105,15 +94,12 @@ export class Pruner {
   /** Older points have a second copy of the journal, so its hashes are checked. Reading all objects would take too long. */
   async #checkCopies({ segments }: Point, index: string): Promise<void> {
     const { repository } = this;
-    const requireFile = async (name: string): Promise<void> => {
-      if ((await repository.size(name)) === undefined) throw missingFile(name);
-    };
     for (const name of segments.map(copyName)) {
-      await (this.#intact.has(name) ? requireFile(name) : readCopy(repository, name));
+      await (this.#intact.has(name) ? findCopy : readCopy)(repository, name);
       this.#intact.add(name);
     }
     for await (const [head] of readRecords(repository, await openArchive(repository, index)))
-      if (head[0] === 'file') await requireFile(copyName(head[1]));
+      if (head[0] === 'file') await findCopy(repository, copyName(head[1]));
   }
 
   async #removeUnused(used: Set<number>, keptIndex: string): Promise<void> {
@@ -130,12 +116,12 @@ export class Pruner {
     for (const name of indexes)
       for await (const [head] of readRecords(repository, await openArchive(repository, name)))
         if (head[0] === 'file') used.add(fingerprintOf(copyName(head[1])));
-    for await (const name of listCopies(repository)) {
-      if (used.has(fingerprintOf(name))) continue;
-      const removal = repository.remove(name);
-      this.#removal = removal.catch(() => undefined);
-      await removal;
-    }
+    const isUsed = (name: string): boolean => used.has(fingerprintOf(withoutAlias(name)));
+    const unused: string[] = [];
+    for await (const name of listCopies(repository))
+      if (!isUsed(name) && unused.push(name) === UNUSED_AT_ONCE)
+        await repository.removeCopies(unused.splice(0), isUsed);
+    await repository.removeCopies(unused, isUsed);
     await repository.removeEarlierCopies();
   }
 }

@@ -6,14 +6,14 @@ import type { ClockGuard } from '../../../platform/database/clock-guard.ts';
 import { isoTime } from '../../../platform/service/operator/shapes.ts';
 import { BackupError } from '../errors.ts';
 import { getBackup, updateBackup, withoutPointsBefore, withPoint } from '../record.ts';
-import type { RepositoryAccess, RepositoryPlace } from '../repository/access.ts';
+import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, openPoint, readRecords } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Repository } from '../repository/repository.ts';
 import {
   firstRetained,
   listNumbered,
-  listUploads,
   pointName,
   pointNumberOf,
   readIdentity,
@@ -125,7 +125,7 @@ export async function openSession(
   const pruner = new Pruner(access);
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
-  for (const name of await listUploads(repository)) await repository.remove(name);
+  await repository.removeUploads();
   const onDataDisk = await repository.isOnDiskOf(source.data);
   const provider = parts.bucket && { provider: new URL(parts.bucket.settings.endpoint).host };
   let snapshots = await listSnapshots(repository, source);

@@ -16,11 +16,11 @@ import type { ContentBucket } from '../../../services/s3/index.ts';
 import { JOURNAL_FOLDER } from '../../data-files.ts';
 import type { Domain } from '../../domain-keys/domain.ts';
 import { BackupError } from '../errors.ts';
-import type { RepositoryAccess } from '../repository/access.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import { COPY_CHUNK } from '../repository/copies.ts';
 import { readUpTo } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
 import { copyName } from '../repository/repository.ts';
 import type { Captures } from '../volumes/captures.ts';
 

@@ -1,0 +1,36 @@
+/** Keeps the journal of a lost server out of its successor's snapshots. Segments are named only by their first index. */
+
+import { BackupError } from '../errors.ts';
+import type { Archive } from '../repository/archive.ts';
+import { storedCopies } from '../repository/copies.ts';
+import type { Point } from '../repository/point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import { copyName, listNumbered } from '../repository/repository.ts';
+import { closedSegments, type Instant } from './source.ts';
+
+/** A lost server may have copied segments after its last point. Its successor has other events under those names. */
+export async function removeStaleSegments(
+  repository: RepositoryAccess,
+  { extent }: Instant,
+  head: Archive<Point> | undefined,
+): Promise<void> {
+  const closed = extent.closed.filter(({ first }) => first >= (head?.summary.journal.last.first ?? 0));
+  if (closed.length === 0) return;
+  const stale: string[] = [];
+  for (const { path } of closedSegments({ closed }))
+    for await (const { name } of storedCopies(repository, copyName(path))) stale.push(name);
+  // If this server has been replaced, the copies belong to its successor.
+  if ((await listNumbered(repository, 'points')).at(-1) !== head?.name)
+    throw new BackupError('unavailable', 'another process has changed its points');
+  await repository.removeCopies(stale);
+}
+
+/** A former leader may have published `head` just after its successor had taken the segments of its snapshot for stale. */
+export async function recopySegments(
+  repository: RepositoryAccess,
+  instant: Instant,
+  head: Point,
+): Promise<void> {
+  for (const { first, kind } of closedSegments(instant.extent))
+    if (first < head.journal.last.first) await instant.copySegment(repository, first, kind);
+}

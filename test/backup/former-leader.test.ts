@@ -1,0 +1,132 @@
+/** A leader that has confirmed its term freezes, and changes the repository after its successor has written to it. */
+import assert from 'node:assert/strict';
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { type CopySource, writeCopy } from '../../src/operator/backup/repository/copies.ts';
+import { copyName, listCopies } from '../../src/operator/backup/repository/repository.ts';
+import { verifyRepository } from '../../src/operator/backup/verify.ts';
+import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
+import { row } from '../database/fixtures.ts';
+import { setUp } from './fixture.ts';
+import { until } from './site.ts';
+
+const SEGMENT = copyName('journal/000000000000.log');
+const RETURNING = 'notes/1';
+
+/** The repository has a copy that only its first point needs, and a segment from a lost server. */
+async function withHistory(t: TestContext) {
+  const site = await setUp(t);
+  const { change, open, source, folder, store } = site;
+  await change();
+  await (await open()).save(true);
+  await writeCopy(folder, SEGMENT, Buffer.from('stale'), () => undefined);
+  while (source.journal.lastSegment === 0) await change();
+  async function saveAndPrune({ save, pruner, writer }: Awaited<ReturnType<typeof open>>): Promise<void> {
+    await save(true);
+    await pruner.prune((await listSnapshots(folder, source)).at(-1) ?? assert.fail(), writer);
+  }
+  return {
+    ...site,
+    saveAndPrune,
+    /** The content of the first point returns, as a block of a volume can. */
+    bringBack: () => store.commit({ put: [row('b', 1, JSON.stringify({ path: RETURNING }), 'note')] }),
+    /** Resolves with the name at which a leader has frozen, or undefined if it has completed its work. */
+    async freezeAt(isChosen: (name: string) => boolean): Promise<string | undefined> {
+      const { promise, resolve } = Promise.withResolvers<string>();
+      const remove = (name: string) =>
+        isChosen(name) ? new Promise<void>(() => resolve(name)) : folder.remove(name);
+      return Promise.race([
+        promise,
+        saveAndPrune(await open(Infinity, false, { remove })).then(() => undefined),
+      ]);
+    },
+  };
+}
+
+test('whichever removal is delayed, the points of the successor are complete', async (t) => {
+  const delayed = new Set<string>();
+  for (let count = 0; ; count++) {
+    const { freezeAt, bringBack, open, folder, check } = await withHistory(t);
+    let left = count;
+    const name = await freezeAt(() => left-- === 0);
+    if (name === undefined) break;
+    await bringBack();
+    await (await open()).save(true);
+    await folder.remove(name);
+    await check();
+    delayed.add(name);
+  }
+  assert.ok(delayed.has(SEGMENT) && delayed.has(copyName(RETURNING)));
+});
+
+test('two leaders in a row freeze at the same copy, and a third prunes', async (t) => {
+  const { freezeAt, bringBack, open, folder, check, store, saveAndPrune } = await withHistory(t);
+  const isReturning = (name: string) => name.startsWith(copyName(RETURNING));
+  const first = (await freezeAt(isReturning)) ?? assert.fail();
+  await bringBack();
+  await (await open()).save(false);
+  await store.commit({ put: [row('b', 2, JSON.stringify({ path: 'notes/2' }), 'note')] });
+  const second = (await freezeAt((name) => isReturning(name) && name !== first)) ?? assert.fail();
+  await store.commit({ put: [row('b', 3, JSON.stringify({ path: RETURNING }), 'note')] });
+  await saveAndPrune(await open());
+  for (const name of [first, second]) await folder.remove(name);
+  await check();
+  assert.equal((await Array.fromAsync(listCopies(folder))).filter(isReturning).length, 1);
+  assert.deepEqual([(await folder.list('removing')).length, (await folder.list('retired')).length], [0, 2]);
+});
+
+test('a removal that has failed may still take effect, so its own writer avoids the name too', async (t) => {
+  const { bringBack, open, folder, check, saveAndPrune } = await withHistory(t);
+  const remove = (name: string) =>
+    name === copyName(RETURNING) ? Promise.reject(new Error('timed out')) : folder.remove(name);
+  const leader = await open(Infinity, false, { remove });
+  await assert.rejects(saveAndPrune(leader), /timed out/);
+  await bringBack();
+  await leader.save(false);
+  await folder.remove(copyName(RETURNING));
+  await check();
+});
+
+test('a point that appears after its segments were removed as stale gets them again', async (t) => {
+  const { change, open, folder, source, check } = await setUp(t);
+  while (source.journal.lastSegment === 0) await change();
+  const { promise, resolve } = Promise.withResolvers<() => Promise<boolean>>();
+  const frozen = await open(Infinity, false, {
+    publish: (upload) =>
+      upload.name.startsWith('points/')
+        ? new Promise(() => resolve(() => folder.publish(upload)))
+        : folder.publish(upload),
+  });
+  void frozen.writer.write(true);
+  const thaw = await promise;
+  const copy = (name: string, bytes: CopySource) =>
+    name === SEGMENT ? Promise.reject(new Error('full')) : writeCopy(folder, name, bytes, () => undefined);
+  await assert.rejects((await open(Infinity, false, { copy })).save(true), /full/);
+  await thaw();
+  assert.match((await verifyRepository(folder)).damage.join(), /journal.* is missing/);
+  await (await open()).save(false);
+  await check();
+});
+
+for (const isLostAtFirst of [false, true])
+  test(`the ranges of an interrupted attempt stay, ${isLostAtFirst ? 'and what they lack is reported' : 'and are used'}`, async (t) => {
+    const { change, open, folder, source } = await setUp(t);
+    await (await open()).save(true);
+    await change({ range: { at: 0, size: 2 } });
+    const [note, away] = [join(source.data, RETURNING), join(source.data, 'away')];
+    if (isLostAtFirst) await rename(note, away);
+    const { promise: never } = Promise.withResolvers<boolean>();
+    const publish: typeof folder.publish = (upload) =>
+      upload.name.startsWith('content/') ? never : folder.publish(upload);
+    await (await open(Infinity, false, { publish })).writer.write(false);
+    await until(async () => (await folder.list('ranges')).length === 2);
+    if (isLostAtFirst) await rename(away, note);
+    await (
+      await open(Infinity, false, {
+        remove: (name) => (name.startsWith('ranges/') ? assert.fail() : folder.remove(name)),
+      })
+    ).save(false);
+    const { damage, losses } = await verifyRepository(folder);
+    assert.deepEqual([damage, losses.length], [[], isLostAtFirst ? 1 : 0]);
+  });
