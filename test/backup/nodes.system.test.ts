@@ -1,21 +1,26 @@
 /** One repository follows a server from SQLite to nodes on PostgreSQL, through their faults, and back. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
+import { DAY_MS } from '../../src/core/clock.ts';
+import { initBucketRepository } from '../../src/operator/backup/repository/bucket.ts';
 import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
+import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { anyCaller, succeeded } from '../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
-import { createRootKey } from '../support/nodes.ts';
+import { startFaultyProxy } from '../support/faulty-proxy.ts';
+import { createRootKey, startNodes } from '../support/nodes.ts';
 import { sql, startPostgres, unusedPort } from '../support/postgres.ts';
 import { killProcesses, processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -52,7 +57,7 @@ const logOf = ({ data }: TestServer) =>
   );
 
 const single = await start('single');
-const credentials = await createRootKey(single.data);
+let credentials = await createRootKey(single.data);
 const settingsOf = ({ endpoint }: TestServer) => ({
   endpoint,
   region: 'us-east-1',
@@ -172,11 +177,14 @@ test('a frozen leader and a killed one lose nothing, and a restore leads back to
     while (isRunning) await addKeys(node);
   };
   const [first, second] = byRole();
-  const [front = 0] = processesOf(first.pid, 'server/front');
+  // The supervisor would restart a front that is silent for long.
+  const frozen = [first.pid, ...processesOf(first.pid, 'server/front')];
   const loads = Promise.allSettled([first, second].map(load));
   await addKeys(second);
-  process.kill(front, 'SIGSTOP');
-  await addKeys(second).finally(() => process.kill(front, 'SIGCONT'));
+  for (const pid of frozen) process.kill(pid, 'SIGSTOP');
+  await addKeys(second).finally(() => {
+    for (const pid of frozen.toReversed()) process.kill(pid, 'SIGCONT');
+  });
   assert.equal(byRole()[0], second);
   await addKeys(first);
   await kill(second);
@@ -213,4 +221,103 @@ test('a backup with a volume is not restored into a database without a folder fo
   succeeded(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }));
   assert.match((await restore('refused', '--store', url, ...objects)).stderr, /has volumes or snapshots/);
   assert.deepEqual(await sql(url, 'SELECT FROM lockholm.stored_row'), []);
+});
+
+test('a repository in a bucket follows nodes through a rotation of the seal, and restores them', async (t) => {
+  await Promise.all(servers.map((server) => server.stop()));
+  const [repository, before, moved] = [store.newPrefix(), store.newPrefix(), store.newPrefix()];
+  await initBucketRepository(new BucketClient(repository), 'repo');
+  const place = [repository.url, ...bucketFlags('backup', repository)];
+  const objectsIn = (prefix: typeof before) => ['--objects', prefix.url, ...bucketFlags('objects', prefix)];
+  const cluster = await startNodes(await postgres.createDatabase(), 2, {
+    args: ['--backup', ...place, ...objectsIn(before)],
+  });
+  t.after(() => cluster.stop());
+  credentials = cluster.credentials;
+  checks.length = 0;
+  const [a, b] = cluster.nodes as [TestServer, TestServer];
+  await s3(a).createBucket({ Bucket });
+  await addObjects(a, 'before');
+  await addKeys(b);
+
+  await callOperator(a.data, 'RotateSeal', {});
+  copyFileSync(join(a.data, 'next-seal'), path('rotating'));
+  await Promise.all([a.stop(), b.stop()]);
+  const rotated = await cluster.add({ args: ['--seal', path('rotating')] });
+  copyFileSync(join(rotated.data, 'next-seal'), path('rotated'));
+  const other = await cluster.add({ args: ['--seal', path('rotated')] });
+  await addObjects(other, 'after');
+  await addKeys(other);
+  const seal = ['--seal', path('rotated')];
+  const verified = await lockholm(['backup', 'verify', ...place, ...seal]);
+  assert.deepEqual([verified.code, /need an earlier seal/.test(verified.stderr)], [0, true], verified.stderr);
+  await callOperator(other.data, 'PruneBackup', {});
+  await Promise.all([rotated, other].map(kill));
+
+  const target = ['--store', await postgres.createDatabase(), ...objectsIn(moved), ...seal];
+  const restored = await lockholm(['backup', 'restore', ...place, ...target, '--data', path('from-bucket')]);
+  assert.equal(restored.code, 0, restored.stderr);
+  const last = await cluster.add({ data: path('from-bucket'), args: target });
+  await callOperator(last.data, 'PromoteServer', { UpToDate: true });
+  await addKeys(last);
+  for (const check of checks) await check(last);
+});
+
+test('retention of the journal and deletion of content wait for the backup', async (t) => {
+  const [database, repository] = [await postgres.createDatabase(), path('waited-for')];
+  await initRepository(repository, 'repo');
+  const proxy = await startFaultyProxy(store.endpoint);
+  t.after(() => proxy.stop());
+  const prefix = { ...store.newPrefix(), endpoint: proxy.endpoint };
+  const args = ['--store', database, '--backup', repository, '--journal-retention-days', '1'];
+  const startWith = async (preload: string, env = {}) => {
+    const node = await startProcess({
+      args: [...args, '--seal', path('seal'), '--objects', prefix.url, ...bucketFlags('objects', prefix)],
+      env: { ...env, NODE_OPTIONS: `--import ${import.meta.resolve(preload)}` },
+    });
+    servers.push(node);
+    return node;
+  };
+  const firstEntry = async ({ data }: TestServer) => (await readJournal(data).next()).value?.index;
+  const isContent = (url = '') => /[0-9a-f]{32}$/.test(url);
+  let failures = Infinity;
+  proxy.choose = ({ method, url }) =>
+    method === 'GET' && isContent(url) && failures-- > 0 ? 'fail' : undefined;
+
+  // Three days ago, an object was deleted before its content could be copied.
+  const systemClockOffset = -3 * DAY_MS;
+  await sql(
+    database,
+    `CREATE SCHEMA past; ALTER DATABASE ${new URL(database).pathname.slice(1)} SET search_path = past, pg_catalog;
+    CREATE FUNCTION past.clock_timestamp() RETURNS timestamptz RETURN pg_catalog.clock_timestamp() - interval '72 hours'`,
+  );
+  const past = await startWith('../orders/clock-ahead.ts', { CLOCK_AHEAD_MS: String(systemClockOffset) });
+  credentials = await createRootKey(past.data);
+  const settings = { ...settingsOf(past), systemClockOffset, forcePathStyle: true };
+  await new S3(settings).createBucket({ Bucket });
+  await new S3(settings).putObject({ Bucket, Key: 'deleted', Body: 'deleted' });
+  await new KMS(settings).createKey({});
+  await new S3(settings).deleteObject({ Bucket, Key: 'deleted' });
+  await past.stop();
+  await sql(database, 'DROP SCHEMA past CASCADE');
+
+  renameSync(repository, path('away'));
+  const waiting = await startWith('./fast-retention.ts');
+  await callOperator(waiting.data, 'AcknowledgeClock', {});
+  await callOperator(waiting.data, 'CreateCheckpoint', {});
+  await delay(4000);
+  assert.equal(await firstEntry(waiting), 0);
+  await waiting.stop();
+  renameSync(path('away'), repository);
+
+  failures = 3;
+  const node = await startWith('./fast-retention.ts');
+  await until(async () => proxy.requests.some((line) => line.startsWith('DELETE') && isContent(line)));
+  await until(async () => (await firstEntry(node)) !== 0);
+  await until(async () => (await statusOf(node)).IncompletePoints === 0);
+  await node.stop();
+  const { damage, losses } = await verifyRepository(folderRepository(repository));
+  assert.deepEqual([...damage, ...losses], []);
+  const methods = proxy.requests.filter(isContent).map((line) => line.split(' ')[0]);
+  assert.deepEqual([failures, methods.at(-1)], [-1, 'DELETE']);
 });

@@ -6,14 +6,16 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { folderRepository, initRepository } from '../../src/operator/backup/repository/folder.ts';
+import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { NbdClient } from '../support/nbd-client.ts';
-import { startPostgres } from '../support/postgres.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startProcess } from '../support/server.ts';
 import { startVolumeHost } from '../support/volume-host.ts';
@@ -49,9 +51,9 @@ const newVolume = async () =>
 const restore = (name: string, ...args: readonly string[]) =>
   lockholm(['backup', 'restore', path('repo'), '--data', path(name), ...args]);
 
-async function startHost(name: string) {
+async function startHost(name: string, listen = '127.0.0.1:0') {
   const host = closing.adopt(
-    await startVolumeHost(path(name), '127.0.0.1:0'),
+    await startVolumeHost(path(name), listen),
     async (each) => void (await each.stop('SIGKILL')),
   );
   return {
@@ -63,10 +65,15 @@ async function startHost(name: string) {
 async function attach(VolumeId: string) {
   await until(async () => (await stateOf(VolumeId)) === 'available');
   await call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' });
+  return connectionOf(VolumeId);
+}
+
+async function connectionOf(VolumeId: string) {
   const given = JSON.parse(await call('lockholm:GetVolumeConnection', { VolumeId }));
   return { port: given.Port, identity: given.Identity, psk: Buffer.from(given.PreSharedKey, 'hex') };
 }
 
+const BLOCKS = 100;
 const volume = await newVolume();
 const [FIRST, SECOND] = [Buffer.alloc(4096, 'single'), Buffer.alloc(600 * 1024, 'ledger')];
 let host: Awaited<ReturnType<typeof startHost>>;
@@ -105,6 +112,26 @@ test('the leader copies ciphertext, and removes the capture that it has replaced
   assert.equal(readdirSync(path('host', 'volume-captures')).length, 1);
 });
 
+test('if the host fails in the middle of a copy, keys are still backed up, and the copy continues after it', async () => {
+  {
+    using client = await NbdClient.open(await connectionOf(volume), volume);
+    for (let block = 2; block < 2 + BLOCKS; block++) await client.write(block * 512 * 1024, FIRST);
+  }
+  const blocks = () =>
+    readdirSync(path('repo', 'files'), { recursive: true }).filter((name) => name.includes('volume-blocks'))
+      .length;
+  const before = blocks();
+  const pruning = operator('PruneBackup');
+  while (blocks() === before) await delay(1);
+  await host.stop('SIGKILL');
+  await call('kms:CreateKey', {});
+  host = await startHost('host', host.address);
+  await pruning;
+  assert.equal(blocks(), before + BLOCKS);
+  const { damage, losses } = await verifyRepository(folderRepository(path('repo')));
+  assert.deepEqual([...damage, ...losses], []);
+});
+
 test('the backup of keys continues while the host is down', async () => {
   uncaptured = await newVolume();
   await host.stop('SIGKILL');
@@ -140,4 +167,55 @@ test('the volumes of nodes move back into a folder', async () => {
   // The earlier host has none of the later writes.
   const refused = await restore('refused', '--store', await postgres.createDatabase());
   assert.match(refused.stderr, /Name a folder for a volume host with --volume-data/);
+});
+
+test('after a restore in place, volumes have their present content, and a new repository gets it', async () => {
+  await server.stop();
+  const url = await postgres.createDatabase();
+  await restore('third', '--store', url, '--volume-data', path('third-host'));
+  host = await startHost('third-host');
+  server = await start('third', '--store', url, ...backup, ...host.args);
+  await operator('PromoteServer', { UpToDate: true });
+  const deleted = await newVolume();
+  await attach(volume);
+  await operator('PruneBackup');
+  await server.stop();
+  const [name, at] = [new URL(url).pathname.slice(1), new Date().toISOString()];
+  await sql(new URL('/postgres', url).href, `CREATE DATABASE ${name}_past TEMPLATE ${name}`);
+
+  server = await start('third', '--store', url, ...backup, ...host.args);
+  {
+    await until(() => connectionOf(volume).then(Boolean, () => false));
+    using client = await NbdClient.open(await connectionOf(volume), volume);
+    await client.write(0, FIRST);
+  }
+  await call('ec2:DeleteVolume', { VolumeId: deleted });
+  await operator('PruneBackup');
+  await until(async () => readdirSync(path('third-host', 'volume-captures')).length === 1);
+  await server.stop();
+
+  const past = ['--store', `${url}_past`];
+  const marked = await restore('marked', ...past, '--in-place', '--at', at);
+  assert.equal(marked.code, 0, marked.stderr);
+  await host.stop('SIGTERM');
+  rmSync(path('third-host', 'volume-host-owner'));
+  host = await startHost('third-host');
+  await initRepository(path('second-repo'), 'second');
+  server = await start('marked', ...past, '--backup', path('second-repo'), ...host.args);
+  await operator('PromoteServer', { UpToDate: false });
+  await operator('ResumeAccount', { AccountId: '000000000000', DryRun: false });
+  await until(async () => (await stateOf(deleted)) === 'error');
+  const assertPresent = async () => {
+    using client = await NbdClient.open(await attach(volume), volume);
+    assert.deepEqual(await client.read(0, FIRST.length), FIRST);
+  };
+  await assertPresent();
+  await operator('PruneBackup');
+  await server.stop();
+
+  const last = await lockholm(['backup', 'restore', path('second-repo'), '--data', path('last')]);
+  assert.equal(last.code, 0, last.stderr);
+  server = await start('last', '--backup', path('second-repo'));
+  await operator('PromoteServer', { UpToDate: true });
+  await assertPresent();
 });

@@ -25,7 +25,7 @@ import { lockholm } from '../support/command-line.ts';
 import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '../support/console.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { startNodes } from '../support/nodes.ts';
-import { sql, startPostgres } from '../support/postgres.ts';
+import { sql, startPostgres, unusedPort } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
@@ -143,6 +143,27 @@ test('nodes that start together share one claim to the bucket, and count what th
   );
   await callOperator(a.data, 'SetStorageLimit', { AccountId });
   for (const node of [a, b]) assert.doesNotMatch((await problemsOf(node)).join(), /ObjectBucket/);
+});
+
+test('the key of a bucket leaves the memory of another node when the bucket is deleted', async () => {
+  const other = await cluster.add({
+    env: { NODE_OPTIONS: `--import ${import.meta.resolve('./open-bucket-keys.ts')}` },
+  });
+  const counts = () => [...other.logged().matchAll(/open bucket keys: (\d+)/g)].map(([, count]) => count);
+  async function openKeys(): Promise<string | undefined> {
+    const { length } = counts();
+    for (const pid of processesOf(other.pid, 'server/front')) process.kill(pid, 'SIGUSR2');
+    await until(() => counts().length > length);
+    return counts().at(-1);
+  }
+  await api(a).request('s3', '/brief', { method: 'PUT' });
+  await api(a).request('s3', '/brief/note', { method: 'PUT', body: 'note' });
+  await api(other).request('s3', '/brief/note');
+  assert.equal(await openKeys(), '1');
+  for (const path of ['/brief/note', '/brief']) await api(a).request('s3', path, { method: 'DELETE' });
+  await kms(other).listKeys({});
+  assert.equal(await openKeys(), '0');
+  await other.stop();
 });
 
 test('a frozen leader is replaced, its job is finished, and it follows after the thaw', async () => {
@@ -334,7 +355,25 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   await kms(b).decrypt({ CiphertextBlob });
   await b.stop();
 
-  const [c, d] = await Promise.all([start(rotating), start(rotating)]);
+  // One start freezes while it has the rotation's lock. The next names it, and continues once it is killed.
+  const hanging = start(rotating);
+  const holding =
+    "SELECT application_name AS name FROM pg_stat_activity WHERE query LIKE 'SELECT WHERE pg_try_advisory%'";
+  let pid = Number.NaN;
+  while (Number.isNaN(pid))
+    pid = Number((await sql<{ name: string }>(database, holding))[0]?.name.split(' ')[2]);
+  process.kill(pid, 'SIGSTOP');
+  const probes = `127.0.0.1:${await unusedPort()}`;
+  const starts = Promise.all([
+    hanging,
+    cluster.add({ args: ['--seal', rotating, '--admin-listen', probes] }),
+  ]);
+  const reason = async () =>
+    (await (await fetch(`http://${probes}/readyz`).catch(() => undefined))?.text()) ?? '';
+  await until(async () => (await reason()).includes(`lockholm process ${pid} on`)).finally(() =>
+    process.kill(pid, 'SIGKILL'),
+  );
+  const [c, d] = await starts;
   for (const node of [c, d]) await kms(node).decrypt({ CiphertextBlob });
   assert.deepEqual(readFileSync(rotating), installed);
   await assert.rejects(start(cluster.seal), /not the one/);

@@ -1,7 +1,7 @@
 /** `lockholm serve --nodes`: several nodes on one port. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -72,7 +72,7 @@ test('a node that dies is restarted on the same port', async () => {
 
 test('the seal is not changed under the other nodes', async () => {
   const { stderr } = await lockholm(['seal', 'rotate', '--yes', '--data', server.data], { cwd });
-  assert.match(stderr, /node/);
+  assert.match(stderr, /restart the server with --nodes 1, and repeat/);
 });
 
 test('a second server cannot join the port', async () => {
@@ -90,4 +90,20 @@ test('SIGTERM stops every node', async () => {
   const running = fronts();
   assert.equal(await server.stop(), 0);
   for (const pid of running) assert.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
+});
+
+test('the seal is rotated in the way that the errors describe', async () => {
+  const install = ({ data }: TestServer) => copyFileSync(join(data, 'next-seal'), cluster.seal);
+  const first = await cluster.add({ args: ['--nodes', '1'] });
+  const { code, stderr } = await lockholm(['seal', 'rotate', '--yes', '--data', first.data], { cwd });
+  assert.equal(code, 0, stderr);
+  install(first);
+  await first.stop();
+  await assert.rejects(cluster.add(), /one start with --nodes 1, and install the file next-seal/);
+  const second = await cluster.add({ args: ['--nodes', '1'] });
+  install(second);
+  await second.stop();
+  const { data } = await cluster.add();
+  assert.equal((await statusOf(data)).Nodes?.length, 2);
+  assert.match((await lockholm(['seal', 'show', '--data', data], { cwd })).stdout, /generation\W+2/i);
 });

@@ -1,0 +1,13 @@
+/** Preloaded into the supervisor, it makes the front answer SIGUSR2 by logging how many bucket keys it can still reach. */
+import { preloadIntoFront } from '../support/preload.ts';
+
+preloadIntoFront(`
+  import { queryObjects } from 'node:v8';
+  let type;
+  const { set } = Map.prototype;
+  Map.prototype.set = function (key, value) {
+    if (value?.constructor?.name === 'BucketKey') [type, Map.prototype.set] = [value.constructor, set];
+    return set.call(this, key, value);
+  };
+  process.on('SIGUSR2', () => console.error('open bucket keys: ' + queryObjects(type, { format: 'count' })));
+`);
