@@ -7,9 +7,10 @@ import { type CopySource, writeCopy } from '../../src/operator/backup/repository
 import { copyName, listCopies } from '../../src/operator/backup/repository/repository.ts';
 import { verifyRepository } from '../../src/operator/backup/verify.ts';
 import { listSnapshots } from '../../src/operator/backup/write/prune.ts';
+import { openSession } from '../../src/operator/backup/write/session.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
 import { row } from '../database/fixtures.ts';
 import { setUp } from './fixture.ts';
-import { until } from './site.ts';
 
 const SEGMENT = copyName('journal/000000000000.log');
 const RETURNING = 'notes/1';
@@ -42,6 +43,19 @@ async function withHistory(t: TestContext) {
       ]);
     },
   };
+}
+
+/** `frozen` resolves, once the leader is about to publish in that folder, with a function that lets it do so. */
+async function freezeAtPublishing(
+  { open, folder }: Pick<Awaited<ReturnType<typeof setUp>>, 'open' | 'folder'>,
+  prefix: string,
+) {
+  const { promise: frozen, resolve } = Promise.withResolvers<() => Promise<unknown>>();
+  const publish: typeof folder.publish = async (upload) => {
+    if (!upload.name.startsWith(prefix)) return folder.publish(upload);
+    return new Promise(() => resolve(() => folder.publish(upload)));
+  };
+  return { leader: await open(Infinity, false, { publish }), frozen };
 }
 
 test('whichever removal is delayed, the points of the successor are complete', async (t) => {
@@ -91,21 +105,32 @@ test('a removal that has failed may still take effect, so its own writer avoids 
 test('a point that appears after its segments were removed as stale gets them again', async (t) => {
   const { change, open, folder, source, check } = await setUp(t);
   while (source.journal.lastSegment === 0) await change();
-  const { promise, resolve } = Promise.withResolvers<() => Promise<boolean>>();
-  const frozen = await open(Infinity, false, {
-    publish: (upload) =>
-      upload.name.startsWith('points/')
-        ? new Promise(() => resolve(() => folder.publish(upload)))
-        : folder.publish(upload),
-  });
-  void frozen.writer.write(true);
-  const thaw = await promise;
+  const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'points/');
+  void leader.writer.write(true);
+  const thaw = await frozen;
   const copy = (name: string, bytes: CopySource) =>
     name === SEGMENT ? Promise.reject(new Error('full')) : writeCopy(folder, name, bytes, () => undefined);
   await assert.rejects((await open(Infinity, false, { copy })).save(true), /full/);
   await thaw();
   assert.match((await verifyRepository(folder)).damage.join(), /journal.* is missing/);
   await (await open()).save(false);
+  await check();
+});
+
+test('a snapshot that appears after the successor has given it up gets its content', async (t) => {
+  const { change, open, folder, source, store, check } = await setUp(t);
+  await (await open()).save(true);
+  await change();
+  const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'snapshots/');
+  await leader.writer.write(true);
+  const thaw = await frozen;
+  await (await open()).save(false);
+  await thaw();
+  const rows = await openRows(store, source.authenticator);
+  const guard = { check: async () => undefined };
+  const parts = { source: { ...source, rows }, path: '', days: () => 7, continues: () => undefined, guard };
+  const session = await openSession(parts, (await open()).pruner.repository, assert.ifError);
+  await session.maintain(() => assert.fail(), false);
   await check();
 });
 
@@ -116,11 +141,8 @@ for (const isLostAtFirst of [false, true])
     await change({ range: { at: 0, size: 2 } });
     const [note, away] = [join(source.data, RETURNING), join(source.data, 'away')];
     if (isLostAtFirst) await rename(note, away);
-    const { promise: never } = Promise.withResolvers<boolean>();
-    const publish: typeof folder.publish = (upload) =>
-      upload.name.startsWith('content/') ? never : folder.publish(upload);
-    await (await open(Infinity, false, { publish })).writer.write(false);
-    await until(async () => (await folder.list('ranges')).length === 2);
+    const { leader, frozen } = await freezeAtPublishing({ open, folder }, 'content/');
+    await Promise.all([leader.writer.write(false), frozen]);
     if (isLostAtFirst) await rename(away, note);
     await (
       await open(Infinity, false, {

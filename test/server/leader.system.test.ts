@@ -356,13 +356,11 @@ test('only a start with the new seal rotates, so losing a node’s disk loses no
   await b.stop();
 
   // One start freezes while it has the rotation's lock. The next names it, and continues once it is killed.
-  const hanging = start(rotating);
-  const holding =
-    "SELECT application_name AS name FROM pg_stat_activity WHERE query LIKE 'SELECT WHERE pg_try_advisory%'";
-  let pid = Number.NaN;
-  while (Number.isNaN(pid))
-    pid = Number((await sql<{ name: string }>(database, holding))[0]?.name.split(' ')[2]);
-  process.kill(pid, 'SIGSTOP');
+  const FROZEN_MARK = join(folder, 'frozen');
+  const NODE_OPTIONS = `--import ${import.meta.resolve('./freeze-with-lock.ts')}`;
+  const hanging = cluster.add({ args: ['--seal', rotating], env: { NODE_OPTIONS, FROZEN_MARK } });
+  await until(() => existsSync(FROZEN_MARK) && readFileSync(FROZEN_MARK).length > 0);
+  const pid = Number(readFileSync(FROZEN_MARK, 'utf8'));
   const probes = `127.0.0.1:${await unusedPort()}`;
   const starts = Promise.all([
     hanging,

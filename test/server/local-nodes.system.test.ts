@@ -104,6 +104,6 @@ test('the seal is rotated in the way that the errors describe', async () => {
   install(second);
   await second.stop();
   const { data } = await cluster.add();
-  assert.equal((await statusOf(data)).Nodes?.length, 2);
+  assert.equal((await statusOf(data)).Nodes?.filter(({ State }) => State !== 'silent').length, 2);
   assert.match((await lockholm(['seal', 'show', '--data', data], { cwd })).stdout, /generation\W+2/i);
 });

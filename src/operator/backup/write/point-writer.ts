@@ -103,8 +103,17 @@ export class PointWriter {
 
   /** Copies the content that an earlier writer left unfinished. */
   resume(): void {
+    this.#finish([...this.#pending]);
+  }
+
+  /** Copies the content of snapshots that a former leader published after this writer had found them missing. */
+  adopt(snapshots: readonly Point[]): void {
+    this.#finish(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
+  }
+
+  #finish(names: readonly string[]): void {
     const { repository, source } = this.#parts;
-    const finish = async (names: readonly string[]): Promise<void> => {
+    const finish = async (): Promise<void> => {
       for (const name of names) {
         // A snapshot may never have been published, and a point may have been pruned.
         if ((await repository.size(name)) !== undefined)
@@ -112,7 +121,7 @@ export class PointWriter {
         this.#pending.delete(name);
       }
     };
-    void this.#track(finish([...this.#pending]));
+    void this.#track(finish());
   }
 
   /** Resolves when everything that was cut before this call has been copied, and rejects if that fails. */

@@ -187,6 +187,11 @@ export async function openSession(
     async maintain(writePoint: (withSnapshot: boolean) => Promise<void>, now: boolean): Promise<void> {
       await writer.copied();
       snapshots = await listSnapshots(repository, source);
+      if (snapshots.some(({ lost }) => lost === undefined)) {
+        writer.adopt(snapshots.filter(({ lost }) => lost === undefined));
+        await writer.copied();
+        snapshots = await listSnapshots(repository, source);
+      }
       const time = source.clock.now();
       const last = snapshots.at(-1);
       const interval = last?.lost === 0 && !hasLostContent ? DAY_MS : RETRY_SNAPSHOT_MS;

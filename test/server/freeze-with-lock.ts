@@ -1,0 +1,17 @@
+/** Preloaded into the supervisor, it freezes the first front once that has the rotation's lock. FROZEN_MARK is a new file. */
+import { preloadIntoFront } from '../support/preload.ts';
+
+preloadIntoFront(`
+  import { existsSync, writeFileSync } from 'node:fs';
+  import { Socket } from 'node:net';
+  const mark = ${JSON.stringify(process.env.FROZEN_MARK)};
+  const { write } = Socket.prototype;
+  Socket.prototype.write = function (bytes, ...rest) {
+    if (bytes.includes?.('pg_try_advisory') && !existsSync(mark))
+      this.once('data', () => {
+        writeFileSync(mark, String(process.pid));
+        process.kill(process.pid, 'SIGSTOP');
+      });
+    return write.call(this, bytes, ...rest);
+  };
+`);
