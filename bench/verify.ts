@@ -27,6 +27,7 @@ const tree = new ServerTree({
   engine,
   data,
   witnesses: () => [],
+  anchorRows: async (kept) => kept,
   report: console.error,
 });
 

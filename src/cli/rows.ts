@@ -45,7 +45,11 @@ async function check({ data, json }: Options): Promise<void> {
     throw new Failure(
       [
         `Rows that contradict the journal: ${Count}.`,
-        ...(Incomplete ? ['The snapshot of their states is lost, so removed rows cannot be listed.'] : []),
+        ...(Incomplete
+          ? [
+              'The record of their states is incomplete or was replaced, so other rows may be old or missing too.',
+            ]
+          : []),
         'Find out who can write to the database. Then put the right rows back, or restore a backup.',
         `To use them as they are, which may undo revocations: lockholm rows accept ${Digest}`,
       ].join('\n'),

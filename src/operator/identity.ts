@@ -1,6 +1,8 @@
 /** The ids of the server and of its log. Approvals name both, so they are void elsewhere and after a restore. */
 
 import { randomUUID } from 'node:crypto';
+import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
+import { TREE_ROW, treeTable } from '../platform/audit/tree/rows.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
 import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
@@ -14,14 +16,22 @@ export interface Identity {
 
 const identityTable = settingTable.as<Identity>();
 const ROW_ID = 'identity';
+export const identityRow = { table: identityTable.name, id: ROW_ID } as const;
 
-/** Returns the ids, and creates them on first use. */
+/** The ids that stand for a removed row until its removal is accepted. */
+const standIns = new WeakMap<Rows, Identity>();
+
+/** Returns the ids, and creates them on first use. If the row was removed, the approval that accepts this needs ids too. */
 export const ensureIdentity = (rows: Rows): Promise<Identity> =>
   retryConflicts(async () => {
     const stored = await rows.get(identityTable, ROW_ID);
     if (stored !== undefined) return stored.value;
-    const identity = { server: randomUUID(), log: randomUUID() };
-    await rows.commit(identityTable.insert(ROW_ID, identity));
+    const [head] = await rows.getTogether([[treeTable, TREE_ROW]]);
+    const [, server = randomUUID(), log = randomUUID()] = head?.value.origin.split('/') ?? [];
+    const identity = standIns.getOrInsert(rows, { server, log });
+    await rows.commit(identityTable.insert(ROW_ID, identity)).catch((error: unknown) => {
+      if (!(error instanceof RefusedRowError)) throw error;
+    });
     return identity;
   });
 

@@ -12,6 +12,7 @@ import { credentialsSection } from '../../src/operator/aws-files.ts';
 import { storePath } from '../../src/operator/data-files.ts';
 import type { Status } from '../../src/operator/operations/get-status.ts';
 import type { CheckedRows } from '../../src/operator/operations/refused-rows.ts';
+import type { CheckpointFacts } from '../../src/operator/tree/operations.ts';
 import { OPERATOR_ACCOUNT } from '../../src/platform/service/operator/operation.ts';
 import { eventsOf, kmsClient } from '../custodians/tenant.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -105,7 +106,9 @@ for (const open of [onSqlite, onPostgres])
       server = await target.start();
 
       await assert.rejects(encrypt(untouched, revoked), isRefused);
-      await assert.rejects(encrypt(denied), isRefused);
+      await assert.rejects(encrypt(denied), {
+        message: /^[^/]*The operator of this server must act: see \S+$/,
+      });
       await assert.rejects(encrypt('alias/deleted'), isRefused);
       await assert.rejects(encrypt('alias/hidden'), isRefused);
       const again = new kms.CreateAliasCommand({ AliasName: 'alias/hidden', TargetKeyId: untouched });
@@ -162,6 +165,19 @@ for (const open of [onSqlite, onPostgres])
       const verified = await lockholm(verify.split(' '), { env });
       assert.match(verified.stderr, /^WARNING: .* the operator accepted rows/);
       assert.equal(verified.code, 0);
+    });
+
+    test("custodians can accept the removal of the server's ids, which the tree still has", async () => {
+      const origin = async () =>
+        (await callOperator<CheckpointFacts>(server.data, 'CreateCheckpoint', {})).Origin;
+      const before = await origin();
+      await server.stop();
+      await target.edit("DELETE FROM ROWS WHERE id = 'identity'");
+      server = await target.start();
+      await runApproved(server.data, 'AcceptRows', { Digest: (await check(server)).Digest });
+      assert.equal(await origin(), before);
+      await assert.rejects(encrypt(untouched), isRefused);
+      assert.equal((await check(server)).Count, 0);
     });
   });
 

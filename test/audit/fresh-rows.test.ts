@@ -4,7 +4,12 @@ import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
-import { ROWS_CHANGED, splitChange } from '../../src/platform/audit/fresh-rows/entries.ts';
+import {
+  authenticChanges,
+  claimIn,
+  ROWS_CHANGED,
+  splitChange,
+} from '../../src/platform/audit/fresh-rows/entries.ts';
 import { FreshRows } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { ABSENT, keyOf, StateMap, stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { openJournal } from '../../src/platform/audit/journal/journal.ts';
@@ -69,6 +74,7 @@ test('states and pages match the vectors', async (t) => {
   const vectors = readVectors<{
     rows: { table: string; id: string; version: number; content: string; state: string }[];
     page: string;
+    digest: string;
   }>('fresh-rows');
   const { store, start } = await setUp(t);
   const { log } = (await start()).fresh;
@@ -77,6 +83,7 @@ test('states and pages match the vectors', async (t) => {
     assert.equal(stateOf({ ...row, content: Buffer.from(row.content) }), row.state);
     log.states.set(keyOf(row), row.state);
   }
+  assert.equal(log.states.digest, vectors.digest);
   await log.save();
   assert(await store.get('row-states', vectors.page));
 });
@@ -89,12 +96,13 @@ test('the map of states agrees with a plain map while its pages split and empty'
     states.set(key, ABSENT);
     model.delete(key);
   }
+  assert.equal(states.digest, new StateMap(states.pages).digest);
   assert.deepEqual([...states.keysFrom('')], [...model.keys()].sort());
   for (let i = 0; i < 5000; i++) assert.equal(states.get(String(i)), model.get(String(i)) ?? ABSENT);
 });
 
-test('concurrent commits, reads, scans and snapshots raise no alarm, nor does the next start', async (t) => {
-  const { start } = await setUp(t);
+test('concurrent commits, reads, scans, anchors and snapshots raise no alarm, nor does the next start', async (t) => {
+  const { start, remove } = await setUp(t);
   const { fresh, rows } = await start();
   const write = async () => {
     const id = ['a', 'b', '\uffff', '\u{10000}'][randomInt(4)] ?? '';
@@ -106,9 +114,20 @@ test('concurrent commits, reads, scans and snapshots raise no alarm, nor does th
   const repeat = async (step: () => Promise<unknown>, times = 60) => {
     for (let i = 0; i < times; i++) await step();
   };
-  await Promise.all([...work.map((step) => repeat(step)), repeat(fresh.log.save, 8)]);
+  await Promise.all([
+    ...work.map((step) => repeat(step)),
+    repeat(fresh.log.save, 8),
+    repeat(() => fresh.log.anchor(), 20),
+  ]);
   assert.equal(fresh.refused.size, 0);
-  assert.deepEqual(await (await start()).fresh.compare(), []);
+  for (const prepare of [async () => undefined, () => remove('row-states', 'root')]) {
+    await prepare();
+    const next = (await start()).fresh;
+    assert.deepEqual(
+      [await next.compare(), next.log.isIncomplete, next.log.proofs],
+      [[], false, fresh.log.proofs],
+    );
+  }
 });
 
 test('a row that is missing from any page of a scan is noticed, also in a large commit', async (t) => {
@@ -159,6 +178,52 @@ test('an entry that is appended without the key revives no row, and is noticed',
   assert(next.fresh.log.isIncomplete);
 });
 
+test('a genuine entry of another history makes no row current, wherever its number puts it', async (t) => {
+  for (const sequence of [1, 99]) {
+    const { store, start, append } = await setUp(t);
+    await (await start()).rows.commit(table.insert('a', {}));
+    await (await start()).fresh.log.anchor();
+    const row = { table: table.name, id: 'b', version: 1, content: Buffer.from('{}') };
+    await store.commit({ put: [{ ...row, mac: macOf(row) }] });
+    await append(authenticator, { sequence, rows: [[table.name, 'b', stateOf(row)]] });
+    const { fresh, rows } = await start();
+    if (sequence === 1) assert(fresh.log.isIncomplete);
+    else await assert.rejects(rows.get(table, 'b'), /is old/);
+  }
+});
+
+test('an entry cannot be moved to another anchor', async (t) => {
+  const { journal, start } = await setUp(t);
+  const { fresh, rows } = await start();
+  await fresh.log.anchor();
+  await rows.commit(table.insert('a', {}));
+  await journal.settled();
+  const claims = await Array.fromAsync(journal.read(1), claimIn);
+  const moved = claims.map((claim) => ({ ...claim, after: 'other' }));
+  assert.deepEqual(await authenticChanges(authenticator, [...claims, ...moved]), claims);
+});
+
+test('an entry that is overwritten before an anchor is noticed', async (t) => {
+  const { journal, start } = await setUp(t);
+  const { fresh, rows } = await start();
+  await rows.commit(table.insert('a', {}));
+  await fresh.log.anchor();
+  const entries = await Array.fromAsync(journal.read(1));
+  t.mock.method(journal, 'read', () => entries);
+  assert((await start()).fresh.log.isIncomplete);
+});
+
+test("the proof in the tree's head outlasts any number of anchors", async (t) => {
+  const { fresh, rows } = await (await setUp(t)).start();
+  const kept = await fresh.anchor(undefined);
+  assert.equal(await fresh.anchor(kept), kept);
+  for (let i = 0; i < 20; i++) {
+    await rows.commit(table.insert(String(i), {}));
+    assert.notEqual(await fresh.anchor(kept), kept);
+  }
+  assert.deepEqual([fresh.mode, fresh.log.proofs.length], ['serving', 17]);
+});
+
 test('an entry whose body is erased is noticed', async (t) => {
   const { journal, start } = await setUp(t);
   await (await start()).rows.commit(table.insert('a', {}));
@@ -181,7 +246,7 @@ test('only a restore reads the entries of nodes from files, so that none can be 
 for (const isApplied of [true, false])
   test(`a commit with a lost answer raises no alarm if it was ${isApplied ? 'applied' : 'dropped'}`, async (t) => {
     const { store, start } = await setUp(t);
-    const { rows } = await start(
+    const { fresh, rows } = await start(
       withCommit(store, async (change) => {
         if (isApplied) await store.commit(change);
         throw new StoreError('unavailable', 'no answer');
@@ -189,6 +254,9 @@ for (const isApplied of [true, false])
     );
     await assert.rejects(rows.commit(table.insert('a', {})));
     assert.equal((await rows.get(table, 'a')) !== undefined, isApplied);
+    await assert.rejects(fresh.log.anchor());
+    await fresh.log.catchUp();
+    assert.equal(fresh.log.isAnchored, isApplied);
   });
 
 test('the snapshot replaces expired entries, and its loss is then noticed and not saved', async (t) => {

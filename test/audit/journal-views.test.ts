@@ -1,73 +1,12 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, it, type TestContext } from 'node:test';
-import type { EventFacts } from '../../src/platform/audit/contract.ts';
+import { describe, it } from 'node:test';
 import { parseEnvelope } from '../../src/platform/audit/entry.ts';
-import { type Audit, openAudit, type StartupRecovery } from '../../src/platform/audit/open-audit.ts';
-import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
-import type { Store } from '../../src/platform/database/contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
-import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
 import { checkCounters } from './counter-check.ts';
-import { ACCOUNT, collect, facts, keyArn, material, NODE, temporaryFolder } from './sample.ts';
-
-const authenticator = new HmacAuthenticator();
-const viewRows = (store: Store) => new ViewRows({ store, authenticator });
-const home = { account: '000000000000', region: 'us-east-1' };
-const START = Date.UTC(2026, 10, 24);
-
-interface Server extends Audit, StartupRecovery {
-  readonly store: Store;
-  readonly reported: readonly Error[];
-  append(changes: Partial<EventFacts>): Promise<EventFacts>;
-  /** Ends without writing anything more, as a kill does. */
-  abandon(): Promise<void>;
-}
-
-async function serve(t: TestContext, folder: string, parts = 'as they are'): Promise<Server> {
-  const store = await openSqliteStore(join(folder, 'store.db'));
-  if (parts === 'without rows') await forget(store);
-  const clock = { now: () => START };
-  const reported: Error[] = [];
-  const report = (error: Error) => void reported.push(error);
-  const audit = await openAudit({ folder: join(folder, 'journal'), store, node: NODE, home, clock, report });
-  const left = await audit.begin(authenticator);
-  const abandon = async () => {
-    await audit.journal.close();
-    await store.close();
-  };
-  t.after(abandon);
-  return {
-    ...audit,
-    ...left,
-    store,
-    abandon,
-    reported,
-    async append(changes) {
-      const given = facts(changes);
-      await audit.journal.append(audit.encodeEvent(given));
-      return given;
-    },
-    async close() {
-      await audit.close();
-      await store.close();
-    },
-  };
-}
-
-async function forget(store: Store): Promise<void> {
-  for (const { id, version } of await store.scan('last-usage', '', { limit: 1000 })) {
-    await store.commit({ delete: [{ table: 'last-usage', id, version }] });
-  }
-}
-
-const use = (session: string, number: number, counter: number) => ({
-  keyArn: keyArn(number),
-  materialId: material(number),
-  session,
-  counter,
-});
+import { ACCOUNT, collect, keyArn, material, NODE, temporaryFolder } from './sample.ts';
+import { home, START, serve, use, viewRows } from './views-server.ts';
 
 describe('the last usage of a key', () => {
   it('is its last successful cryptographic operation', async (t) => {
@@ -277,90 +216,4 @@ it('a journal that is shorter than the database expects records the truncation',
   await second.close();
   const third = await serve(t, folder);
   assert.equal(third.journal.size, 1);
-});
-
-describe('forged rows', () => {
-  const decrypt = { name: 'Decrypt', uses: [use('s', 1, 1)], time: START + 1 };
-  const holders = async ({ receipts }: Server, topic = keyArn(1)) =>
-    (await receipts(topic)).map(({ holder }) => holder);
-
-  async function forge(t: TestContext, ...prefixes: readonly string[]) {
-    const folder = await temporaryFolder(t);
-    const first = await serve(t, folder);
-    await first.append(decrypt);
-    await first.close();
-    const server = await serve(t, folder);
-    const genuine = await holders(server);
-    const verified = authenticator.verified;
-    await holders(server);
-    assert.equal(authenticator.verified, verified);
-    for (const prefix of prefixes)
-      for (const row of await server.store.scan('last-usage', prefix, { limit: 10 })) {
-        const content = Buffer.from(
-          Buffer.from(row.content)
-            .toString()
-            .replace(/\b[0-9]{13}\b/g, '1'),
-        );
-        await server.store.commit({ put: [{ ...row, version: row.version + 1, content }] });
-      }
-    return { folder, server, genuine };
-  }
-
-  it('count as not known, are reported, and are rebuilt at the next start', async (t) => {
-    const { folder, server, genuine } = await forge(t, 'usage/', 'receipt/');
-    await assert.rejects(server.lastUsage.get(keyArn(1)), /not authentic/);
-    assert.deepEqual(await holders(server), ['unknown']);
-    assert.equal(server.reported.length, 1);
-    await server.close();
-    const after = await serve(t, folder);
-    assert.equal((await after.lastUsage.get(keyArn(1)))?.time, decrypt.time);
-    assert.deepEqual(await holders(after), genuine);
-  });
-
-  it('do not become authentic when a later use is added to them', async (t) => {
-    const { folder, server } = await forge(t, 'handed/', 'receipt/');
-    await server.append({ ...decrypt, time: START + 2 });
-    await server.finish();
-    assert.deepEqual(await holders(server), ['unknown']);
-    await server.close();
-    const after = await serve(t, folder);
-    assert.deepEqual([...(await after.keyOutputs(keyArn(1))).plaintexts.values()], [2]);
-  });
-
-  for (const removed of [['receipt/'], ['inventory/'], ['receipt/', 'inventory/']])
-    it(`include removed ones (${removed.join(' and ')}), also after a later use`, async (t) => {
-      const { folder, server: first, genuine } = await forge(t);
-      await first.close();
-      const server = await serve(t, folder);
-      for (const prefix of removed)
-        for (const { table, id, version } of await server.store.scan('last-usage', prefix, { limit: 10 }))
-          await server.store.commit({ delete: [{ table, id, version }] });
-      await server.append({ ...decrypt, time: START + 2 });
-      await server.finish();
-      assert((await holders(server)).includes('unknown'));
-      assert.equal(server.reported.length, 1);
-      await server.close();
-      assert.deepEqual([...new Set(await holders(await serve(t, folder)))], genuine);
-    });
-
-  it('include an older receipt that is put back', async (t) => {
-    const { server } = await forge(t);
-    const [old] = await server.store.scan('last-usage', 'receipt/', { limit: 1 });
-    assert(old);
-    await server.append({ ...decrypt, time: START + 2 });
-    await server.finish();
-    assert(!(await holders(server)).includes('unknown'));
-    await server.store.commit({ delete: [{ table: old.table, id: old.id, version: old.version + 1 }] });
-    await server.store.commit({ put: [old] });
-    assert((await holders(server)).includes('unknown'));
-  });
-
-  it('leave a gap if the journal no longer has their entries', async (t) => {
-    const { folder, server } = await forge(t, '');
-    await server.abandon();
-    await rm(join(folder, 'journal'), { recursive: true });
-    const after = await serve(t, folder);
-    assert.deepEqual(await holders(after, 'issued'), ['unknown']);
-    assert.equal(after.lastUsage.trackingStart, START);
-  });
 });

@@ -5,6 +5,7 @@ import { type TestContext, test } from 'node:test';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { openAudit } from '../../src/platform/audit/open-audit.ts';
+import { Inventory } from '../../src/platform/audit/views/inventory.ts';
 import { type KeyOutputs, KeyOutputsView } from '../../src/platform/audit/views/key-outputs.ts';
 import { ViewRows } from '../../src/platform/audit/views/view-rows.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
@@ -82,7 +83,7 @@ test('a write that fails after it was stored is not counted twice', async (t) =>
   const store = await openSqliteStore(join(folder, 'store.db'));
   t.after(() => store.close());
   const rows = new ViewRows({ store, authenticator });
-  const view = new KeyOutputsView(NODE);
+  const view = new KeyOutputsView(NODE, new Inventory(NODE));
   const encode = createEncoder(NODE);
   const apply = (index: number) => {
     const given = facts({ name: 'Encrypt', uses: [use(1)] });

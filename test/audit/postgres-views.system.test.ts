@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { EventFacts } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
@@ -135,6 +136,29 @@ it('a removed batch is a gap for the custody report, and a forged row is rebuilt
   await assert.rejects(b.audit.lastUsage.get(keyArn()), { name: 'RowError' });
   await until(async () => (await b.audit.lastUsage.get(keyArn()).catch(() => undefined))?.eventId === id);
 });
+
+for (const prefix of ['receipt/', 'usage/', 'access-key/', 'handed/'])
+  it(`the leader rebuilds a removed row ${prefix} that another node has missed`, async (t) => {
+    const { a, b, database, stored } = await cluster(t);
+    const { audit } = b;
+    const read = async () => [
+      await audit.receipts(keyArn()),
+      await audit.lastUsage.get(keyArn()),
+      await audit.accessKeyUse(caller.accessKeyId ?? ''),
+      await audit.keyOutputs(keyArn()),
+    ];
+    const tryRead = () => read().catch((error: Error) => error.name);
+    a.lead();
+    await b.use();
+    await stored();
+    const genuine = await read();
+    await database.query(`DELETE FROM lockholm.stored_row WHERE id LIKE '${prefix}%'`);
+    const damaged = await tryRead();
+    if (prefix === 'receipt/') assert.match(JSON.stringify(damaged), /"holder":"unknown"/);
+    else assert.equal(damaged, 'RowError');
+    const latest = (found: unknown) => (Array.isArray(found) ? [found[0].at(-1), ...found.slice(1)] : found);
+    await until(async () => isDeepStrictEqual(latest(await tryRead()), latest(genuine)));
+  });
 
 it("a node finds another's refusals, but not those that reveal a foreign key", async (t) => {
   const { a, b } = await cluster(t);

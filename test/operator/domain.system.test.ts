@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { copyFile, cp } from 'node:fs/promises';
+import { copyFile, cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { encodeState, readState } from '../../src/operator/domain-keys/state-row.ts';
@@ -106,6 +106,19 @@ describe('the domain state of a server', () => {
     await assert.rejects(start(), stale);
     await forgetDomain();
     await assert.rejects(start(), stale);
+  });
+
+  it('refuses an older state although the journal has lost the later one', async () => {
+    const first = await start();
+    const old = await readState(first.store);
+    assert.ok(old !== undefined);
+    await first.domain.revokeSessions();
+    await first.store.commit({ put: [encodeState(old, 3)] });
+    await first.stop();
+    nodes.pop();
+    await rm(join(folder.path, 'data', 'journal'), { recursive: true });
+    await forgetDomain();
+    await assert.rejects(start(), { code: 'stale' });
   });
 
   it('refuses an older state whose row claims a later epoch', async () => {

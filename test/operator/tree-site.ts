@@ -35,7 +35,7 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
       const [witnesses, report] = [() => [], assert.ifError];
       const own = { ...parts, leaves, rows, treeRows: rows, engine: engines.engine, data, witnesses, report };
       journal.onWrite ??= leaves.add;
-      return new ServerTree({ ...own, ...more });
+      return new ServerTree({ ...own, anchorRows: async (kept) => kept, ...more });
     },
     async write(count: number, account: string = ACCOUNT, name = 'Test', time = Date.now()) {
       const { journal, encodeEvent } = site.node.parts;

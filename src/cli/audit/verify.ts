@@ -48,7 +48,10 @@ export function registerVerify(audit: Command): void {
     .option('--quiet', 'print nothing unless the check fails')
     .option('--all', 'as the operator, without retention: fail if entries were removed or bodies erased')
     .option('--new', 'as a tenant, check only the entries since the last check')
-    .option('--accept-loss', 'as a tenant, continue after a restore, or after entries expired unchecked')
+    .option(
+      '--accept-loss',
+      'as a tenant, accept that entries may be lost: the server began a new log, or they expired unchecked',
+    )
     .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
   addTrustOptions(command);
   addServerOptions(addProfileOptions(command)).action(

@@ -11,11 +11,12 @@ import { type Engine, EngineError, type ReplyOf } from '../../engine/protocol/me
 import type { EncodedEvent, Journal } from '../../platform/audit/contract.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import type { SessionKeys } from '../../platform/auth/session.ts';
-import { isConflict } from '../../platform/database/conflict.ts';
+import { isConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { outboxRow } from '../../platform/database/outbox-row.ts';
 import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
+import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../server-event.ts';
 import { alteredState, JOURNAL_LOST, lostState, notDev, staleState, stateRefused } from './errors.ts';
 import {
@@ -71,6 +72,10 @@ export type StateReason =
 
 const CHECKPOINT_POLL_MS = 1000;
 
+/** The journal's entries of states have no MAC, and retention can be faked. So a deciding row has the epoch too. */
+const epochTable = settingTable.as<{ readonly epoch: number }>();
+const EPOCH_ROW = 'domain-epoch';
+
 /** Holds the current domain state and serialises changes to it. Call `load`, then `start`. */
 export class Domain {
   /** The store for everything but the domain state: see token-guard.ts. */
@@ -78,6 +83,7 @@ export class Domain {
   readonly #parts: DomainParts;
   readonly #authenticator: RowAuthenticator;
   #inForce: DomainFacts | undefined;
+  #rows: Rows | undefined;
   #recorded: RecordedStates | undefined;
   readonly #changes = new TaskQueue();
   #checkpointTimer: NodeJS.Timeout | undefined;
@@ -114,13 +120,17 @@ export class Domain {
     const { journal } = this.#parts;
     this.#recorded = new RecordedStates(rows, journal);
     const recorded = await this.#recorded.read();
+    const saved = (await rows.get(epochTable, EPOCH_ROW))?.value.epoch ?? 0;
     // Another node may have changed the state since `load`.
-    if (journal.isShared && recorded.epoch > this.inForce.epoch) await this.refresh();
+    if (journal.isShared && Math.max(saved, recorded.epoch) > this.inForce.epoch) await this.refresh();
+    if (saved > this.inForce.epoch) throw staleState(this.inForce.epoch, saved);
+    this.#rows = rows;
     if (recorded.epoch === 0 && !restored) await this.#recordFirst(rows);
     else await this.#compare(recorded, restored);
     // A backup may hold a session key that was revoked later, and the states of older releases hold none.
     if (restored || this.inForce.sessionKeys.length === 0) await this.revokeSessions();
     await this.#checkpoint();
+    await this.#saveEpoch();
     this.#checkpointTimer = setInterval(() => void this.#checkpointIfDue(), CHECKPOINT_POLL_MS).unref();
   }
 
@@ -268,6 +278,8 @@ export class Domain {
     }
     this.#recorded?.note({ epoch: next.epoch, sha256: sealedHash(next), at });
     this.#inForce = await this.#open(next);
+    // A rotation of the seal is rewriting all rows. The start that follows it saves the epoch.
+    if (reason !== 'seal-rotated' && reason !== 'row-key-retired') await this.#saveEpoch();
     return this.#inForce;
   }
 
@@ -330,6 +342,16 @@ export class Domain {
   async #checkpoint(): Promise<void> {
     if (this.#recorded?.aging === true) await this.#record(this.inForce, 'confirmed');
     if (this.#recorded?.behind === true) await this.#recorded.save();
+  }
+
+  /** Never rejects, because the state has changed already. The next start retries. */
+  async #saveEpoch(): Promise<void> {
+    const [rows, { epoch }] = [this.#rows, this.inForce];
+    await retryConflicts(async () => {
+      const before = await rows?.get(epochTable, EPOCH_ROW);
+      if (epoch > (before?.value.epoch ?? 1))
+        await rows?.commit(epochTable.upsert(EPOCH_ROW, before, { epoch }));
+    }).catch((error: unknown) => this.#parts.log('domain-mark-not-saved', errorOrigin(error)));
   }
 
   async #checkpointIfDue(): Promise<void> {

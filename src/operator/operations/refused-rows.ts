@@ -2,9 +2,9 @@
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../core/errors.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
-import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import { type FreshRows, RefusedRowError } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import { treeTable } from '../../platform/audit/tree/rows.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
-import { StoreError } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
@@ -19,17 +19,20 @@ import {
   type ValueOf,
 } from '../../platform/service/operator/shapes.ts';
 import { copyEventTo } from '../custodians/gate.ts';
+import { findHead } from '../tree/anchor.ts';
 
 const acceptedTable = settingTable.as<{ readonly time: number }>();
 const ACCEPTED_ROW = 'rows-accepted';
 const ACCEPT_ROWS = 'AcceptRows';
+/** An acceptance may need cosignatures, and so a new log first. */
+const ALLOWED_WHILE_HELD = [ACCEPT_ROWS, 'BeginNewLog'];
 const MAX_LISTED = 1000;
 
 const checked = structure({
   Count: count,
   /** The first 1,000. */
   Rows: listOf(structure({ Table: text, Id: text, Kind: oneOf('old', 'missing', 'revived') })),
-  /** Whether the states of some rows are lost, so that removed rows cannot be listed. */
+  /** Whether the states of some rows are lost, or of another history, so that not all such rows can be listed. */
   Incomplete: flag,
   /** Whether the server serves only its operator until it is restarted. */
   Held: flag,
@@ -88,7 +91,9 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
         const { refused, isIncomplete } = await requireSame(freshRows, Digest);
         const effects = [
           `Accept the rows that contradict the journal: ${refused.length}, which "lockholm rows check" lists under the digest ${Digest}.`,
-          ...(isIncomplete ? ['Accept that an unknown number of other rows may have been removed.'] : []),
+          ...(isIncomplete
+            ? ['Accept that an unknown number of other rows may have been removed or put back.']
+            : []),
           'Access that was revoked may work again.',
         ];
         return { effects, accounts: 'all' };
@@ -108,7 +113,13 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
       await freshRows.accept(refused);
       if (isRecordRefused) await retryConflicts(async () => rows.commit(await record()));
       freshRows.log.isIncomplete = false;
+      const proof = await freshRows.log.anchor();
       await retryConflicts(freshRows.log.save);
+      await retryConflicts(async () => {
+        const head = await findHead(rows);
+        if (head?.value.rows === undefined) return;
+        await rows.commit(treeTable.update(head, { ...head.value, rows: { ...head.value.rows, proof } }));
+      });
       return { Count: refused.length };
     },
   }),
@@ -116,8 +127,9 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows): readonly
 
 /** A server that started on refused rows may have them in memory, so it only lets the operator read and accept. */
 export function requireAllowedWhileHeld({ caller, bound: { operation } }: PipelineCall): void {
-  if (caller.type === 'Operator' && (operation.readOnly || operation.name === ACCEPT_ROWS)) return;
-  throw new StoreError('unavailable', 'the server started on refused rows: run lockholm rows check');
+  if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
+    return;
+  throw new RefusedRowError('the server is held by refused rows: run lockholm rows check');
 }
 
 /** Returns warnings for custody reports. Tenants read them too, so they name no row. */

@@ -17,6 +17,7 @@ import { StoreError } from '../../platform/database/contract.ts';
 import type { RowsChange, Stored } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { commitWithEvent, encodeServerEvent } from '../server-event.ts';
+import { requireKnownMarks } from './anchor.ts';
 import { type AccountLeaves, buildDigests, collectLeaves } from './digests.ts';
 import type { TreeParts } from './parts.ts';
 import { type CurrentTree, currentOrigin, KEPT_LOGS, openTree, readRecord } from './stored-tree.ts';
@@ -40,7 +41,16 @@ export async function beginTree(parts: TreeParts): Promise<void> {
   const edge = TreeEdge.blank(first);
   const record: TreeRecord = isContinued
     ? { ...(before as TreeRecord), origin, earlier }
-    : { origin, earlier, prefix: randomUUID(), first, digested: first, chains: {}, ...sizeAndRoot(edge) };
+    : {
+        origin,
+        earlier,
+        prefix: randomUUID(),
+        first,
+        digested: first,
+        chains: {},
+        ...sizeAndRoot(edge),
+        ...(stored?.value.rows && { rows: stored.value.rows }),
+      };
   const facts = { origin, previous: checkpoint?.note ?? null, isContinued };
   await commit(
     parts,
@@ -81,6 +91,7 @@ export async function extendTree(parts: TreeParts, current: CurrentTree, end: nu
   const found: AccountLeaves = new Map();
   let next = start;
   for await (const run of parts.leaves.read(start, Math.min(end, start + STEP_ENTRIES))) {
+    requireKnownMarks(record, run);
     edge.append(await skipKnown(tree, run));
     if (hasDigests) collectLeaves(found, run, record.digested);
     next += run.accounts.length;

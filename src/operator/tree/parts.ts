@@ -15,6 +15,8 @@ export interface TreeParts extends EventParts {
   readonly data: string;
   /** Returns the witnesses of the settings. */
   readonly witnesses: () => readonly Witness[];
+  /** Returns the proof of the current states of rows, given the one in the head. See `FreshRows.anchor`. */
+  readonly anchorRows: (kept: string | undefined) => Promise<string | undefined>;
   readonly report: (error: Error) => void;
   /** Milliseconds between checkpoints; default 60,000. */
   readonly intervalMs?: number;

@@ -6,8 +6,10 @@ import type { FaultNames } from '../../core/call.ts';
 import { ServiceError } from '../../core/errors.ts';
 import { EngineError } from '../../engine/protocol/messages.ts';
 import { JournalError } from '../audit/contract.ts';
+import { RefusedRowError } from '../audit/fresh-rows/fresh-rows.ts';
 import { isConflict } from '../database/conflict.ts';
 import { StoreError } from '../database/contract.ts';
+import { RowError } from '../database/rows-contract.ts';
 import type { Admission } from './journal-budget.ts';
 
 /** The codes of services that have none of their own. */
@@ -28,6 +30,13 @@ export function toServiceError(error: unknown, names: FaultNames): ServiceError 
   if (cause instanceof StoreError && cause.code === 'unavailable') {
     const message = 'The request failed because the database is not available now. Retry the request.';
     return new ServiceError(names.unavailable, message, 'server', error);
+  }
+  if (cause instanceof RowError) {
+    // The row may be another account's, so only the server's log names it.
+    const message =
+      'The request was rejected because stored data failed an integrity check. The operator of this server must act: see docs/operate/refused-rows.md.';
+    const code = cause instanceof RefusedRowError ? names.unavailable : names.internal;
+    return new ServiceError(code, message, 'server', error);
   }
   const message = 'The request was rejected because an internal exception occurred. Retry the request.';
   return new ServiceError(names.internal, message, 'server', error);

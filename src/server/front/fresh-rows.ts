@@ -3,11 +3,14 @@ import { DAY_MS } from '../../core/clock.ts';
 import { declarationTable } from '../../custody/declarations.ts';
 import { backupTable } from '../../operator/backup/record.ts';
 import type { Domain } from '../../operator/domain-keys/domain.ts';
+import { stateBeforeUpdate } from '../../operator/domain-keys/errors.ts';
 import { sharedSettingsTable } from '../../operator/shared-settings.ts';
-import { type FreshRows, REFUSAL_MESSAGE } from '../../platform/audit/fresh-rows/fresh-rows.ts';
+import { findHead } from '../../operator/tree/anchor.ts';
+import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import { repeat } from '../../platform/audit/postgres/leader-work.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { actionTable } from '../../platform/service/custodians/actions.ts';
 import { rulesTable } from '../../platform/service/custodians/rules.ts';
@@ -32,9 +35,12 @@ export async function checkRowsAtStart(
   { log }: StartContext,
   freshRows: FreshRows,
   domain: Domain,
+  rows: Rows,
   isRestored: boolean,
 ): Promise<void> {
   if (freshRows.mode === 'trusting') {
+    // The tree is begun only after this step. If its head is hidden now, the tree refuses the trusted states later.
+    if ((await findHead(rows)) !== undefined) throw stateBeforeUpdate();
     log.warn(
       'this is the first start that checks rows against the journal: it trusts the rows that it finds, ' +
         'so an earlier rollback stays undetected',
@@ -47,12 +53,7 @@ export async function checkRowsAtStart(
     freshRows.mode = 'starting';
   }
   if (isRestored) await freshRows.trust(freshRows.tables.filter(({ backup }) => backup === 'never'));
-  if (freshRows.log.isIncomplete) {
-    freshRows.mode = 'held';
-    log.error(REFUSAL_MESSAGE, {
-      reason: 'an entry about them is forged or erased, or their snapshot is missing or too old',
-    });
-  }
+  await freshRows.requireHistory((await findHead(rows))?.value.rows?.proof);
   await freshRows.compare(NEEDED_TO_ACCEPT);
 }
 

@@ -7,6 +7,7 @@ import { restoreTable, Suspension } from '../../operator/backup/restore/suspensi
 import { erasureFailedPath, journalPath } from '../../operator/data-files.ts';
 import { ROTATION_JOB, rotationJob } from '../../operator/domain-keys/rotation.ts';
 import { startRotationSchedule } from '../../operator/domain-keys/rotation-schedule.ts';
+import { identityRow } from '../../operator/identity.ts';
 import { requireAllowedWhileHeld } from '../../operator/operations/refused-rows.ts';
 import { archivesInDatabase, archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { orderJobs } from '../../operator/orders/index.ts';
@@ -164,6 +165,8 @@ export async function startServices(
       volumeHost,
       domainKeys,
     });
+    // This voids the entries that the restore left behind, and ties those from here on to the new log.
+    await freshRows.log.anchor(undefined, [identityRow]);
   }
   await suspension.load();
   // If the start fails, the removals that wait must end before their services can close.

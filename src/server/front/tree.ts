@@ -9,7 +9,7 @@ import type { Unsealed } from './unseal.ts';
 /** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
 export async function openServerTree(
   { settings, live, log, closing }: StartContext,
-  { store, events, fileJournal, retention }: StoreAndJournal,
+  { store, events, fileJournal, retention, freshRows }: StoreAndJournal,
   { rows, engine, authenticator }: Unsealed,
 ): Promise<ServerTree> {
   const leaves = new Leaves(events.journal);
@@ -22,6 +22,7 @@ export async function openServerTree(
     engine,
     data: settings.data,
     witnesses: () => live.current.witnesses,
+    anchorRows: (kept) => freshRows.anchor(kept),
     report: (error) => log.warn('no checkpoint was signed', { error }),
   });
   retention.treeNeeds = () => tree.needed;

@@ -55,7 +55,7 @@ export async function unseal(
   await freshRows.open(authenticator, restore !== undefined);
   const declarations = closing.adopt(await audit.openDeclarations(rows), (open) => open.close());
   await domain.start(rows, restore !== undefined);
-  await checkRowsAtStart(opening, freshRows, domain, restore !== undefined);
+  await checkRowsAtStart(opening, freshRows, domain, rows, restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');
   const sharedSettings = postgres && (await SharedSettings.open(live, rows, ownRoots, log));

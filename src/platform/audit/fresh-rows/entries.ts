@@ -15,6 +15,10 @@ export interface RowsChanged {
   /** Orders the changes of a journal in files, whose outbox may append an entry late or twice. */
   readonly sequence?: number;
   readonly rows: readonly RowEntry[];
+  /** The id of the last anchor before this change. It is absent before the first anchor. */
+  readonly after?: string | undefined;
+  /** Set if this change is an anchor: its random id, the proof in the tree's head, and in files the digest of the states. */
+  readonly anchor?: readonly [id: string, kept: string, digest: string];
 }
 
 /** An event omits `additionalEventData` above 28 KiB. One row takes at most 14 KiB. */
@@ -24,20 +28,24 @@ const MAX_BYTES = 24 * 1024;
 const MAX_MAC_BYTES = 64;
 
 /** No table has a slash in its name, so no row has the same input. */
-const macFacts = ({ sequence, rows }: RowsChanged): MacFacts => ({
+const macFacts = ({ sequence, rows, after, anchor }: RowsChanged): MacFacts => ({
   table: 'log/rows',
   id: 'change',
   version: 1,
-  content: hash('sha256', JSON.stringify([sequence, rows]), 'buffer'),
+  content: hash(
+    'sha256',
+    JSON.stringify([sequence, rows, ...(after || anchor ? [after, anchor] : [])]),
+    'buffer',
+  ),
 });
 
 /** Returns the `additionalEventData` of as many events as the rows need. */
 export async function splitChange(
   authenticator: RowAuthenticator,
-  { sequence, rows }: RowsChanged,
+  { sequence, rows, after, anchor }: RowsChanged,
 ): Promise<readonly JsonObject[]> {
-  const parts: RowEntry[][] = [];
-  let room = 0;
+  const parts: RowEntry[][] = [[]];
+  let room = MAX_BYTES;
   for (const row of rows) {
     const size = Buffer.byteLength(JSON.stringify(row)) + 1;
     if (size > room) {
@@ -47,11 +55,13 @@ export async function splitChange(
     parts.at(-1)?.push(row);
     room -= size;
   }
-  const changes = parts.map((part) => ({ rows: part, ...(sequence && { sequence }) }));
+  const common = { ...(sequence && { sequence }), ...(after && { after }) };
+  const changes = parts.map((part) => ({ rows: part, ...common, ...(anchor && { anchor }) }));
   const macs = await authenticator.authenticate(changes.map(macFacts));
-  return changes.map((change, i) => ({
-    ...change,
-    rows: change.rows.map((row) => [...row]),
+  return parts.map((part, i) => ({
+    ...common,
+    ...(anchor && { anchor: [...anchor] }),
+    rows: part.map((row) => [...row]),
     mac: Buffer.from(assertDefined(macs[i], 'MAC')).toString('base64url'),
   }));
 }

@@ -1,5 +1,6 @@
 /** Refuses a deciding row that is not in the state that the journal gives it: docs/decisions/fresh-rows.md. */
 import { assertDefined } from '../../../core/ids.ts';
+import type { JsonObject } from '../../../core/json.ts';
 import {
   type CommitResult,
   expectedStates,
@@ -109,6 +110,26 @@ export class FreshRows {
     if (refs.length === 0) return;
     await this.log.catchUp();
     this.#report((await this.#check(this.#ofRows(refs))).differing);
+  }
+
+  /** Holds the server unless its states are complete, and descend from those that the tree's head has a proof of. */
+  async requireHistory(proof: string | undefined): Promise<void> {
+    await this.log.catchUp();
+    if (proof !== undefined && !this.log.proofs.includes(proof)) this.log.isIncomplete = true;
+    if (!this.log.isIncomplete) return;
+    const wasHeld = this.mode === 'held';
+    this.mode = 'held';
+    if (wasHeld) return;
+    const reason =
+      'an entry about them is forged or gone, or their snapshot is missing, old or of another history';
+    this.#alarm({ count: 0, rows: [], reason });
+  }
+
+  /** Returns the proof that replaces `kept` in the tree's head. A held server vouches for no states. */
+  async anchor(kept: string | undefined): Promise<string | undefined> {
+    await this.requireHistory(kept);
+    if (this.mode === 'held') return kept;
+    return this.log.isAnchored ? this.log.proofs.at(-1) : this.log.anchor(kept);
   }
 
   /** Makes the rows of these tables current as they are, without an alarm. */
@@ -257,10 +278,14 @@ export class FreshRows {
     if (fresh.length === 0) return;
     if (this.mode === 'starting') this.mode = 'held';
     const rows = fresh.slice(0, NAMED).map(({ kind, table, id }) => `${kind}: ${table} ${id}`);
+    this.#alarm({ count: fresh.length, rows });
+  }
+
+  #alarm(facts: JsonObject): void {
     const { log } = this.#parts;
-    log.error(REFUSAL_MESSAGE, { count: fresh.length, rows, advice: 'run lockholm rows check' });
+    log.error(REFUSAL_MESSAGE, { ...facts, advice: 'run lockholm rows check' });
     this.log
-      .record(ROWS_REFUSED, { count: fresh.length, rows })
+      .record(ROWS_REFUSED, facts)
       .catch((error: unknown) => log.warn('the journal needs attention', { error }));
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { JsonObject } from '../../../core/json.ts';
 import type { EntryFacts } from '../entry.ts';
+import type { Inventory } from './inventory.ts';
 import { LatestRows } from './latest-rows.ts';
 
 export type AccessKeyUse = {
@@ -16,8 +17,8 @@ export type AccessKeyUse = {
 
 /** The last use by long-term access key id, or by the unique id of a role. */
 export class AccessKeyUsesView extends LatestRows<AccessKeyUse> {
-  constructor(node: string) {
-    super(node, { rowPrefix: (id) => `access-key/${id}/`, parse });
+  constructor(node: string, inventory: Inventory) {
+    super(node, inventory, { rowPrefix: (id) => `access-key/${id}/`, parse });
   }
 
   /** A refused request counts too, because its signature was valid. Role sessions count as uses of the role. */

@@ -12,11 +12,11 @@ import type { FileJournal } from '../journal/journal.ts';
 import { JOURNAL_TAMPERED } from '../lockholm-event.ts';
 import { type AccessKeyUse, AccessKeyUsesView } from './access-key-uses.ts';
 import { type CountersView, parseOpenSessions } from './counters.ts';
+import { Inventory, type Serials } from './inventory.ts';
 import { type KeyOutputs, KeyOutputsView } from './key-outputs.ts';
 import { type KeyUsage, LastUsageView } from './last-usage.ts';
-import type { Serials } from './receipt-inventory.ts';
 import { type Receipt, ReceiptsView } from './receipts.ts';
-import type { ViewRowChange, ViewRows } from './view-rows.ts';
+import type { ViewRows } from './view-rows.ts';
 
 export interface JournalViewsParts {
   readonly rows: ViewRows;
@@ -78,8 +78,9 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
     row.needsRebuild !== true &&
     (await rows.findUnauthentic('counter/')).length === 0;
   const unauthentic = isWhole ? [] : await rows.findUnauthentic('');
-  const since = unauthentic.length === 0 && position ? position.since : await firstTime(parts);
   const index = position?.index ?? 0;
+  const hasAllUses = unauthentic.length === 0 && position && (isWhole ? index : 0) >= journal.first;
+  const since = hasAllUses ? position.since : await firstTime(parts);
   // Version 0.2 wrote no receipts, so an upgrade with a complete journal leaves no gap.
   const hasGap =
     row.hasGap === true || unauthentic.some((id) => journal.size === 0 || id.startsWith('receipt/'));
@@ -90,9 +91,10 @@ export async function openJournalViews(parts: JournalViewsParts): Promise<Journa
       ...unauthentic.filter((id) => id !== positionId(node)).map((id) => [id, undefined] as const),
     ]);
   const views = new JournalViews(parts, { index, since });
-  await views.catchUp(isWhole ? row : undefined, hasGap);
-  // On the first start, store the tracking start time at once, so that it survives a crash.
-  if (position === undefined) await views.write();
+  // Nothing shows that a row from before the inventory is missing, so these are rebuilt if the journal allows it.
+  await views.catchUp(isWhole && (row.listsAll === true || journal.first > 0) ? row : undefined, hasGap);
+  // The tracking start time must survive a crash, and rows that were rebuilt must be listed at once.
+  if (!isWhole || row.listsAll !== true) await views.write();
   return views;
 }
 
@@ -128,6 +130,7 @@ export class JournalViews {
   readonly #keyOutputs: KeyOutputsView;
   readonly #accessKeys: AccessKeyUsesView;
   readonly #receipts: ReceiptsView;
+  readonly #inventory: Inventory;
   #applied: number;
   /** The position of the rows; -1 until this process has written them. */
   #written = -1;
@@ -141,11 +144,12 @@ export class JournalViews {
     this.#parts = parts;
     this.#clock = parts.clock ?? systemClock;
     this.permissionsChangedAt = this.#clock.now();
-    this.#lastUsage = new LastUsageView(node);
+    this.#inventory = new Inventory(node);
+    this.#lastUsage = new LastUsageView(node, this.#inventory);
     this.counters = parts.counters;
-    this.#keyOutputs = new KeyOutputsView(node, parts.role === 'reader');
-    this.#accessKeys = new AccessKeyUsesView(node);
-    this.#receipts = new ReceiptsView(node);
+    this.#keyOutputs = new KeyOutputsView(node, this.#inventory, parts.role === 'reader');
+    this.#accessKeys = new AccessKeyUsesView(node, this.#inventory);
+    this.#receipts = new ReceiptsView(node, this.#inventory);
     this.receipts = (topic) => this.#receipts.get(parts.rows, topic);
     this.accessKeyUse = (accessKeyId) => this.#accessKeys.get(parts.rows, accessKeyId);
     this.keyOutputs = (keyArn) => this.#keyOutputs.get(parts.rows, keyArn);
@@ -163,7 +167,9 @@ export class JournalViews {
   async catchUp(row: JsonObject | undefined, hasGap: boolean): Promise<void> {
     const { journal, rows, role } = this.#parts;
     for (const session of parseOpenSessions(row ?? {})) this.counters.begin(session);
-    this.#receipts.inventory.load((row?.inventory ?? {}) as Serials);
+    this.#inventory.load((row?.inventory ?? {}) as Serials);
+    if (role !== 'reader' && row?.listsAll !== true)
+      for (const prefix of ['usage/', 'access-key/', 'handed/']) await this.#inventory.adopt(rows, prefix);
     if (role !== 'reader') await this.counters.load(rows);
     if (typeof row?.changedAt === 'number' && role !== undefined) this.permissionsChangedAt = row.changedAt;
     const from = row === undefined ? 0 : this.#applied;
@@ -283,30 +289,19 @@ export class JournalViews {
       open: this.counters.toJson(),
       ...(this.#parts.role && { changedAt: this.permissionsChangedAt }),
     };
-    const usage = [...this.#lastUsage.beginFlush(), ...this.#accessKeys.beginFlush()];
-    const flushing = this.#keyOutputs.beginFlush(rows);
+    const views = [this.#keyOutputs, this.#lastUsage, this.#accessKeys, this.counters, this.#receipts];
     try {
-      const keyOutputs = await flushing;
-      const counters = await this.counters.beginFlush(rows);
-      const receipts = await this.#receipts.beginFlush(rows);
-      const inventory = this.#receipts.inventory.serials;
-      const position: ViewRowChange = [
-        positionId(node),
-        { ...reached, inventory, needsRebuild: this.#needsRebuild },
-      ];
-      await rows.write([...usage, ...receipts, ...keyOutputs, ...counters, position]);
-      this.#lastUsage.commitFlush();
-      this.#accessKeys.commitFlush();
-      this.#keyOutputs.commitFlush();
-      this.#receipts.commitFlush();
-      this.counters.commitFlush();
+      // Entries that are applied meanwhile may get into the rows before the position covers them, which is harmless.
+      await this.#inventory.beginFlush(rows);
+      const changes = [];
+      for (const view of views) changes.push(await view.beginFlush(rows));
+      const { serials: inventory, changes: lists } = this.#inventory;
+      const position = { ...reached, inventory, listsAll: true, needsRebuild: this.#needsRebuild };
+      await rows.write([...changes.flat(), ...lists, [positionId(node), position]]);
+      for (const view of [...views, this.#inventory]) view.commitFlush();
       this.#written = index;
     } catch (error) {
-      this.#lastUsage.abortFlush();
-      this.#accessKeys.abortFlush();
-      this.#keyOutputs.abortFlush();
-      this.#receipts.abortFlush();
-      this.counters.abortFlush();
+      for (const view of [...views, this.#inventory]) view.abortFlush();
       report(new Error(`the journal views could not be stored: ${String(error)}`, { cause: error }));
     }
   }

@@ -6,6 +6,7 @@ import { type KmsArn, PARTITION, parseKmsArn } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { EventFacts, JournalEntry } from '../contract.ts';
 import { type EntryFacts, parseBody } from '../entry.ts';
+import type { Inventory } from './inventory.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export interface KeyOutputs {
@@ -50,10 +51,12 @@ export class KeyOutputsView {
   /** For each key, the first journal entry that its row does not include yet. */
   #counted = new Map<string, number>();
   readonly #node: string;
+  readonly #inventory: Inventory;
   readonly #isReader: boolean;
 
   /** A reader never flushes. The leader's row may come to cover any of its entries, so it keeps them apart. */
-  constructor(node: string, isReader = false) {
+  constructor(node: string, inventory: Inventory, isReader = false) {
+    this.#inventory = inventory;
     this.#node = node;
     this.#isReader = isReader;
   }
@@ -86,7 +89,7 @@ export class KeyOutputsView {
     if (kind.clear !== undefined) add(sums[kind.clear], principalOf(entry, facts), 1);
   }
 
-  /** Returns the counts of all nodes, from rows and memory. */
+  /** Returns the counts of all nodes, from rows and memory. Rejects with RowError if a row is forged, older or missing. */
   async get(rows: ViewRows, keyArn: string): Promise<KeyOutputs> {
     const arn = parseKmsArn(keyArn);
     const total = noSums();
@@ -94,8 +97,8 @@ export class KeyOutputsView {
     // Read memory before the rows, so that counts that are written in the meantime are in one of the two.
     const parts = [...(this.#flushing.get(keyArn) ?? []), ...(this.#recent.get(keyArn) ?? [])];
     let written = 0;
-    for await (const { id, value } of rows.scan(rowPrefix(arn))) {
-      const sums = parsed(value ?? {});
+    for (const [id, value] of await this.#inventory.readAll(rows, rowPrefix(arn))) {
+      const sums = parsed(value);
       if (id === rowPrefix(arn) + this.#node) written = sums.index;
       addAll(total, sums);
     }
@@ -112,13 +115,17 @@ export class KeyOutputsView {
       const arn = parseKmsArn(key);
       if (arn === undefined) continue;
       const id = rowPrefix(arn) + this.#node;
-      const { value } = (await rows.get(id)) ?? { value: {} };
-      // An unauthentic row is left for the rebuild, which would trust a replacement to be complete.
-      if (value === undefined) continue;
+      const expected = await this.#inventory.expect(rows, rowPrefix(arn));
+      const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
+      // Such a row is left for the rebuild, which would trust a replacement to be complete.
+      if (value === undefined || !expected.isCurrent(id, value.serial)) {
+        rows.onUnauthentic(rowPrefix(arn));
+        continue;
+      }
       const row = parsed(value);
       const written = row.index;
       for (const part of parts) if (part.index > written) addAll(row, part);
-      if (row.index > written) changes.push([id, rowOf(row)]);
+      changes.push(await this.#inventory.put(rows, id, rowOf(row)));
     }
     return changes;
   }

@@ -5,6 +5,7 @@ import { parseKmsArn } from '../../../core/ids.ts';
 import type { JsonObject } from '../../../core/json.ts';
 import type { KeyLastUsageTrackingOperation } from '../../../core/shapes/kms.ts';
 import type { EntryFacts } from '../entry.ts';
+import type { Inventory } from './inventory.ts';
 import { LatestRows } from './latest-rows.ts';
 
 export type KeyUsage = {
@@ -35,8 +36,8 @@ const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACK
 
 /** The last use by key ARN. Only the operations in `TRACKED` count. */
 export class LastUsageView extends LatestRows<KeyUsage> {
-  constructor(node: string) {
-    super(node, { rowPrefix, parse: parseUsage });
+  constructor(node: string, inventory: Inventory) {
+    super(node, inventory, { rowPrefix, parse: parseUsage });
   }
 
   /** Counts every key that a call used, such as both keys of ReEncrypt. */

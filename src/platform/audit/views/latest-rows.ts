@@ -3,7 +3,7 @@
  * since the last flush are held in memory.
  */
 import type { JsonObject } from '../../../core/json.ts';
-import { RowError } from '../../database/rows-contract.ts';
+import type { Inventory } from './inventory.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Dated = JsonObject & {
@@ -25,8 +25,10 @@ export class LatestRows<T extends Dated> {
   #flushing: ReadonlyMap<string, T> = new Map();
   readonly #node: string;
   readonly #form: LatestForm<T>;
+  readonly #inventory: Inventory;
 
-  constructor(node: string, form: LatestForm<T>) {
+  constructor(node: string, inventory: Inventory, form: LatestForm<T>) {
+    this.#inventory = inventory;
     this.#node = node;
     this.#form = form;
   }
@@ -40,30 +42,29 @@ export class LatestRows<T extends Dated> {
     if (known === undefined || known.time <= value.time) this.#recent.set(name, value);
   }
 
-  /** Returns the latest value in this node's memory or in any node's row. Rejects with RowError if one is not authentic. */
+  /** Returns the latest value in this node's memory or in any node's row. Rejects with RowError if one is forged, older or missing. */
   async get(rows: ViewRows, name: string): Promise<T | undefined> {
     const { rowPrefix, parse } = this.#form;
     const prefix = rowPrefix(name);
     if (prefix === undefined) return undefined;
     let last = later(this.#recent.get(name), this.#flushing.get(name));
-    for await (const { id, value } of rows.scan(prefix)) {
-      // No guess is safe: a policy can allow or deny by an early time as well as by a late one.
-      if (value === undefined)
-        throw new RowError(`row last-usage ${id} is not authentic: restart the server to rebuild it`);
+    // No guess is safe: a policy can allow or deny by an early time as well as by a late one.
+    for (const value of (await this.#inventory.readAll(rows, prefix)).values())
       last = later(last, parse(value));
-    }
     // A newer value may have been recorded while the rows were read.
     return later(last, this.#recent.get(name));
   }
 
   /** Returns the changes to write. `commitFlush` then discards them; `abortFlush` keeps them for the next flush. */
-  beginFlush(): readonly ViewRowChange[] {
+  async beginFlush(rows: ViewRows): Promise<readonly ViewRowChange[]> {
     this.#flushing = this.#recent;
     this.#recent = new Map();
-    return [...this.#flushing].flatMap(([name, value]): readonly ViewRowChange[] => {
+    const changes: ViewRowChange[] = [];
+    for (const [name, value] of this.#flushing) {
       const prefix = this.#form.rowPrefix(name);
-      return prefix === undefined ? [] : [[`${prefix}${this.#node}`, { ...value }]];
-    });
+      if (prefix !== undefined) changes.push(await this.#inventory.put(rows, prefix + this.#node, value));
+    }
+    return changes;
   }
   commitFlush(): void {
     this.#flushing = new Map();

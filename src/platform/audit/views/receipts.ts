@@ -2,9 +2,10 @@
  * Derives from the journal who was issued credentials, and who received plaintext. A row has the first and the last
  * time for one pair, so it outlives the journal's retention, and applying an entry twice changes nothing.
  */
+import { RowError } from '../../database/rows-contract.ts';
 import type { JournalEntry } from '../contract.ts';
 import { type Body, type EntryFacts, parseBody } from '../entry.ts';
-import { nextSerial, ReceiptInventory } from './receipt-inventory.ts';
+import { type Inventory, nextSerial } from './inventory.ts';
 import type { ViewRowChange, ViewRows } from './view-rows.ts';
 
 export type Receipt = {
@@ -104,14 +105,14 @@ const rowPrefix = (topic: string): string => `receipt/${topic}/`;
 const GAP: Receipt = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
 
 export class ReceiptsView {
-  readonly inventory: ReceiptInventory;
   #recent: Topics = new Map();
   #flushing: Topics = new Map();
   readonly #node: string;
+  readonly #inventory: Inventory;
 
-  constructor(node: string) {
+  constructor(node: string, inventory: Inventory) {
     this.#node = node;
-    this.inventory = new ReceiptInventory(node);
+    this.#inventory = inventory;
   }
 
   get size(): number {
@@ -163,7 +164,7 @@ export class ReceiptsView {
     const found = [this.#recent, this.#flushing].flatMap((topics) => [
       ...(topics.get(topic)?.values() ?? []),
     ]);
-    const expected = await this.inventory.expect(rows, topic);
+    const expected = await this.#inventory.expect(rows, topic);
     const serials = new Map<string, unknown>();
     for await (const { id, value } of rows.scan(rowPrefix(topic))) {
       const { serial, ...receipt } = value ?? { serial: Infinity };
@@ -178,7 +179,12 @@ export class ReceiptsView {
   /** Reads a row, or the rows of a topic, that another node refused. */
   async recheck(rows: ViewRows, id: string): Promise<void> {
     const topic = /^receipt\/(.+)\/$/.exec(id)?.[1];
-    await (topic === undefined ? rows.get(id) : this.get(rows, topic));
+    if (topic !== undefined) await this.get(rows, topic);
+    else if (!id.endsWith('/')) await rows.get(id);
+    else
+      await this.#inventory.readAll(rows, id).catch((error: unknown) => {
+        if (!(error instanceof RowError)) throw error;
+      });
   }
 
   /** Returns the rows to write. The caller MUST then call `commitFlush`, or `abortFlush` if the write failed. */
@@ -187,11 +193,11 @@ export class ReceiptsView {
     this.#recent = new Map();
     const changes: ViewRowChange[] = [];
     for (const [topic, receipts] of this.#flushing) {
-      const expected = await this.inventory.expect(rows, topic);
+      const expected = await this.#inventory.expect(rows, topic);
       const serials = new Map<string, number>();
       for (const [pair, receipt] of receipts) {
         const id = `${rowPrefix(topic)}${pair}/${this.#node}`;
-        const { value } = (await rows.get(id)) ?? { value: { serial: 0 } };
+        const { value } = (await rows.get(id)) ?? { value: { serial: -1 } };
         // Such a row stays a gap until it is rebuilt.
         if (value === undefined || !expected.isCurrent(id, value.serial)) {
           rows.onUnauthentic(id);
@@ -202,16 +208,14 @@ export class ReceiptsView {
         serials.set(id, serial);
         changes.push([id, { ...receipt, serial }]);
       }
-      this.inventory.add(topic, serials);
+      this.#inventory.add(topic, serials);
     }
-    return [...changes, ...this.inventory.changes];
+    return changes;
   }
   commitFlush(): void {
-    this.inventory.commitFlush();
     this.#flushing = new Map();
   }
   abortFlush(): void {
-    this.inventory.abortFlush();
     for (const [topic, receipts] of this.#flushing)
       for (const each of receipts.values()) this.#record(topic, each);
     this.#flushing = new Map();

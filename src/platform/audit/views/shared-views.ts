@@ -79,7 +79,7 @@ export class ViewsReader {
     const position = JSON.stringify(row);
     if (position === this.#position) return this.#views?.advance();
     const parts = viewParts(this.#parts, 'reader');
-    const since = isWhole ? stored.since : await firstTime(parts);
+    const since = isWhole && stored.index >= journal.first ? stored.since : await firstTime(parts);
     const views = new JournalViews(parts, { index: stored?.index ?? 0, since });
     await views.catchUp(isWhole ? row : undefined, row.hasGap === true);
     [this.#views, this.#position] = [views, position];

@@ -37,7 +37,7 @@ export const viewRowFacts = (row: Row): Row => (row.table === TABLE ? hashed(row
 
 /** Reads and writes the rows with their MACs. Methods reject if the store or the engine fails. */
 export class ViewRows {
-  /** Called whenever a row is read that is not authentic, or receipts are found to be missing or older. */
+  /** Called whenever a row is read that is not authentic, or rows are found to be missing or older. */
   onUnauthentic: (id: string) => void = () => undefined;
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;

@@ -153,12 +153,12 @@ function constraintTypes(constraints: GrantConstraints): ConditionValues {
 }
 
 /**
- * Returns the full days since the last use. An unused key counts from its creation or from the start of tracking,
- * whichever is later.
+ * Returns the full days since the last use, the creation or the start of tracking, whichever is latest. A use from
+ * before tracking began may not be the last one.
  */
 async function idleDays(key: KeyRecord, now: number, { lastUsage }: Kms): Promise<ConditionValues> {
   const last = await lastUsage.get(arnOf(key));
-  const since = Math.max(key.created, last?.time ?? lastUsage.trackingStart);
+  const since = Math.max(key.created, last?.time ?? 0, lastUsage.trackingStart);
   return one(Math.max(0, Math.floor((now - since) / DAY_MS)));
 }
 
