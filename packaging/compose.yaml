@@ -13,6 +13,7 @@ x-node: &node
       exec lockholm serve
   environment:
     LOCKHOLM_STORE: postgres://lockholm@database/lockholm?sslmode=disable
+    LOCKHOLM_STORE_SIZE: ${STORE_SIZE:?set it to the disk space that the database may use, such as 20GiB}
     LOCKHOLM_STORE_PASSWORD_FILE: /run/secrets/database-password
     LOCKHOLM_SEAL: /run/lockholm/private/seal
     LOCKHOLM_DATA: /data/node

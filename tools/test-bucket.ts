@@ -10,7 +10,7 @@ import { startLockholmStore } from '../test/support/buckets.ts';
 const args = process.argv.slice(2);
 const files = args.every((arg) => arg.startsWith('--')) ? ['test/s3/*.test.ts'] : [];
 const store = await startLockholmStore();
-const env = { ...process.env, LOCKHOLM_TEST_STORE: `${store.endpoint} ${store.newPrefix().credentials}` };
+const env = { ...process.env, TEST_OBJECT_STORE: `${store.endpoint} ${store.newPrefix().credentials}` };
 const tests = spawn(process.execPath, [join(import.meta.dirname, 'test.mjs'), ...files, ...args], {
   env,
   stdio: 'inherit',

@@ -9,11 +9,12 @@ import { startLockholmStore } from '../test/support/buckets.ts';
 import { startPostgres } from '../test/support/postgres.ts';
 import { skipWithout } from '../test/support/programs.ts';
 
-/** These use only the APIs. Tests that look into the data folder, or need HSMs or volumes, cannot pass on nodes. */
+/** Tests in these files that cannot run on nodes are skipped, with their reason: test/support/one-server.ts. */
 const API_TESTS = [
-  'test/clients/{javascript,sessions,tagging}.test.ts',
+  'test/{auth,clients,cloudhsm,ebs,ec2,key-stores,kms,s3,services,xks}/*.test.ts',
+  'test/audit/tenant-*.system.test.ts',
+  'test/custody/{attacks,harmless,indirect,reach,tenant}.system.test.ts',
   'test/database/races.test.ts',
-  'test/s3/{bucket-settings,versions}.test.ts',
 ];
 
 const missing = skipWithout('postgres');
@@ -21,12 +22,12 @@ if (missing) throw new Error(`This ${missing}`);
 const args = process.argv.slice(2);
 const files = args.every((arg) => arg.startsWith('--')) ? API_TESTS : [];
 await using started = new AsyncDisposableStack();
-const postgres = started.adopt(await startPostgres(), (open) => open.destroy());
+const postgres = started.adopt(await startPostgres({ max_connections: '1000' }), (open) => open.destroy());
 const store = started.adopt(await startLockholmStore(), (open) => open.stop());
 const env = {
   ...process.env,
-  LOCKHOLM_TEST_DATABASE: await postgres.createDatabase(),
-  LOCKHOLM_TEST_STORE: `${store.endpoint} ${store.newPrefix().credentials}`,
+  TEST_DATABASE: await postgres.createDatabase(),
+  TEST_OBJECT_STORE: `${store.endpoint} ${store.newPrefix().credentials}`,
 };
 const tests = spawn(process.execPath, [join(import.meta.dirname, 'test.mjs'), ...files, ...args], {
   env,

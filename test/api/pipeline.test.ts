@@ -178,7 +178,7 @@ describe('one call through the pipeline', () => {
       message:
         'You have exceeded the rate at which you may change this resource. Reduce the frequency of your calls.',
     });
-    assert.equal(server.notes.runs, 10);
+    assert.equal(server.notes.runs, 64);
     assert.deepEqual(
       (await server.events()).map(({ errorCode }) => errorCode),
       ['ThrottlingException'],

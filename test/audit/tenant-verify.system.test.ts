@@ -25,6 +25,7 @@ import {
   runFile,
   signedBy,
 } from '../support/custodians.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer } from '../support/server.ts';
 import { startCarelessWitness } from '../support/witness.ts';
 
@@ -193,26 +194,30 @@ test('the operations refuse positions outside the tree', async () => {
   assert.deepEqual((await client().call(model, 'ListLogEntries', { From: 1e9, To: 2e9 })).Entries, []);
 });
 
-test('a data folder that was put back is detected, and a new log is explained', async () => {
-  await server.stop();
-  await cp(data, join(folder, 'earlier'), { recursive: true });
-  server = await startServer({ data });
-  for (let i = 0; i < 20; i++) await encrypt();
-  const { saved } = await check();
-  await server.stop();
-  server = await startServer({ data: join(folder, 'earlier') });
-  await assert.rejects(check(saved), /it was shortened/);
-  const witnesses = [verifierKey('witness', 'silent.test', Buffer.alloc(32, 9))];
-  await assert.rejects(
-    checkLog(fetchEvidence(client(), saved), { ...expecting(saved), witnesses }),
-    /it was shortened/,
-  );
-  for (let i = 0; i < 40; i++) await encrypt();
-  await assert.rejects(check(saved), /it was rewritten/);
+test(
+  'a data folder that was put back is detected, and a new log is explained',
+  needsOneServer('restores a data folder'),
+  async () => {
+    await server.stop();
+    await cp(data, join(folder, 'earlier'), { recursive: true });
+    server = await startServer({ data });
+    for (let i = 0; i < 20; i++) await encrypt();
+    const { saved } = await check();
+    await server.stop();
+    server = await startServer({ data: join(folder, 'earlier') });
+    await assert.rejects(check(saved), /it was shortened/);
+    const witnesses = [verifierKey('witness', 'silent.test', Buffer.alloc(32, 9))];
+    await assert.rejects(
+      checkLog(fetchEvidence(client(), saved), { ...expecting(saved), witnesses }),
+      /it was shortened/,
+    );
+    for (let i = 0; i < 40; i++) await encrypt();
+    await assert.rejects(check(saved), /it was rewritten/);
 
-  const before = (await check()).saved;
-  await runApproved(server.data, 'BeginNewLog', {});
-  await assert.rejects(check(before), /began the new log .*--accept-loss/);
-  const accepted = await check(before, true);
-  assert.equal((await check(accepted.saved)).extended, accepted.size);
-});
+    const before = (await check()).saved;
+    await runApproved(server.data, 'BeginNewLog', {});
+    await assert.rejects(check(before), /began the new log .*--accept-loss/);
+    const accepted = await check(before, true);
+    assert.equal((await check(accepted.saved)).extended, accepted.size);
+  },
+);

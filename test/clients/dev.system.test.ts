@@ -6,11 +6,13 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
 import { lockholm } from '../support/command-line.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { readCredentials } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
+await fileNeedsOneServer('uses --dev');
 await requirePrograms('python-clients');
 
 const KEY = '11111111-2222-3333-4444-555555555555';

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import {
   CreateKeyCommand,
@@ -9,10 +8,10 @@ import {
   EncryptCommand,
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
+import { readJournal } from '../../src/cli/audit/journal.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import type { ListedAccess } from '../../src/operator/operations/list-access.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
-import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import type { EnforcedPolicies } from '../../src/services/kms/operator/enforce-policies.ts';
 import { lockholm } from '../support/command-line.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -43,7 +42,7 @@ test('boto3 manages grants, which users and roles of two accounts use', async ()
 });
 
 test('the journal links each event of a session to its role and to the call that created it', async () => {
-  const events = await Array.fromAsync(readJournalFiles(join(server.data, 'journal')), parseBody);
+  const events = await Array.fromAsync(readJournal(server.data), parseBody);
   const made = events.flatMap((body) => {
     const { credentials, assumedRoleUser } = (body?.responseElements ?? {}) as {
       credentials?: { accessKeyId: string };
@@ -99,7 +98,7 @@ test('an operator lists who can use a key, and resets a policy that locks everyo
   await reset();
   await kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
   await assert.rejects(reset(), /can change the policy/);
-  const events = await Array.fromAsync(readJournalFiles(join(server.data, 'journal')), parseEnvelope);
+  const events = await Array.fromAsync(readJournal(server.data), parseEnvelope);
   const event = events.find(({ name, account }) => name === 'ResetKeyPolicy' && account === '000000000000');
   assert.deepEqual(event?.resources, [KeyId]);
 });

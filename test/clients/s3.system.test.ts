@@ -33,7 +33,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
 import { requirePrograms } from '../support/programs.ts';
-import { startServer, type TestServer } from '../support/server.ts';
+import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { aws, clientEnvironment, readCredentials } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
@@ -220,7 +220,7 @@ describe('the AWS SDK for JavaScript', () => {
     await fails(s3.send(open), 'AccessControlListNotSupported', 400);
   });
 
-  test('does not retry an object that was altered on disk', async () => {
+  test('does not retry an object that was altered on disk', folderOnly, async () => {
     await s3.send(new PutObjectCommand({ ...object('altered'), Body: 'a'.repeat(123_456) }));
     const objects = join(server.data, 'objects');
     const path = readdirSync(objects, { recursive: true })

@@ -4,9 +4,11 @@ import { readFileSync } from 'node:fs';
 import { after, before, describe, test } from 'node:test';
 import { DeleteHsmCommand, DescribeClustersCommand, TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { cloudHsmClient, HsmUser, refusedWith, waitFor } from '../support/cloudhsm.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { killHsm, killProcesses } from '../support/processes.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
+await fileNeedsOneServer("kills the server's own HSMs and their host");
 const UNATTENDED = { TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] };
 const KEY = { label: 'kept', usage: 0, extractable: false };
 const BOB = { user: 'bob', password: 'bob-password' };

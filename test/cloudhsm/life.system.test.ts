@@ -13,6 +13,7 @@ import {
 } from '@aws-sdk/client-cloudhsm-v2';
 import { unlock } from '../../src/hsm/client/unlock.ts';
 import { connectByIdentity, HsmUser, ZONES } from '../support/cloudhsm.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
 let server: TestServer;
@@ -40,14 +41,18 @@ test('a cluster is created, initialized under the customer CA and activated', as
   assert.deepEqual(Object.keys(cluster?.SubnetMapping ?? {}), [...ZONES]);
 });
 
-test('activation makes an encrypted backup in a private file', async () => {
-  const [backup] = await user.readyBackups(id, 1);
-  const path = join(server.data, 'hsm-backups', backup?.BackupId ?? '');
-  assert.equal(statSync(path).mode & 0o777, 0o600);
-  assert.equal(readFileSync(path).subarray(0, 8).toString(), 'LKHSMBK1');
-  for (const name of ['hsm', 'hsm-marks', 'hsm-backups'])
-    assert.equal(statSync(join(server.data, name)).mode & 0o777, 0o700);
-});
+test(
+  'activation makes an encrypted backup in a private file',
+  needsOneServer('looks at the files in the data folder'),
+  async () => {
+    const [backup] = await user.readyBackups(id, 1);
+    const path = join(server.data, 'hsm-backups', backup?.BackupId ?? '');
+    assert.equal(statSync(path).mode & 0o777, 0o600);
+    assert.equal(readFileSync(path).subarray(0, 8).toString(), 'LKHSMBK1');
+    for (const name of ['hsm', 'hsm-marks', 'hsm-backups'])
+      assert.equal(statSync(join(server.data, name)).mode & 0o777, 0o700);
+  },
+);
 
 test('a second HSM waits for approval, then has the same users and keys', async () => {
   const admin = await user.login(id, first);
@@ -63,7 +68,7 @@ test('a second HSM waits for approval, then has the same users and keys', async 
 test('deleting an HSM makes a backup and removes its files, and keys can be created again', async () => {
   await user.deleteHsm(id, second);
   await user.readyBackups(id, 3);
-  assert.deepEqual(readdirSync(join(server.data, 'hsm')), [first]);
+  assert.deepEqual(readdirSync(server.hsms), [first]);
   const alice = await user.login(id, first, ALICE);
   // The other HSM learns of the removal a moment later.
   for (;;) {

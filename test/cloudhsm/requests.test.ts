@@ -21,6 +21,7 @@ import {
 import { rawCaller } from '../clients/raw.ts';
 import { HsmUser, SUBNETS, ZONES } from '../support/cloudhsm.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
 let server: TestServer;
@@ -104,7 +105,7 @@ test('invalid certificates are refused, and the cluster does not change', async 
   assert.equal((await user.cluster(id))?.State, 'UNINITIALIZED');
 });
 
-test('invalid HSMs are refused', async () => {
+test('invalid HSMs are refused', async (t) => {
   const add = (AvailabilityZone: string, IpAddress?: string, ClusterId = id) =>
     user.client.send(
       new CreateHsmCommand({ ClusterId, AvailabilityZone, ...(IpAddress !== undefined && { IpAddress }) }),
@@ -113,9 +114,11 @@ test('invalid HSMs are refused', async () => {
   await refused(add('us-east-1c'), /no subnet in us-east-1c/);
   await assert.rejects(add(ZONES[0], undefined, 'cluster-aaaaaaaaaaa'), CloudHsmResourceNotFoundException);
   const empty = await user.create();
-  await refused(add(ZONES[0], '127.0.0.1', empty), /127\.96\.0\.1 to/);
-  const taken = (await user.hsm(id, hsm))?.EniIp;
-  await refused(add(ZONES[0], taken, empty), /in use/);
+  await t.test('for their address', needsOneServer('gives each HSM an address of its own'), async () => {
+    await refused(add(ZONES[0], '127.0.0.1', empty), /127\.96\.0\.1 to/);
+    const taken = (await user.hsm(id, hsm))?.EniIp;
+    await refused(add(ZONES[0], taken, empty), /in use/);
+  });
   await refused(user.client.send(new DeleteHsmCommand({ ClusterId: id })), /one of HsmId, EniId and EniIp/);
   const other = new DeleteHsmCommand({ ClusterId: empty, HsmId: hsm });
   await assert.rejects(user.client.send(other), CloudHsmResourceNotFoundException);

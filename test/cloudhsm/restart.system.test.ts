@@ -6,9 +6,11 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { TagResourceCommand } from '@aws-sdk/client-cloudhsm-v2';
 import { cloudHsmClient, HsmUser } from '../support/cloudhsm.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { processesOf } from '../support/processes.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 
+await fileNeedsOneServer("damages the files of the server's own HSMs");
 const UNATTENDED = { TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] };
 const BOB = { user: 'bob', password: 'bob-password' };
 

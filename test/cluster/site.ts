@@ -9,7 +9,7 @@ import { createSealFile } from '../../src/engine/seal/file.ts';
 import { Checker, findLeader, until } from '../../tools/cluster/checker.ts';
 import { Client } from '../../tools/cluster/client.ts';
 import { bucketFlags, findPorts, startLockholmStore } from '../support/buckets.ts';
-import { createRootKey } from '../support/nodes.ts';
+import { createRootKey, STORE_SIZE } from '../support/nodes.ts';
 import { sql, startPostgres, type TestPostgres, unprivileged } from '../support/postgres.ts';
 import { processesOf } from '../support/processes.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
@@ -88,7 +88,7 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string)
 
   const [seal, objects, port] = [join(folder, 'seal'), store.newPrefix(), await findPorts()];
   createSealFile(seal);
-  const common = ['--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
+  const common = [STORE_SIZE, '--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
   const nodes = await Array.fromAsync([0, 1, 2], async (i) => {
     const link = new Link(() => primary.port);
     const url = first.url.replace(`:${first.port}/`, `:${await link.listen()}/`);

@@ -111,7 +111,12 @@ const FIRST_KEY = ['lockholm', 'account', 'create-access-key', '000000000000'];
 test('the chart passes the linter, and refuses unsafe values', async () => {
   const page = readFileSync(join(project, 'docs', 'operate', 'kubernetes.md'), 'utf8');
   writeFileSync(join(folder, 'values.yaml'), page.split('```yaml')[1]?.split('```')[0] ?? '');
-  const least = set('image=lockholm', 'database.url=postgres://lockholm@db:5432/lockholm', 'tls.secret=tls');
+  const least = set(
+    'image=lockholm',
+    'database.url=postgres://lockholm@db:5432/lockholm',
+    'database.size=100GiB',
+    'tls.secret=tls',
+  );
   await run(['helm', 'lint', '--strict', chart, ...least, '--values', 'values.yaml']);
   assert.match(
     await template(...least, '--values', 'values.yaml'),
@@ -119,6 +124,7 @@ test('the chart passes the linter, and refuses unsafe values', async () => {
   );
   assert.equal(parse(readFileSync(join(chart, 'Chart.yaml'), 'utf8')).appVersion, lockholmVersion());
   await assert.rejects(template(...least, ...set('tls.secret=')), /set tls.secret/);
+  await assert.rejects(template(...least, ...set('database.size=')), /set database.size/);
   await assert.rejects(
     template(...least, ...set('database.url=postgres://a:b@db/c')),
     /must not contain the password/,
@@ -147,7 +153,7 @@ test('the pod of the chart serves, passes its probes, gives a first key, and lea
   const rendered = await template(
     '--values',
     'values.json',
-    ...set('image=lockholm', `database.url=${url}`, 'tls.secret=lockholm-tls'),
+    ...set('image=lockholm', `database.url=${url}`, 'database.size=100GiB', 'tls.secret=lockholm-tls'),
   );
   const objects = Object.fromEntries(
     parseAllDocuments(rendered).map((each) => [each.get('kind'), each.toJS()]),
@@ -183,9 +189,9 @@ test('the pod of the chart serves, passes its probes, gives a first key, and lea
 
 test('a node of the Compose file serves, passes its health check, and gives a first key', async (t) => {
   const file = join(project, 'packaging', 'compose.yaml');
-  const { services } = JSON.parse(
-    await run(['docker-compose', '--file', file, 'config', '--format', 'json']),
-  );
+  const render = ['docker-compose', '--file', file, 'config', '--format', 'json'];
+  await assert.rejects(run(render), /STORE_SIZE.*the disk space that the database may use/);
+  const { services } = JSON.parse(await run(render, { STORE_SIZE: '20GiB' }));
   const { entrypoint, environment: env, healthcheck } = services['node-1'];
   const host = await startHost(t, 'compose-host');
   const secrets = { seal: read('seal'), ...host.secret, 'database-password': `${POSTGRES_PASSWORD}\n` };

@@ -13,8 +13,10 @@ import { BLOCK_SIZE } from '../../src/volume-host/layout.ts';
 import { filesIn, until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { blockOf } from '../support/ebs.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { startVolumeSite } from './site.ts';
 
+await fileNeedsOneServer('restores data folders; test/backup/volume-host.system.test.ts restores nodes');
 const site = await startVolumeSite();
 after(() => site[Symbol.asyncDispose]());
 const { ebs, path } = site;

@@ -14,6 +14,7 @@ import { element, policyOf } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { blockOf, putInput } from '../support/ebs.ts';
 import { NbdClient } from '../support/nbd-client.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import {
   allowed,
   attachment,
@@ -158,19 +159,23 @@ test('the key of an earlier attachment opens nothing', async () => {
   }
 });
 
-test('a copy of the database does not give the key of an unencrypted volume', async () => {
-  const VolumeId = await site.newVolume();
-  await ec2('AttachVolume', attachment(VolumeId));
-  const given = await connection(VolumeId);
-  await site.use('data');
-  using rows = openUnverifiedRows(storePath(site.path('data')));
-  const salt = Buffer.from(
-    (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment?.salt ?? assert.fail(),
-    'base64',
-  );
-  assert.notDeepEqual(deriveBlocks(salt, 'lockholm/volume-attachment/1', salt, 1), given.psk);
-  assert.deepEqual((await connection(VolumeId)).psk, given.psk);
-});
+test(
+  'a copy of the database does not give the key of an unencrypted volume',
+  needsOneServer('reads the file of SQLite'),
+  async () => {
+    const VolumeId = await site.newVolume();
+    await ec2('AttachVolume', attachment(VolumeId));
+    const given = await connection(VolumeId);
+    await site.use('data');
+    using rows = openUnverifiedRows(storePath(site.path('data')));
+    const salt = Buffer.from(
+      (await listDisks(rows)).find(({ id }) => id === VolumeId)?.attachment?.salt ?? assert.fail(),
+      'base64',
+    );
+    assert.notDeepEqual(deriveBlocks(salt, 'lockholm/volume-attachment/1', salt, 1), given.psk);
+    assert.deepEqual((await connection(VolumeId)).psk, given.psk);
+  },
+);
 
 test('concurrent calls with one ClientToken create one volume', async () => {
   const input = { ...ZONE, Size: 1, ...encrypted, ClientToken: 'once' };
@@ -195,7 +200,7 @@ test('a snapshot that completes has exactly the blocks of its checksum, whatever
 test('racing calls on one volume have one winner, and leave no grant or image behind', async () => {
   const [key, second] = [await site.newKey(), await site.newKey()];
   const images = async () =>
-    (await readdir(site.path('data/volumes'), { recursive: true })).filter((name) =>
+    (await readdir(site.server().volumes, { recursive: true })).filter((name) =>
       /\/(?:vol|snap|source)-[^/]*\.map$/.test(name),
     );
   const before = new Set(await images());
@@ -255,25 +260,29 @@ test('after a restart, a volume whose grant was revoked stays closed', async () 
   await site.settled(VolumeId);
 });
 
-test('a restored server gives nothing to an old connection key, or to a share, while the owner is suspended', async () => {
-  const SnapshotId = await ebs.upload({ 0: 'open' });
-  await site.share(SnapshotId);
-  const VolumeId = await site.newVolume({ SnapshotId });
-  await ec2('AttachVolume', attachment(VolumeId));
-  const old = await connection(VolumeId);
-  await site.operator('PruneBackup');
-  await site.lose();
-  await site.restore('data');
-  await site.use('data');
-  await refused('lockholm:GetVolumeConnection', { VolumeId });
-  await refused('CreateVolume', { ...ZONE, SnapshotId }, other);
-  await site.operator('PromoteServer', { UpToDate: true });
-  await ec2('AttachVolume', attachment(await site.settled(VolumeId)));
-  const given = await connection(VolumeId);
-  await assert.rejects(NbdClient.open({ ...old, port: given.port }));
-  using disk = await NbdClient.open(given);
-  assert.equal(String(await disk.read(0, 4)), 'open');
-});
+test(
+  'a restored server gives nothing to an old connection key, or to a share, while the owner is suspended',
+  needsOneServer('restores a data folder'),
+  async () => {
+    const SnapshotId = await ebs.upload({ 0: 'open' });
+    await site.share(SnapshotId);
+    const VolumeId = await site.newVolume({ SnapshotId });
+    await ec2('AttachVolume', attachment(VolumeId));
+    const old = await connection(VolumeId);
+    await site.operator('PruneBackup');
+    await site.lose();
+    await site.restore('data');
+    await site.use('data');
+    await refused('lockholm:GetVolumeConnection', { VolumeId });
+    await refused('CreateVolume', { ...ZONE, SnapshotId }, other);
+    await site.operator('PromoteServer', { UpToDate: true });
+    await ec2('AttachVolume', attachment(await site.settled(VolumeId)));
+    const given = await connection(VolumeId);
+    await assert.rejects(NbdClient.open({ ...old, port: given.port }));
+    using disk = await NbdClient.open(given);
+    assert.equal(String(await disk.read(0, 4)), 'open');
+  },
+);
 
 test('one account cannot take all connections of the volume host, even with concurrent calls', async () => {
   const create = async () => element(await ec2('CreateVolume', { ...ZONE, Size: 1 }, other), 'volumeId');

@@ -228,7 +228,7 @@ test('descendants share the data key under the same KMS key, and get a new one u
 
 test('a volume from an unencrypted snapshot can be encrypted, and deleting the source erases the plaintext', async () => {
   const isStored = async () =>
-    [...(await filesIn(site.path('data/volumes'))).values()].some((text) => text.includes('public'));
+    [...(await filesIn(site.server().volumes)).values()].some((text) => text.includes('public'));
   const SnapshotId = await snapshotWith('public');
   const encrypted = await create({ SnapshotId, Encrypted: true });
   assert.ok(await isStored());

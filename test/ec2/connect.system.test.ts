@@ -16,6 +16,7 @@ import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { lockholmMain } from '../support/environment.ts';
 import { be, NbdClient, optionBytes, READ, requestBytes, WRITE } from '../support/nbd-client.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -111,24 +112,28 @@ test('a read that is always cut off fails, and the connection stays usable', asy
   assert.deepEqual(await nbd.read(0, 2), Buffer.alloc(2));
 });
 
-test('a client outlasts a kill of the host and a restart of the server, and sees growth when it reopens', async () => {
-  const id = await attached();
-  await using served = await serve(id);
-  assert.equal(statSync(served.path).mode & 0o777, 0o600);
-  using nbd = await NbdClient.open(served.path);
-  const data = randomBytes(32 * MIB);
-  const writing = nbd.write(0, data);
-  killHost();
-  await writing;
-  await site.ec2('ModifyVolume', { VolumeId: id, Size: 2 });
-  await site.server().stop();
-  const reading = nbd.read(0, data.length);
-  await served.shown('requests wait');
-  await site.use('data');
-  assert.ok((await reading).equals(data));
-  const { stdout } = await run('qemu-img', 'info', '--output=json', served.uri);
-  assert.equal(JSON.parse(stdout)['virtual-size'], 2 ** 31);
-});
+test(
+  'a client outlasts a kill of the host and a restart of the server, and sees growth when it reopens',
+  needsOneServer("kills the server's own volume host"),
+  async () => {
+    const id = await attached();
+    await using served = await serve(id);
+    assert.equal(statSync(served.path).mode & 0o777, 0o600);
+    using nbd = await NbdClient.open(served.path);
+    const data = randomBytes(32 * MIB);
+    const writing = nbd.write(0, data);
+    killHost();
+    await writing;
+    await site.ec2('ModifyVolume', { VolumeId: id, Size: 2 });
+    await site.server().stop();
+    const reading = nbd.read(0, data.length);
+    await served.shown('requests wait');
+    await site.use('data');
+    assert.ok((await reading).equals(data));
+    const { stdout } = await run('qemu-img', 'info', '--output=json', served.uri);
+    assert.equal(JSON.parse(stdout)['virtual-size'], 2 ** 31);
+  },
+);
 
 test('with a disabled key, requests wait after a restart until it is enabled', async () => {
   const KeyId = await site.newKey();
@@ -235,7 +240,9 @@ test('a server with a trusted certificate instead of the key is refused', async 
 });
 
 test('a mounted ext4 is clean and complete after kills of the host', {
-  skip: !canMount && 'needs root, FUSE and loop devices',
+  skip:
+    (!canMount && 'needs root, FUSE and loop devices') ||
+    needsOneServer("kills the server's own volume host").skip,
 }, async () => {
   await using served = await serve(await attached());
   const cwd = site.path('ext4');
@@ -281,7 +288,7 @@ test('the commands of the guide work, and leave no plaintext in the data folder'
   assert.equal(code, 0, stderr);
   assert.match(stdout, /mount -o loop.*Images are identical/s);
   await until(async () => !existsSync(`${cwd}/disk.sock`));
-  for (const [name, text] of await filesIn(site.path('data/volumes')))
+  for (const [name, text] of await filesIn(site.server().volumes))
     assert.doesNotMatch(text, /attack at dawn|lost\+found/, name);
   assert.doesNotMatch(stderr + site.server().logged(), /ExperimentalWarning/);
 });

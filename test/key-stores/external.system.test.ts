@@ -12,6 +12,7 @@ import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { freeAddress } from '../support/free-address.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer } from '../support/server.ts';
 import { certificateFor, FakeProxy } from '../support/xks-proxy.ts';
 
@@ -153,32 +154,36 @@ test('a volume works under the key, and its copy outlasts a failure of the proxy
   await ec2('DetachVolume', { VolumeId });
 });
 
-test('the store works after a rotation of the domain key and a restore, but not during a drill', async () => {
-  await succeeds(server.command('domain', 'rotate', '--wait'));
-  assert.equal(await decrypt(), 'text');
-  await succeeds(server.command('backup', 'create', path('backup')));
-  const data = path('restored');
-  const seal = `--seal=${join(server.data, 'seal')}`;
-  await succeeds(lockholm(['backup', 'restore', path('backup'), '--data', data, seal]));
-  const restored = await startServer({ data, args: [allowList, seal] });
-  const account = arn.split(':')[4] ?? '';
-  const created = await succeeds(
-    lockholm(['account', 'create-access-key', account, '--json', '--data', data]),
-  );
-  const [accessKeyId = '', secretAccessKey = ''] = ['AccessKeyId', 'SecretAccessKey'].map(
-    (name) => new RegExp(`"${name}": ?"([^"]+)"`).exec(created)?.[1],
-  );
-  const kms = new KMSClient({
-    endpoint: restored.endpoint,
-    region: 'us-east-1',
-    credentials: { accessKeyId, secretAccessKey },
-  });
-  try {
-    await assert.rejects(decrypt(kms), { name: 'KMSInvalidStateException' });
-    await succeeds(lockholm(['backup', 'promote', '--data', data]));
-    assert.equal(await decrypt(kms), 'text');
-  } finally {
-    kms.destroy();
-    await restored.stop();
-  }
-});
+test(
+  'the store works after a rotation of the domain key and a restore, but not during a drill',
+  needsOneServer('restores a data folder'),
+  async () => {
+    await succeeds(server.command('domain', 'rotate', '--wait'));
+    assert.equal(await decrypt(), 'text');
+    await succeeds(server.command('backup', 'create', path('backup')));
+    const data = path('restored');
+    const seal = `--seal=${join(server.data, 'seal')}`;
+    await succeeds(lockholm(['backup', 'restore', path('backup'), '--data', data, seal]));
+    const restored = await startServer({ data, args: [allowList, seal] });
+    const account = arn.split(':')[4] ?? '';
+    const created = await succeeds(
+      lockholm(['account', 'create-access-key', account, '--json', '--data', data]),
+    );
+    const [accessKeyId = '', secretAccessKey = ''] = ['AccessKeyId', 'SecretAccessKey'].map(
+      (name) => new RegExp(`"${name}": ?"([^"]+)"`).exec(created)?.[1],
+    );
+    const kms = new KMSClient({
+      endpoint: restored.endpoint,
+      region: 'us-east-1',
+      credentials: { accessKeyId, secretAccessKey },
+    });
+    try {
+      await assert.rejects(decrypt(kms), { name: 'KMSInvalidStateException' });
+      await succeeds(lockholm(['backup', 'promote', '--data', data]));
+      assert.equal(await decrypt(kms), 'text');
+    } finally {
+      kms.destroy();
+      await restored.stop();
+    }
+  },
+);

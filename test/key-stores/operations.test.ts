@@ -7,6 +7,7 @@ import { credentialBinding, credentialTable, keyStoreTable } from '../../src/ser
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { TestKeyStore } from '../support/key-store.ts';
 import { OTHER_ACCOUNT } from '../support/kms.ts';
+import { needsOneServer } from '../support/one-server.ts';
 
 const store = new TestKeyStore();
 before(() => store.start());
@@ -85,20 +86,24 @@ test('a rotation of the domain key re-encrypts the stored password', async () =>
   assert.deepEqual(await bindingOf('store-credential', row, rows), credentialBinding(found.value));
 });
 
-test('a replaced password is erased from the files of the database', async () => {
-  const { kms } = store;
-  const [old] = await kms.rows.scan(credentialTable, '', { limit: 1 });
-  assert.ok(old);
-  const { KeyStorePassword } = store.request;
-  await kms.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, KeyStorePassword });
-  await kms.runJobs();
-  for (const name of await readdir(kms.folder))
-    if (name.startsWith('lockholm.db'))
-      assert.ok(
-        !(await readFile(join(kms.folder, name))).includes(old.value.token),
-        `the token is in ${name}`,
-      );
-});
+test(
+  'a replaced password is erased from the files of the database',
+  needsOneServer('searches the file of SQLite'),
+  async () => {
+    const { kms } = store;
+    const [old] = await kms.rows.scan(credentialTable, '', { limit: 1 });
+    assert.ok(old);
+    const { KeyStorePassword } = store.request;
+    await kms.call('UpdateCustomKeyStore', { CustomKeyStoreId: id, KeyStorePassword });
+    await kms.runJobs();
+    for (const name of await readdir(kms.folder))
+      if (name.startsWith('lockholm.db'))
+        assert.ok(
+          !(await readFile(join(kms.folder, name))).includes(old.value.token),
+          `the token is in ${name}`,
+        );
+  },
+);
 
 test('a store is found by id or by name, in its account and Region', async () => {
   const { kms } = store;

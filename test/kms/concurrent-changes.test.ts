@@ -4,6 +4,7 @@ import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import type { ServiceError } from '../../src/core/errors.ts';
 import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
+import { needsOneServer } from '../support/one-server.ts';
 
 const AT_ONCE = 60;
 
@@ -148,59 +149,71 @@ for (const [operation, first] of [
   ['CreateAlias', undefined],
   ['UpdateAlias', 'CreateAlias'],
 ] as const) {
-  test(`${operation} while its key is destroyed leaves no alias behind`, async () => {
-    const [KeyId, other] = [await newKey(), await newKey()];
-    const AliasName = `alias/late-${operation}`;
-    if (first !== undefined) await kms.call(first, { AliasName, TargetKeyId: other });
-    const { aliases } = kms.kms;
-    const count = aliases.listOfKey.bind(aliases);
-    let destroyed = false;
-    aliases.listOfKey = async (...args) => {
-      const counted = await count(...args);
-      if (!destroyed) {
-        destroyed = true;
-        await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-        for (let day = 0; day < 8; day++) {
-          kms.clock.time += DAY_MS;
-          await kms.call('GenerateRandom', { NumberOfBytes: 1 });
+  test(
+    `${operation} while its key is destroyed leaves no alias behind`,
+    needsOneServer('replaces a method of one node'),
+    async () => {
+      const [KeyId, other] = [await newKey(), await newKey()];
+      const AliasName = `alias/late-${operation}`;
+      if (first !== undefined) await kms.call(first, { AliasName, TargetKeyId: other });
+      const { aliases } = kms.kms;
+      const count = aliases.listOfKey.bind(aliases);
+      let destroyed = false;
+      aliases.listOfKey = async (...args) => {
+        const counted = await count(...args);
+        if (!destroyed) {
+          destroyed = true;
+          await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+          for (let day = 0; day < 8; day++) {
+            kms.clock.time += DAY_MS;
+            await kms.call('GenerateRandom', { NumberOfBytes: 1 });
+          }
+          await kms.runJobs();
+          assert.equal((await kms.error('DescribeKey', { KeyId })).code, 'NotFoundException');
         }
-        await kms.runJobs();
-        assert.equal((await kms.error('DescribeKey', { KeyId })).code, 'NotFoundException');
+        return counted;
+      };
+      try {
+        assert.equal(
+          (await kms.error(operation, { AliasName, TargetKeyId: KeyId })).code,
+          'NotFoundException',
+        );
+      } finally {
+        aliases.listOfKey = count;
       }
-      return counted;
-    };
-    try {
-      assert.equal((await kms.error(operation, { AliasName, TargetKeyId: KeyId })).code, 'NotFoundException');
-    } finally {
-      aliases.listOfKey = count;
-    }
-    assert.ok(destroyed);
-    const found = await kms.error('DescribeKey', { KeyId: AliasName }).catch(() => undefined);
-    assert.equal(found?.code, first === undefined ? 'NotFoundException' : undefined);
-  });
+      assert.ok(destroyed);
+      const found = await kms.error('DescribeKey', { KeyId: AliasName }).catch(() => undefined);
+      assert.equal(found?.code, first === undefined ? 'NotFoundException' : undefined);
+    },
+  );
 }
 
-test('an alias that moves to a protected key after a call was authorised is not changed', async (t) => {
-  const Statement = [
-    { Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' },
-    { Effect: 'Deny', Principal: '*', Action: ['kms:UpdateAlias', 'kms:DeleteAlias'], Resource: '*' },
-  ];
-  const open = (await kms.call('CreateKey')).KeyMetadata.KeyId;
-  const guarded = (await kms.call('CreateKey', { Policy: JSON.stringify({ Statement }) })).KeyMetadata.KeyId;
-  const { aliases } = kms.kms;
-  for (const operation of ['UpdateAlias', 'DeleteAlias']) {
-    const AliasName = `alias/${operation}`;
-    await kms.call('CreateAlias', { AliasName, TargetKeyId: open });
-    const findThenMove: typeof aliases.find = async (...name) => {
-      const found = await aliases.find(...name);
-      await kms.call('DeleteAlias', { AliasName });
-      await kms.call('CreateAlias', { AliasName, TargetKeyId: guarded });
-      return found;
-    };
-    t.mock.method(aliases, 'find', findThenMove, { times: 1 });
-    assert.equal(
-      (await kms.error(operation, { AliasName, TargetKeyId: open })).code,
-      'AccessDeniedException',
-    );
-  }
-});
+test(
+  'an alias that moves to a protected key after a call was authorised is not changed',
+  needsOneServer('replaces a method of one node'),
+  async (t) => {
+    const Statement = [
+      { Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' },
+      { Effect: 'Deny', Principal: '*', Action: ['kms:UpdateAlias', 'kms:DeleteAlias'], Resource: '*' },
+    ];
+    const open = (await kms.call('CreateKey')).KeyMetadata.KeyId;
+    const guarded = (await kms.call('CreateKey', { Policy: JSON.stringify({ Statement }) })).KeyMetadata
+      .KeyId;
+    const { aliases } = kms.kms;
+    for (const operation of ['UpdateAlias', 'DeleteAlias']) {
+      const AliasName = `alias/${operation}`;
+      await kms.call('CreateAlias', { AliasName, TargetKeyId: open });
+      const findThenMove: typeof aliases.find = async (...name) => {
+        const found = await aliases.find(...name);
+        await kms.call('DeleteAlias', { AliasName });
+        await kms.call('CreateAlias', { AliasName, TargetKeyId: guarded });
+        return found;
+      };
+      t.mock.method(aliases, 'find', findThenMove, { times: 1 });
+      assert.equal(
+        (await kms.error(operation, { AliasName, TargetKeyId: open })).code,
+        'AccessDeniedException',
+      );
+    }
+  },
+);

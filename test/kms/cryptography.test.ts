@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
+import { needsOneServer } from '../support/one-server.ts';
 
 let kms: TestKms;
 let key: { KeyId: string; Arn: string; CurrentKeyMaterialId: string };
@@ -105,45 +106,49 @@ test('another account can neither use a key nor learn whether one exists', async
   assert.equal((await kms.error('Decrypt', { CiphertextBlob }, options)).code, 'AccessDeniedException');
 });
 
-test("a ciphertext that names another account's key is refused before any key is touched", async (t) => {
-  const EncryptionContext = { a: 'b' };
-  const { CiphertextBlob: blob } = await kms.call('Encrypt', {
-    KeyId: key.KeyId,
-    Plaintext: plain,
-    EncryptionContext,
-  });
-  const changed = (from: number, to: number) => {
-    const copy = Buffer.from(blob);
-    for (let at = from; at < to; at++) copy[at] = (copy[at] ?? 0) ^ 0xff;
-    return copy;
-  };
-  const options = { account: OTHER_ACCOUNT };
-  const DestinationKeyId = (await otherKey()).KeyId;
-  const looked = t.mock.method(kms.kms.keys, 'get');
-  const opened = t.mock.method(kms.kms.materials, 'find');
-  for (const [operation, context, more, lookUps] of [
-    // The row has the policy that refuses. The material is not looked for.
-    ['Decrypt', 'EncryptionContext', {}, 1],
-    ['ReEncrypt', 'SourceEncryptionContext', { DestinationKeyId }, 2],
-  ] as const) {
-    const code = async (CiphertextBlob: Buffer, value: object = EncryptionContext) => {
-      looked.mock.resetCalls();
-      const error = await kms.error(operation, { CiphertextBlob, [context]: value, ...more }, options);
-      assert.deepEqual([looked.mock.callCount(), opened.mock.callCount()], [lookUps, 0]);
-      return error.code;
+test(
+  "a ciphertext that names another account's key is refused before any key is touched",
+  needsOneServer('replaces a method of one node'),
+  async (t) => {
+    const EncryptionContext = { a: 'b' };
+    const { CiphertextBlob: blob } = await kms.call('Encrypt', {
+      KeyId: key.KeyId,
+      Plaintext: plain,
+      EncryptionContext,
+    });
+    const changed = (from: number, to: number) => {
+      const copy = Buffer.from(blob);
+      for (let at = from; at < to; at++) copy[at] = (copy[at] ?? 0) ^ 0xff;
+      return copy;
     };
-    assert.equal(await code(blob), 'AccessDeniedException');
-    // Another context, key, material, nonce, tag.
-    assert.equal(await code(blob, {}), 'AccessDeniedException');
-    for (const [from, to] of [
-      [8, 24],
-      [24, 56],
-      [56, 72],
-      [blob.length - 16, blob.length],
-    ] as const)
-      assert.equal(await code(changed(from, to)), 'AccessDeniedException');
-  }
-});
+    const options = { account: OTHER_ACCOUNT };
+    const DestinationKeyId = (await otherKey()).KeyId;
+    const looked = t.mock.method(kms.kms.keys, 'get');
+    const opened = t.mock.method(kms.kms.materials, 'find');
+    for (const [operation, context, more, lookUps] of [
+      // The row has the policy that refuses. The material is not looked for.
+      ['Decrypt', 'EncryptionContext', {}, 1],
+      ['ReEncrypt', 'SourceEncryptionContext', { DestinationKeyId }, 2],
+    ] as const) {
+      const code = async (CiphertextBlob: Buffer, value: object = EncryptionContext) => {
+        looked.mock.resetCalls();
+        const error = await kms.error(operation, { CiphertextBlob, [context]: value, ...more }, options);
+        assert.deepEqual([looked.mock.callCount(), opened.mock.callCount()], [lookUps, 0]);
+        return error.code;
+      };
+      assert.equal(await code(blob), 'AccessDeniedException');
+      // Another context, key, material, nonce, tag.
+      assert.equal(await code(blob, {}), 'AccessDeniedException');
+      for (const [from, to] of [
+        [8, 24],
+        [24, 56],
+        [56, 72],
+        [blob.length - 16, blob.length],
+      ] as const)
+        assert.equal(await code(changed(from, to)), 'AccessDeniedException');
+    }
+  },
+);
 
 const otherKey = async () => (await kms.call('CreateKey', {}, { account: OTHER_ACCOUNT })).KeyMetadata;
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { FOREVER, importing, NEW } from './importing.ts';
 
 let kms: TestKms;
@@ -223,23 +224,27 @@ test('a reimport leaves a disabled key disabled, but enables a key that is pendi
   assert.equal((await describe(KeyId)).KeyState, 'Enabled');
 });
 
-test('deleted material and used import keys are erased from all files', async () => {
-  const { KeyId } = await emptyKey();
-  const input = await request(KeyId, randomBytes(32));
-  const tokens = async (table: 'material' | 'import-key') =>
-    (await rowsOf(table, KeyId)).map(({ value }) => value.token.slice(0, 60));
-  const inFiles = async (token: string) => {
-    const names = ['lockholm.db', 'lockholm.db-wal'].map((name) => join(kms.folder, name));
-    const files = await Promise.all(names.map((name) => readFile(name).catch(() => Buffer.alloc(0))));
-    return files.some((file) => file.includes(token));
-  };
-  const [importKey = ''] = await tokens('import-key');
-  assert.ok(await inFiles(importKey));
-  await kms.call('ImportKeyMaterial', input);
-  await runJobs();
-  assert.equal(await inFiles(importKey), false);
-  const [material = ''] = await tokens('material');
-  assert.ok(await inFiles(material));
-  await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.equal(await inFiles(material), false);
-});
+test(
+  'deleted material and used import keys are erased from all files',
+  needsOneServer('searches the file of SQLite'),
+  async () => {
+    const { KeyId } = await emptyKey();
+    const input = await request(KeyId, randomBytes(32));
+    const tokens = async (table: 'material' | 'import-key') =>
+      (await rowsOf(table, KeyId)).map(({ value }) => value.token.slice(0, 60));
+    const inFiles = async (token: string) => {
+      const names = ['lockholm.db', 'lockholm.db-wal'].map((name) => join(kms.folder, name));
+      const files = await Promise.all(names.map((name) => readFile(name).catch(() => Buffer.alloc(0))));
+      return files.some((file) => file.includes(token));
+    };
+    const [importKey = ''] = await tokens('import-key');
+    assert.ok(await inFiles(importKey));
+    await kms.call('ImportKeyMaterial', input);
+    await runJobs();
+    assert.equal(await inFiles(importKey), false);
+    const [material = ''] = await tokens('material');
+    assert.ok(await inFiles(material));
+    await kms.call('DeleteImportedKeyMaterial', { KeyId });
+    assert.equal(await inFiles(material), false);
+  },
+);

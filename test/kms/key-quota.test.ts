@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 
+await fileNeedsOneServer('expects the exact quota, which nodes count approximately');
 let kms: TestKms;
 before(async () => {
   kms = await startKms({ keyQuota: 3 });

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 
+await fileNeedsOneServer('expects one quota, and each node has its own');
 let kms: TestKms;
 let isOn = false;
 before(async () => {

@@ -5,6 +5,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { lockholm } from '../support/command-line.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { expectRefusal, type S3Call, s3Caller } from './s3-raw.ts';
@@ -75,45 +76,53 @@ describe('a stored object', () => {
     },
   );
 
-  test('leaves no plaintext of its body or metadata in the data folder', async () => {
-    const marker = 'plaintext-marker-7c1f';
-    const text = marker.repeat(10_000);
-    const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
-    const about = { 'x-amz-meta-note': marker, 'Content-Disposition': marker };
-    await put('/bucket/marked', text, about);
-    await put('/bucket/marked-kms', text, { ...about, ...kms });
-    // A body that fails at its end was on the disk for a while.
-    const failed = await s3('PUT', '/bucket/marked', {
-      body: text,
-      headers: { ...about, 'Content-MD5': hash('md5', 'other', 'base64') },
-    });
-    assert.equal(failed.code, 'BadDigest');
-    const forms = [marker, createHash('md5').update(text).digest('hex')];
-    for (const name of readdirSync(server.data, { recursive: true, withFileTypes: true })) {
-      if (!name.isFile()) continue;
-      const content = readFileSync(join(name.parentPath, name.name));
-      for (const form of forms) assert.ok(!content.includes(form), `${name.name} holds ${form}`);
-    }
-    assert.equal((await s3('GET', '/bucket/marked')).headers['x-amz-meta-note'], marker);
-  });
+  test(
+    'leaves no plaintext of its body or metadata in the data folder',
+    needsOneServer('looks at the files in the data folder'),
+    async () => {
+      const marker = 'plaintext-marker-7c1f';
+      const text = marker.repeat(10_000);
+      const kms = { 'x-amz-server-side-encryption': 'aws:kms' };
+      const about = { 'x-amz-meta-note': marker, 'Content-Disposition': marker };
+      await put('/bucket/marked', text, about);
+      await put('/bucket/marked-kms', text, { ...about, ...kms });
+      // A body that fails at its end was on the disk for a while.
+      const failed = await s3('PUT', '/bucket/marked', {
+        body: text,
+        headers: { ...about, 'Content-MD5': hash('md5', 'other', 'base64') },
+      });
+      assert.equal(failed.code, 'BadDigest');
+      const forms = [marker, createHash('md5').update(text).digest('hex')];
+      for (const name of readdirSync(server.data, { recursive: true, withFileTypes: true })) {
+        if (!name.isFile()) continue;
+        const content = readFileSync(join(name.parentPath, name.name));
+        for (const form of forms) assert.ok(!content.includes(form), `${name.name} holds ${form}`);
+      }
+      assert.equal((await s3('GET', '/bucket/marked')).headers['x-amz-meta-note'], marker);
+    },
+  );
 });
 
-test('remnants of a deleted object leave the database when the domain key is rotated', async () => {
-  const generations = () => {
-    const files = ['lockholm.db', 'lockholm.db-wal'].map((name) =>
-      readFileSync(join(server.data, name), 'latin1'),
-    );
-    return new Set(files.join().match(/"generation":"[0-9a-f]{32}"/g));
-  };
-  await put('/bucket/kept', 'kept');
-  const before = generations();
-  await put('/bucket/deleted', 'deleted');
-  const own = generations().difference(before);
-  assert.equal(own.size, 1);
-  assert.equal((await s3('DELETE', '/bucket/deleted')).status, 204);
-  const { code, stderr } = await lockholm(['domain', 'rotate', '--wait', '--data', server.data]);
-  assert.equal(code, 0, stderr);
-  const left = generations();
-  assert.ok(left.size > 0 && left.isDisjointFrom(own));
-  assert.equal((await s3('GET', '/bucket/kept')).text, 'kept');
-});
+test(
+  'remnants of a deleted object leave the database when the domain key is rotated',
+  needsOneServer('searches the file of SQLite'),
+  async () => {
+    const generations = () => {
+      const files = ['lockholm.db', 'lockholm.db-wal'].map((name) =>
+        readFileSync(join(server.data, name), 'latin1'),
+      );
+      return new Set(files.join().match(/"generation":"[0-9a-f]{32}"/g));
+    };
+    await put('/bucket/kept', 'kept');
+    const before = generations();
+    await put('/bucket/deleted', 'deleted');
+    const own = generations().difference(before);
+    assert.equal(own.size, 1);
+    assert.equal((await s3('DELETE', '/bucket/deleted')).status, 204);
+    const { code, stderr } = await lockholm(['domain', 'rotate', '--wait', '--data', server.data]);
+    assert.equal(code, 0, stderr);
+    const left = generations();
+    assert.ok(left.size > 0 && left.isDisjointFrom(own));
+    assert.equal((await s3('GET', '/bucket/kept')).text, 'kept');
+  },
+);

@@ -3,9 +3,8 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { journalPath } from '../../src/operator/data-files.ts';
+import { readJournal } from '../../src/cli/audit/journal.ts';
 import { parseBody, parseEnvelope } from '../../src/platform/audit/entry.ts';
-import { readJournalFiles } from '../../src/platform/audit/journal/read-files.ts';
 import { collect } from '../audit/sample.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import {
@@ -149,7 +148,7 @@ test('the journal names every object that was removed, however long the list', a
   const keys = Array.from({ length: 40 }, (_, i) => `${i}`.padEnd(1000, 'k'));
   await Promise.all(keys.map((key) => put(pathTo('bucket', key), 'x')));
   const { headers } = await removeKeys('never-there', ...keys);
-  const parts = (await collect(readJournalFiles(journalPath(server.data))))
+  const parts = (await collect(readJournal(server.data)))
     .filter((entry) => parseEnvelope(entry).requestId === headers['x-amz-request-id'])
     .map((entry) => parseBody(entry)?.additionalEventData);
   assert.deepEqual(

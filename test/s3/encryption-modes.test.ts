@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { lockholm } from '../support/command-line.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { expectPut, expectRefusal, type Put, type Refused, type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -163,18 +164,22 @@ describe('a customer-provided key (SSE-C)', () => {
     assert.equal((await s3('GET', '/bucket/parts', { headers: own })).text, 'part');
   });
 
-  test('is not stored, and the custody report says who sees it', async () => {
-    const { stdout } = await lockholm(['audit', 'tail', '--data', server.data, '--json', '-n', '500']);
-    const stored = [
-      stdout,
-      server.logged(),
-      await readFile(join(server.data, 'lockholm.db'), 'latin1'),
-    ].join();
-    assert.ok(!stored.includes(first.toString('base64')) && !stored.includes(first.toString('latin1')));
-    const report = await lockholm(['custody', 'report', 's3://bucket/key', '--data', server.data]);
-    assert.match(report.stdout, /object, key sent by clients/);
-    assert.match(report.stdout, /^\s*whoever runs this server +yes, has the key +nobody$/m);
-  });
+  test(
+    'is not stored, and the custody report says who sees it',
+    needsOneServer('searches the file of SQLite'),
+    async () => {
+      const { stdout } = await lockholm(['audit', 'tail', '--data', server.data, '--json', '-n', '500']);
+      const stored = [
+        stdout,
+        server.logged(),
+        await readFile(join(server.data, 'lockholm.db'), 'latin1'),
+      ].join();
+      assert.ok(!stored.includes(first.toString('base64')) && !stored.includes(first.toString('latin1')));
+      const report = await lockholm(['custody', 'report', 's3://bucket/key', '--data', server.data]);
+      assert.match(report.stdout, /object, key sent by clients/);
+      assert.match(report.stdout, /^\s*whoever runs this server +yes, has the key +nobody$/m);
+    },
+  );
 });
 
 describe('two layers of encryption (DSSE-KMS)', () => {

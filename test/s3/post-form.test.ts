@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { text as readText } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { readCredentials } from '../clients/environment.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { type S3Call, type S3Reply, s3Caller, send } from './s3-raw.ts';
 
@@ -173,20 +174,24 @@ describe('a form', () => {
     assert.equal((await s3('GET', '/uploads/k')).code, 'NoSuchKey');
   });
 
-  test('that is refused is still received, because browsers read the response only afterwards', async () => {
-    const { hostname, port, host } = new URL(server.endpoint);
-    const body = formOf(
-      signed({ key: 'k' }, [{ key: 'k' }, ['content-length-range', 0, 6]]),
-      'x'.repeat(20_000_000),
-    );
-    const type = `Content-Type: multipart/form-data; boundary="${BOUNDARY}"`;
-    const socket = connect(Number(port), hostname);
-    socket.end(
-      `POST /uploads HTTP/1.1\r\nHost: ${host}\r\n${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
-    );
-    await once(socket, 'finish');
-    assert.match(await readText(socket), /<Code>EntityTooLarge</);
-  });
+  test(
+    'that is refused is still received, because browsers read the response only afterwards',
+    needsOneServer('half-closes its connection, which the proxy does not pass on'),
+    async () => {
+      const { hostname, port, host } = new URL(server.endpoint);
+      const body = formOf(
+        signed({ key: 'k' }, [{ key: 'k' }, ['content-length-range', 0, 6]]),
+        'x'.repeat(20_000_000),
+      );
+      const type = `Content-Type: multipart/form-data; boundary="${BOUNDARY}"`;
+      const socket = connect(Number(port), hostname);
+      socket.end(
+        `POST /uploads HTTP/1.1\r\nHost: ${host}\r\n${type}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+      );
+      await once(socket, 'finish');
+      assert.match(await readText(socket), /<Code>EntityTooLarge</);
+    },
+  );
 
   test('is subject to policy conditions on its lock', async () => {
     const Statement = {

@@ -6,6 +6,7 @@ import { temporaryFolder } from '../audit/sample.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { type AnyCredentials, credentialsIn, query } from '../clients/query.ts';
 import { lockholm } from '../support/command-line.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { expectPut, type S3Call, s3Caller, send } from './s3-raw.ts';
 
@@ -219,16 +220,20 @@ test('--s3-old-signatures off refuses URLs and forms', async (t) => {
   );
 });
 
-test('--dev accepts any signature, but not an expired URL or a request from a web site', async (t) => {
-  const dev = await startServer({ args: ['--dev'] });
-  t.after(() => dev.stop());
-  const by = { accessKeyId: 'test', secretAccessKey: 'any' };
-  await s3Caller(dev)('PUT', '/bucket', { credentials: by });
-  const url = presign('/bucket/posted', { by });
-  assert.deepEqual([await post({}, by, dev), await outcome(url, {}, dev)], [204, 200]);
-  assert.equal(await outcome(url.replace(FAR, '1'), {}, dev), 'AccessDenied');
-  assert.equal(await outcome(url, { headers: { origin: 'https://example.com' } }, dev), 'AccessDenied');
-});
+test(
+  '--dev accepts any signature, but not an expired URL or a request from a web site',
+  needsOneServer('uses --dev'),
+  async (t) => {
+    const dev = await startServer({ args: ['--dev'] });
+    t.after(() => dev.stop());
+    const by = { accessKeyId: 'test', secretAccessKey: 'any' };
+    await s3Caller(dev)('PUT', '/bucket', { credentials: by });
+    const url = presign('/bucket/posted', { by });
+    assert.deepEqual([await post({}, by, dev), await outcome(url, {}, dev)], [204, 200]);
+    assert.equal(await outcome(url.replace(FAR, '1'), {}, dev), 'AccessDenied');
+    assert.equal(await outcome(url, { headers: { origin: 'https://example.com' } }, dev), 'AccessDenied');
+  },
+);
 
 for (const args of [[], ['--dev']])
   test(['a bucket in a Region that is no longer served is refused', ...args].join(' with '), async (t) => {

@@ -74,10 +74,13 @@ test('with store-size, a flood of allowed calls is throttled before the database
   const flood = async () => {
     for (let i = 0; i < 50; i++) await kms(b).listKeys({});
   };
+  assert.ok((await problemsOf(b)).includes('StoreSizeUnknown'));
   await reloadB('journal-budget: 1MiB\nstore-size: 1024GiB');
+  assert.ok(!(await problemsOf(b)).includes('StoreSizeUnknown'));
   await flood();
   await reloadB('journal-budget: 1MiB\nstore-size: 1MiB');
   await until(async () => (await problemsOf(b)).includes('DiskLow'));
+  assert.ok((await problemsOf(b)).includes('UploadsRefused'));
   await until(() =>
     flood().then(
       () => false,

@@ -22,6 +22,8 @@ import type { S3Options } from '../s3/s3-raw.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { startHypervisor } from '../support/attestation.ts';
 import { lockholm } from '../support/command-line.ts';
+import { NODES_DATABASE, needsOneServer } from '../support/one-server.ts';
+import { sql } from '../support/postgres.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { hasDerivedSamples, samplesFor, taggedArns } from './samples.ts';
 
@@ -51,7 +53,11 @@ before(async () => {
   const hypervisor = startHypervisor(Date.now() - 60_000);
   await writeFile(join(folder, 'roots.pem'), hypervisor.root);
   server = await startServer({
-    args: ['--dev', '--console-listen=127.0.0.1:0', `--attestation-roots=${join(folder, 'roots.pem')}`],
+    args: [
+      ...(NODES_DATABASE ? [] : ['--dev']),
+      '--console-listen=127.0.0.1:0',
+      `--attestation-roots=${join(folder, 'roots.pem')}`,
+    ],
   });
   call = anyCaller(server);
   for (const service of services)
@@ -78,12 +84,14 @@ const setPolicy = async (statement: object) =>
 const denyIf = (key: string) =>
   setPolicy({ ...ALLOW_ALL, Effect: 'Deny', Condition: { StringEquals: { [key]: 'prod' } } });
 
-function storedRows(table: string, data = server.data): { readonly id: string; readonly value: object }[] {
-  using db = new DatabaseSync(storePath(data), { readOnly: true, timeout: 30_000 });
-  return db
-    .prepare('SELECT id, CAST(content AS TEXT) AS json FROM row WHERE tbl = ?')
-    .all(table)
-    .map(({ id, json }) => ({ id: String(id), value: JSON.parse(String(json)) }));
+async function storedRows(table: string, data = server.data) {
+  const inFile = () => {
+    using db = new DatabaseSync(storePath(data), { readOnly: true, timeout: 30_000 });
+    return db.prepare('SELECT id, CAST(content AS TEXT) AS json FROM row WHERE tbl = ?').all(table);
+  };
+  const query = "SELECT id, convert_from(content, 'UTF8') AS json FROM lockholm.stored_row WHERE tbl = $1";
+  const rows = server.database ? await sql(server.database, query, [table]) : inFile();
+  return rows.map(({ id, json }) => ({ id: String(id), value: JSON.parse(String(json)) as object }));
 }
 
 for (const { name: service, operations } of services)
@@ -147,9 +155,9 @@ for (const { name: service } of services.filter(hasDerivedSamples))
 
 // S3 has its own conditions and custody facts for objects, which are not a resource type.
 for (const { name: service, tables, resources } of services.filter(({ name }) => name !== 's3'))
-  test(`${service}: stored tags and encrypted values are declared by a resource type`, () => {
+  test(`${service}: stored tags and encrypted values are declared by a resource type`, async () => {
     for (const table of tables) {
-      const stored = JSON.stringify(storedRows(table.name));
+      const stored = JSON.stringify(await storedRows(table.name));
       const { tags = 'none', encryptedUnder = 'none' } = resources.find((type) => type.table === table) ?? {};
       if (stored.includes('"wrapped":'))
         assert.notEqual(encryptedUnder, 'none', `the custody report would omit table ${table.name}`);
@@ -186,21 +194,25 @@ test('the custody report includes every resource that is encrypted under a KMS k
   } while (After !== undefined);
   assert.match(reports, /s3:\/\/sample/);
   for (const type of services.flatMap(({ resources }) => resources))
-    for (const row of storedRows(type.table.name)) {
+    for (const row of await storedRows(type.table.name)) {
       if (type.encryptedUnder === 'none' && !JSON.stringify(row.value).includes('"keyArn"')) continue;
       const at = type.nameOf({ ...row, version: 1, mac: '' });
       assert.ok(reports.includes(`"${type.arn(at, at.name)}"`), `the report lacks ${type.type} ${at.name}`);
     }
 });
 
-test('the files that rows name exist, and every token is declared', () => {
-  for (const { name, files, token } of services.flatMap(({ tables }) => tables))
-    for (const { value } of storedRows(name)) {
-      assert.equal('token' in value, token !== 'none', name);
-      for (const { path } of files === 'none' ? [] : files.of(value))
-        assert.ok(existsSync(join(server.data, path)), path);
-    }
-});
+test(
+  'the files that rows name exist, and every token is declared',
+  needsOneServer('looks for files in the data folder'),
+  async () => {
+    for (const { name, files, token } of services.flatMap(({ tables }) => tables))
+      for (const { value } of await storedRows(name)) {
+        assert.equal('token' in value, token !== 'none', name);
+        for (const { path } of files === 'none' ? [] : files.of(value))
+          assert.ok(existsSync(join(server.data, path)), path);
+      }
+  },
+);
 
 test('every read has the same outcome after the domain key has been rotated and the old one dropped', async () => {
   const reads = services.flatMap(({ name: service, operations }) =>
@@ -221,78 +233,95 @@ test('every read has the same outcome after the domain key has been rotated and 
     assert.equal(domain.Rotation?.FailedRuns ?? 0, 0, server.logged());
   } while (domain.Rotation !== undefined);
   for (const table of tokenTables)
-    for (const { value } of storedRows(table))
+    for (const { value } of await storedRows(table))
       assert.equal(domainKeyOf(tokenOf(value as TokenRow)), domain.CurrentKey, table);
   assert.deepEqual(await outcomes(), earlier);
 });
 
-test('no sensitive value is in the journal, the log or a row', async () => {
-  // So far, most changes were only sent by a user who is refused.
-  for (const { name } of services.filter(hasDerivedSamples))
-    for (const { input, send } of requestsOf(name))
-      if ([SECRET, btoa(SECRET)].some((secret) => JSON.stringify(input).includes(secret))) await send({});
-  const bytes = Buffer.from(SECRET);
-  const journal = readdirSync(journalPath(server.data), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
-    .join();
-  for (const service of services) assert.ok(journal.includes(principalOf(service)), service.name);
-  const rows = JSON.stringify(services.flatMap(({ tables }) => tables).map(({ name }) => storedRows(name)));
-  for (const [place, text] of Object.entries({ journal, rows, log: server.logged() }))
-    for (const secret of [
-      SECRET,
-      btoa(SECRET),
-      bytes.toString('hex'),
-      bytes.join(),
-      user.credentials?.secretAccessKey ?? '',
-    ])
-      assert.ok(!text.includes(secret), place);
-});
+test(
+  'no sensitive value is in the journal, the log or a row',
+  needsOneServer('searches the files of the journal'),
+  async () => {
+    // So far, most changes were only sent by a user who is refused.
+    for (const { name } of services.filter(hasDerivedSamples))
+      for (const { input, send } of requestsOf(name))
+        if ([SECRET, btoa(SECRET)].some((secret) => JSON.stringify(input).includes(secret))) await send({});
+    const bytes = Buffer.from(SECRET);
+    const journal = readdirSync(journalPath(server.data), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
+      .join();
+    for (const service of services) assert.ok(journal.includes(principalOf(service)), service.name);
+    const rows = JSON.stringify(
+      await Array.fromAsync(
+        services.flatMap(({ tables }) => tables),
+        ({ name }) => storedRows(name),
+      ),
+    );
+    for (const [place, text] of Object.entries({ journal, rows, log: server.logged() }))
+      for (const secret of [
+        SECRET,
+        btoa(SECRET),
+        bytes.toString('hex'),
+        bytes.join(),
+        user.credentials?.secretAccessKey ?? '',
+      ])
+        assert.ok(!text.includes(secret), place);
+  },
+);
 
-test('a restore has every row and file, and refuses every operation until the account is resumed', async (t) => {
-  const [backup, data] = [join(folder, 'backup'), join(folder, 'restored')];
-  for (const args of [
-    ['create', backup, '--data', server.data],
-    ['restore', backup, '--data', data],
-  ]) {
-    const { code, stderr } = await lockholm(['backup', ...args]);
-    assert.equal(code, 0, stderr);
-  }
-  for (const { name, files, backup: kind } of services.flatMap(({ tables }) => tables)) {
-    assert.deepEqual(storedRows(name, data), kind === 'never' ? [] : storedRows(name), name);
-    for (const { value } of storedRows(name, data))
-      for (const { path } of files === 'none' ? [] : files.of(value))
-        assert.ok(existsSync(join(data, path)), path);
-  }
-  for (const name of ['seal', 'credentials']) await copyFile(join(server.data, name), join(data, name));
-  // The sample requests go to this address, with the credentials in the old folder.
-  const old = server;
-  await old.kill();
-  while (
-    await fetch(old.endpoint).then(
-      () => true,
-      () => false,
+test(
+  'a restore has every row and file, and refuses every operation until the account is resumed',
+  needsOneServer('restores a data folder'),
+  async (t) => {
+    const [backup, data] = [join(folder, 'backup'), join(folder, 'restored')];
+    for (const args of [
+      ['create', backup, '--data', server.data],
+      ['restore', backup, '--data', data],
+    ]) {
+      const { code, stderr } = await lockholm(['backup', ...args]);
+      assert.equal(code, 0, stderr);
+    }
+    for (const { name, files, backup: kind } of services.flatMap(({ tables }) => tables)) {
+      assert.deepEqual(await storedRows(name, data), kind === 'never' ? [] : await storedRows(name), name);
+      for (const { value } of await storedRows(name, data))
+        for (const { path } of files === 'none' ? [] : files.of(value))
+          assert.ok(existsSync(join(data, path)), path);
+    }
+    for (const name of ['seal', 'credentials']) await copyFile(join(server.data, name), join(data, name));
+    // The sample requests go to this address, with the credentials in the old folder.
+    const old = server;
+    await old.kill();
+    while (
+      await fetch(old.endpoint).then(
+        () => true,
+        () => false,
+      )
     )
-  )
-    await setTimeout(50, undefined, { signal: t.signal });
-  const restored = await startServer({ data, listen: new URL(old.endpoint).host, args: ['--dev'] });
-  server = { ...restored, stop: () => restored.stop().finally(old.stop) };
-  for (const { name: service, operations } of services)
-    for (const { name } of operations.filter(
-      ({ name }) => service !== 's3' || !(`s3:${name}` in NOT_REFUSED),
-    ))
-      for (const { send } of name === 'AssumeRoleWithWebIdentity' ? [] : requestsOf(service, name)) {
-        const { status, text } = await send({});
-        assert.ok(text === '' ? status === 403 : text.includes('suspended'), `${name}: ${status} ${text}`);
-      }
-  await callOperator(data, 'PromoteServer', { UpToDate: false });
-  await callOperator(data, 'ResumeAccount', { AccountId: '000000000000' });
-});
+      await setTimeout(50, undefined, { signal: t.signal });
+    const restored = await startServer({ data, listen: new URL(old.endpoint).host, args: ['--dev'] });
+    server = { ...restored, stop: () => restored.stop().finally(old.stop) };
+    for (const { name: service, operations } of services)
+      for (const { name } of operations.filter(
+        ({ name }) => service !== 's3' || !(`s3:${name}` in NOT_REFUSED),
+      ))
+        for (const { send } of name === 'AssumeRoleWithWebIdentity' ? [] : requestsOf(service, name)) {
+          const { status, text } = await send({});
+          assert.ok(text === '' ? status === 403 : text.includes('suspended'), `${name}: ${status} ${text}`);
+        }
+    await callOperator(data, 'PromoteServer', { UpToDate: false });
+    await callOperator(data, 'ResumeAccount', { AccountId: '000000000000' });
+  },
+);
 
-test('a reset empties the tables that say so, and keeps the other resources', async () => {
-  assert.equal((await fetch(`${server.endpoint}/_lockholm/reset`, { method: 'POST' })).status, 200);
-  for (const { name, onReset } of allTables)
-    if (onReset === 'clear') assert.deepEqual(storedRows(name), [], name);
-  for (const { type, table } of taggable)
-    assert.equal((await taggedArns(call, type)).length > 0, table.onReset === 'keep', type);
-});
+test(
+  'a reset empties the tables that say so, and keeps the other resources',
+  needsOneServer('uses --dev'),
+  async () => {
+    assert.equal((await fetch(`${server.endpoint}/_lockholm/reset`, { method: 'POST' })).status, 200);
+    for (const { name, onReset } of allTables)
+      if (onReset === 'clear') assert.deepEqual(await storedRows(name), [], name);
+    for (const { type, table } of taggable)
+      assert.equal((await taggedArns(call, type)).length > 0, table.onReset === 'keep', type);
+  },
+);

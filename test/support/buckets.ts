@@ -12,7 +12,7 @@ import { CreateBucketCommand, GetObjectCommand, paginateListObjectsV2, S3Client 
 import { type AwsCredentials, credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
 import { BucketClient } from '../../src/platform/bucket/client.ts';
 import { type BucketSettings, parseBucketUrl } from '../../src/platform/bucket/settings.ts';
-import { startServer } from './server.ts';
+import { startProcess } from './server.ts';
 
 const BUCKET = 'upstream';
 const REGION = 'us-east-1';
@@ -74,7 +74,7 @@ export interface StorePlace {
 
 /** Starts a Lockholm as the store. It needs no other program. */
 export async function startLockholmStore(kept?: StorePlace): Promise<TestStore> {
-  const server = await startServer(kept && { data: kept.folder, listen: `127.0.0.1:${kept.port}` });
+  const server = await startProcess(kept && { data: kept.folder, listen: `127.0.0.1:${kept.port}` });
   return useStore(server.endpoint, server.credentialsFile, () => server.stop());
 }
 

@@ -1,4 +1,7 @@
-/** KMS on real engines, store and journal, called through the pipeline, with a clock that tests can move. */
+/**
+ * KMS on real engines, store and journal, called through the pipeline, with a clock that tests can move. Under
+ * `npm run test:nodes`, calls alternate between two of it on one PostgreSQL, which share only engines and journal.
+ */
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,8 +18,10 @@ import { openJournal } from '../../src/platform/audit/journal/journal.ts';
 import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
 import { ClockGuard } from '../../src/platform/database/clock-guard.ts';
 import { coalesceRuns } from '../../src/platform/database/coalesce-runs.ts';
+import type { Store } from '../../src/platform/database/contract.ts';
 import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
 import { JobRunner } from '../../src/platform/database/job-runner.ts';
+import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
@@ -29,6 +34,7 @@ import type { Kms } from '../../src/services/kms/kms.ts';
 import { bindKms, kmsJobs } from '../../src/services/kms/start.ts';
 import './check-bounds.ts';
 import { startEngines } from './engines.ts';
+import { NODES_DATABASE } from './one-server.ts';
 
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account');
 export const OTHER_ACCOUNT = assertDefined(parseAccountId('444455556666'), 'account');
@@ -100,60 +106,73 @@ export async function startKms({
   const engines = await startEngines();
   const { engine } = engines;
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
-  const store = await openSqliteStore(join(folder, 'lockholm.db'));
-  const rows = await openRows(store, engineAuthenticator(engine));
   const journal = await openJournal(join(folder, 'journal'), { node: 'test', clock });
   const encodeEvent = createEncoder('test');
-  const dropped: string[] = [];
-  const journalled = (id: string): void => void dropped.push(id);
-  const events = serviceEvents('kms.amazonaws.com', { encodeEvent, rows, journal, clock, journalled });
-  const erase = coalesceRuns(() => store.erase());
-  const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
-  const kms = bindKms({
-    authorizer: new PolicyAuthorizer({ rows, bindsRoot }),
-    rows,
-    engine,
-    events,
-    erase,
-    warn: () => undefined,
-    lastUsage: { trackingStart: clock.time, get: async () => undefined },
-    keyStores,
-    keyQuota: () => keyQuota,
-    takesChosenIds,
-    attestationRoots,
-    limitsRequests,
-    serves: () => true,
-    wake: () => undefined,
-  });
+  const journalled = (): void => undefined;
   const logged: string[] = [];
-  const log = new JsonLog('error', (line) => {
-    logged.push(line);
-    process.stderr.write(line);
-  });
-  const pipeline = new Pipeline({
-    rows,
-    journal,
-    encodeEvent,
-    authorizer: kms.authorizer,
-    clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
-    clock,
-    log,
-    journalled,
-  });
-  const bound = new Map(
-    bindOperations(buildService(kmsService, kms)).map((each) => [each.operation.name, each]),
-  );
-
-  const call: TestKms['call'] = (operation, input = {}, options = {}) =>
-    pipeline.invoke({
-      bound: assertDefined(bound.get(operation), 'operation'),
-      caller: {
-        ...(options.caller ?? root(options.account ?? ACCOUNT)),
-        ...(options.invokedBy === undefined ? {} : { invokedBy: options.invokedBy }),
-      },
-      region: assertDefined(parseRegion(options.region ?? REGION), 'Region'),
-      input: input as Record<string, unknown>,
+  const startNode = async (store: Store) => {
+    const rows = await openRows(store, engineAuthenticator(engine));
+    const events = serviceEvents('kms.amazonaws.com', { encodeEvent, rows, journal, clock, journalled });
+    const erase = coalesceRuns(() => store.erase());
+    const keyStores = bindKeyStores({ ...noClusters, ...given, rows, engine, events, clock, erase });
+    const kms = bindKms({
+      authorizer: new PolicyAuthorizer({ rows, bindsRoot }),
+      rows,
+      engine,
+      events,
+      erase,
+      warn: () => undefined,
+      lastUsage: { trackingStart: clock.time, get: async () => undefined },
+      keyStores,
+      keyQuota: () => keyQuota,
+      takesChosenIds,
+      attestationRoots,
+      limitsRequests,
+      serves: () => true,
+      wake: () => undefined,
     });
+    const log = new JsonLog('error', (line) => {
+      logged.push(line);
+      process.stderr.write(line);
+    });
+    const pipeline = new Pipeline({
+      catchUp: NODES_DATABASE === undefined ? undefined : () => rows.refresh(),
+      rows,
+      journal,
+      encodeEvent,
+      authorizer: kms.authorizer,
+      clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
+      clock,
+      log,
+      journalled,
+    });
+    const bound = new Map(
+      bindOperations(buildService(kmsService, kms)).map((each) => [each.operation.name, each]),
+    );
+
+    return { store, rows, keyStores, kms, pipeline, bound };
+  };
+  const nodes = await Array.fromAsync(await openStores(folder), startNode);
+  const { rows, keyStores, kms } = assertDefined(nodes[0], 'node');
+
+  let calls = 0;
+  const call: TestKms['call'] = async (operation, input = {}, options = {}) => {
+    const node = assertDefined(nodes[calls++ % nodes.length], 'node');
+    try {
+      return await node.pipeline.invoke({
+        bound: assertDefined(node.bound.get(operation), 'operation'),
+        caller: {
+          ...(options.caller ?? root(options.account ?? ACCOUNT)),
+          ...(options.invokedBy === undefined ? {} : { invokedBy: options.invokedBy }),
+        },
+        region: assertDefined(parseRegion(options.region ?? REGION), 'Region'),
+        input: input as Record<string, unknown>,
+      });
+    } finally {
+      // Tests read the rows of the first node, and run its jobs.
+      if (node.rows !== rows) await rows.refresh();
+    }
+  };
 
   const guard = () => new ClockGuard({ rows, lastTime: () => journal.lastTime });
   return {
@@ -193,14 +212,25 @@ export async function startKms({
       return found;
     },
     async stop() {
-      keyStores.stores.connections.stop();
-      keyStores.proxies.close();
+      for (const node of nodes) {
+        node.keyStores.stores.connections.stop();
+        node.keyStores.proxies.close();
+      }
       await journal.close();
-      await store.close();
+      for (const { store } of nodes) await store.close();
       await engines.stop();
       await rm(folder, { recursive: true, force: true });
     },
   };
+}
+
+/** Returns the store of each node. */
+async function openStores(folder: string): Promise<readonly Store[]> {
+  if (NODES_DATABASE === undefined) return [await openSqliteStore(join(folder, 'lockholm.db'))];
+  const { createDatabase } = await import('./postgres.ts');
+  const { openPostgresStore } = await import('../../src/platform/database/postgres/store.ts');
+  const address = parsePostgresUrl(await createDatabase(NODES_DATABASE));
+  return [await openPostgresStore(address), await openPostgresStore(address)];
 }
 
 const SALT = 16;

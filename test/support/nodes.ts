@@ -6,6 +6,8 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { type ServerOptions, startProcess, type TestServer } from './server.ts';
 
+export const STORE_SIZE = '--store-size=1024GiB';
+
 export interface TestNodes {
   /** The nodes in the order in which they were added. They have no files for AWS clients. */
   readonly nodes: readonly TestServer[];
@@ -25,7 +27,15 @@ export async function startNodes(url: string, count: number, common: ServerOptio
   createSealFile(seal);
   const nodes: TestServer[] = [];
   const add = async (options: ServerOptions = {}) => {
-    const args = ['--store', url, '--seal', seal, ...(common.args ?? []), ...(options.args ?? [])];
+    const args = [
+      '--store',
+      url,
+      STORE_SIZE,
+      '--seal',
+      seal,
+      ...(common.args ?? []),
+      ...(options.args ?? []),
+    ];
     const node = await startProcess({ ...common, ...options, args });
     nodes.push(node);
     return node;

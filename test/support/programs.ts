@@ -135,7 +135,11 @@ export function skipWithout(...programs: readonly Program[]): string | false {
 
 /** Like `skipWithout`, for a whole file. Await it after the imports: if a program is missing, the file ends there. */
 export async function requirePrograms(...programs: readonly Program[]): Promise<void> {
-  const skip = skipWithout(...programs);
+  await skipFile(skipWithout(...programs));
+}
+
+/** If `skip` is a reason, reports the file as skipped and never resolves. */
+export async function skipFile(skip: string | false): Promise<void> {
   if (!skip) return;
   await test(process.argv[1], { skip });
   // The process ends once the skip is reported. Node would count the pending `await` as a failure.

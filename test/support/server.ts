@@ -1,19 +1,25 @@
 /** A real server: `lockholm serve` as a process of its own, on a free port, with a data folder of its own. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
+import { NODES_DATABASE } from './one-server.ts';
 
 export interface TestServer {
   readonly endpoint: string;
   readonly data: string;
   readonly credentialsFile: string;
   readonly configFile: string;
+  /** The folders with the files of HSMs and of volumes. Nodes have theirs on hosts. */
+  readonly hsms: string;
+  readonly volumes: string;
   readonly pid: number;
+  /** The URL of the database, under `npm run test:nodes`. */
+  readonly database?: string;
   /** Returns its log so far. */
   logged(): string;
   /** SIGTERM; resolves with the exit code. Removes the data folder unless it was given. */
@@ -28,6 +34,8 @@ export interface ServerOptions {
   readonly listen?: string;
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** The main file of another release. */
+  readonly program?: string;
   /** The test tampers with rows. Otherwise, stopping or killing a server that has refused a row fails the test. */
   readonly refusesRows?: boolean;
 }
@@ -36,33 +44,28 @@ export interface ServerOptions {
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
 
 /** `npm run test:bucket` sets this to the endpoint and credentials file of a store, separated by a space. */
-const [STORE, STORE_CREDENTIALS = ''] = process.env.LOCKHOLM_TEST_STORE?.split(' ') ?? [];
+const [STORE, STORE_CREDENTIALS = ''] = process.env.TEST_OBJECT_STORE?.split(' ') ?? [];
 
 /** The options of a test that looks at the files of objects, which a server on a bucket does not have. */
 export const folderOnly = { skip: STORE !== undefined && 'the objects are in a bucket' };
 
 /** Gives each data folder a prefix of its own in that store. */
-function objectFlags(data: string, args: readonly string[] = []): readonly string[] {
+export function objectFlags(data: string, args: readonly string[] = []): readonly string[] {
   if (STORE === undefined || args.includes('--dev') || args.includes('--objects')) return [];
   const url = `s3://upstream/${hash('sha256', data)}`;
   return ['--objects', url, '--objects-endpoint', STORE, '--objects-credentials', STORE_CREDENTIALS];
 }
 
-/** `npm run test:nodes` sets this to the URL of a database on the PostgreSQL server to use. */
-const DATABASE = process.env.LOCKHOLM_TEST_DATABASE;
-
-/** Under `npm run test:nodes`, starts two nodes instead, unless the options need a single server. */
+/** Under `npm run test:nodes`, starts two nodes instead. A test that cannot have that says so: one-server.ts. */
 export async function startServer(options: ServerOptions = {}): Promise<TestServer> {
-  const { data, listen, args = [] } = options;
-  const isSingle = (data ?? listen) !== undefined || args.some((arg) => /^--(?:dev|tls|backup)/.test(arg));
-  if (DATABASE === undefined || isSingle) return startProcess(options);
+  if (NODES_DATABASE === undefined) return startProcess(options);
   const { startAlternatingNodes } = await import('./alternating-nodes.ts');
-  return startAlternatingNodes(DATABASE, { ...options, args: [...args, ...objectFlags(randomUUID(), args)] });
+  return startAlternatingNodes(NODES_DATABASE, options);
 }
 
 /** Starts exactly one `lockholm serve`. `exited` resolves with its exit code. */
 export async function startProcess(
-  options: ServerOptions,
+  options: ServerOptions = {},
 ): Promise<TestServer & { readonly exited: Promise<number> }> {
   const folder = options.data ?? mkdtempSync(join(tmpdir(), 'lockholm-server-'));
   const remove = () => {
@@ -73,7 +76,7 @@ export async function startProcess(
   const args = [...(options.args ?? []), ...objectFlags(data, options.args)];
   const child = spawn(
     process.execPath,
-    [lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
+    [options.program ?? lockholmMain, 'serve', '--data', data, '--listen', listen, ...args],
     { stdio: ['ignore', 'pipe', 'pipe'], env: { ...programEnvironment, ...WITHOUT_CONSOLE, ...options.env } },
   );
   const exited = once(child, 'exit');
@@ -94,6 +97,8 @@ export async function startProcess(
       data,
       credentialsFile: join(data, 'credentials'),
       configFile: join(data, 'config'),
+      hsms: join(data, 'hsm'),
+      volumes: join(data, 'volumes'),
       pid: child.pid ?? 0,
       logged: () => log,
       exited: exited.then(([code]) => code ?? 1),

@@ -7,10 +7,11 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { createSealFile } from '../../src/engine/seal/file.ts';
 import { configSection, credentialsSection } from '../../src/operator/aws-files.ts';
 import { lockDataFolder } from '../../src/platform/database/data-lock.ts';
+import { freeSpace } from '../../src/platform/database/disk-space.ts';
 import { readCredentials } from '../../test/clients/environment.ts';
 import { bucketFlags, findPorts, startLockholmStore, startSeaweedFs } from '../../test/support/buckets.ts';
 import { createRootKey } from '../../test/support/nodes.ts';
-import { startPostgres, unprivileged } from '../../test/support/postgres.ts';
+import { sql, startPostgres, type TestPostgres, unprivileged } from '../../test/support/postgres.ts';
 import { findOnPath, postgresFolder } from '../../test/support/programs.ts';
 import { startProcess } from '../../test/support/server.ts';
 
@@ -61,7 +62,7 @@ export async function startCluster(folder: string, listen: string, started: Asyn
     data: join(folder, 'node'),
     listen,
     args: [...args, ...bucketFlags('objects', objects)],
-    env: { LOCKHOLM_STORE: postgres.url },
+    env: { LOCKHOLM_STORE: postgres.url, LOCKHOLM_STORE_SIZE: `${await roomOf(postgres)}` },
   });
   started.defer(async () => void (await server.stop()));
   // PostgreSQL has restarted, and no copy of this database exists.
@@ -72,6 +73,15 @@ export async function startCluster(folder: string, listen: string, started: Asyn
     writeFileSync(file, credentialsSection('default', await createRootKey(server.data)), { mode: 0o600 });
   writeFileSync(join(folder, 'config'), configSection('default', server.endpoint, 'us-east-1'));
   return { folder, server, credentials: readCredentials(file) };
+}
+
+/** Returns the bytes that the database has now, and that are free on its disk. */
+async function roomOf({ url, data }: TestPostgres): Promise<number> {
+  const [found] = await sql<{ used: number }>(
+    url,
+    'SELECT pg_database_size(current_database())::float8 AS used',
+  );
+  return (found?.used ?? 0) + freeSpace(data).bytes;
 }
 
 async function openFolder(folder: string): Promise<Choices> {

@@ -282,7 +282,14 @@ export const problemRows = {
     summary: 'A disk has less than 10% and less than 50 GiB free.',
     advice:
       'Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. ' +
-      'The journal grows without limit unless `journal-retention-days` is set.',
+      'The journal grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk.',
+  },
+  StoreSizeUnknown: {
+    level: 'warning',
+    minutes: 5,
+    summary: 'The room in PostgreSQL is not known, so one account can fill it without a warning.',
+    advice:
+      "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log.",
   },
   CertificateRejected: {
     level: 'warning',

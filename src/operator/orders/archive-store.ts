@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { MIB } from '../../core/lru-cache.ts';
-import { freeSpace } from '../../platform/database/disk-space.ts';
+import { type FreeSpace, freeSpace } from '../../platform/database/disk-space.ts';
 import { syncFolder } from '../../platform/database/durable-file.ts';
 import { ignoreMissing } from '../../platform/database/missing-files.ts';
 import type { Queryable } from '../../platform/database/postgres/database.ts';
@@ -39,13 +39,13 @@ export function archivesInFolder(data: string): ArchiveStore {
   return {
     async requireSpace(name, bytes) {
       await mkdir(dirname(pathOf(name)), { recursive: true, mode: 0o700 });
-      requireSpace(pathOf(name), bytes);
+      requireSpace(dirname(pathOf(name)), bytes);
     },
     async save(name, chunks) {
       const path = pathOf(name);
       await using file = await open(`${path}.partial`, 'wx', 0o600);
       for await (const chunk of chunks) {
-        requireSpace(path, chunk.length);
+        requireSpace(dirname(path), chunk.length);
         await file.writeFile(chunk);
       }
       await file.sync();
@@ -64,10 +64,10 @@ export function archivesInFolder(data: string): ArchiveStore {
   };
 }
 
-function requireSpace(path: string, bytes: number): void {
-  const missing = bytes + RESERVE_BYTES - freeSpace(dirname(path)).bytes;
+function requireSpace(place: string, bytes: number, free = freeSpace(place)): void {
+  const missing = bytes + RESERVE_BYTES - free.bytes;
   if (missing > 0)
-    throw new Error(`the archive needs at least ${Math.ceil(missing / MIB)} MiB more in ${dirname(path)}`);
+    throw new Error(`the archive needs at least ${Math.ceil(missing / MIB)} MiB more in ${place}`);
 }
 
 const PIECES = 'lockholm.order_archive WHERE lockholm.require_primary() AND order_id = $1';
@@ -79,16 +79,16 @@ const DELETE = `DELETE FROM lockholm.order_archive WHERE order_id = $1 AND (atte
   (SELECT attempt, start FROM ${PIECES} AND attempt <= $2 ORDER BY attempt DESC, start DESC LIMIT ${PIECES_PER_DELETE})`;
 
 /** The pieces have no MACs, because the export checks the hash in the order's row. */
-export function archivesInDatabase(database: Queryable): ArchiveStore {
+export function archivesInDatabase(database: Queryable, measure: () => FreeSpace): ArchiveStore {
   const exists = async (attempts: '=' | '<=', { order, attempt }: ArchiveName) =>
     (await database.query(`SELECT FROM ${PIECES} AND attempt ${attempts} $2 LIMIT 1`, [order, attempt]))
       .length > 0;
   return {
-    // PostgreSQL does not report its free space.
-    requireSpace: async () => undefined,
+    requireSpace: async (_, bytes) => requireSpace('the database', bytes, measure()),
     async save({ order, attempt }, chunks) {
       let start = 0;
       for await (const piece of inPieces(chunks)) {
+        requireSpace('the database', piece.length, measure());
         await database.query(INSERT, [order, attempt, start, piece]);
         start += piece.length;
       }

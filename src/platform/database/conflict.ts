@@ -3,9 +3,11 @@ import { randomInt } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { StoreError } from './contract.ts';
 
-const MAX_ATTEMPTS = 10;
+/** A node with a queue of changes to one row commits them without a gap, and wins each time until the queue is empty. */
+const MAX_ATTEMPTS = 64;
 /** The longest wait before an attempt grows by this much with each conflict. */
 const BACKOFF_MS = 4;
+const MAX_BACKOFF_MS = 40;
 
 /** Whether a commit failed because one of its conditions did not hold. */
 export const isConflict = (error: unknown): boolean =>
@@ -28,6 +30,6 @@ export async function retryConflicts<T>(attempt: () => Promise<T>, canRetry?: ()
       if (!isConflict(error) || attempts === MAX_ATTEMPTS || canRetry?.() === false) throw error;
     }
     // The first retry is immediate, because a call holds its rows by then and others wait for it.
-    if (attempts > 1) await delay(randomInt(attempts * BACKOFF_MS));
+    if (attempts > 1) await delay(randomInt(Math.min(attempts * BACKOFF_MS, MAX_BACKOFF_MS)));
   }
 }

@@ -57,8 +57,7 @@ export function freeSpace(folder: string): FreeSpace {
 const RESERVED_FILES = 256;
 
 /** Returns the free space beyond the reserve, which is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
-export function spaceForContent(folder: string): Pick<FreeSpace, 'bytes' | 'files'> {
-  const { bytes, files, total } = freeSpace(folder);
+export function spaceForContent({ bytes, files, total }: FreeSpace): Pick<FreeSpace, 'bytes' | 'files'> {
   const reserve = Math.min(Math.max(total / 50, 64 * MIB), 1024 * MIB, total / 3);
   return { bytes: Math.max(0, bytes - reserve), files: Math.max(0, files - RESERVED_FILES) };
 }

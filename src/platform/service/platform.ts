@@ -14,6 +14,7 @@ import type { LogTree } from '../audit/tree/contract.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
 import type { ClockGuard } from '../database/clock-guard.ts';
+import type { FreeSpace } from '../database/disk-space.ts';
 import type { LeaderWork } from '../database/leader.ts';
 import type { ChangeFeed, Rows } from '../database/rows-contract.ts';
 import type { DataKeys } from './data-keys.ts';
@@ -64,6 +65,8 @@ export interface Peers {
   readonly catchUp: () => Promise<unknown>;
   /** Identifies the running database. The value survives neither a restart of PostgreSQL nor any kind of copy. */
   readonly site: () => Promise<string>;
+  /** Returns what is left of `store-size`, as measured within the last seconds. */
+  readonly databaseSpace: () => FreeSpace;
 }
 
 /** What services must respect so that backups and restores are exact. */

@@ -150,6 +150,8 @@ function detectorsOf(
     HsmUnavailable: (stored) => idsWhere(stored?.hsms, ({ isFaulty }) => isFaulty),
     DiskLow: () =>
       idsWhere(measureDisks(server), ({ bytes, total }) => bytes < Math.min(total / 10, LOW_BYTES)),
+    StoreSizeUnknown: () =>
+      server.live.current.storeSize === 0 ? storage.postgres?.database.name : undefined,
     CertificateRejected: () => tls?.rejection ?? xksTls?.rejection,
     CertificateExpiring: () =>
       tls?.validity.warning(clock.now()) ??

@@ -85,10 +85,11 @@ export async function startServices(
   const databaseSpace =
     storage.postgres &&
     closing.use(new DatabaseSpace(storage.postgres.database, () => live.current.storeSize));
+  const measure = () => databaseSpace?.free ?? freeSpace(journalPath(data));
   const budget = new JournalBudget({
     bytesPerDay: () => live.current.journalBudget,
     // Each node sees only its part of a flood, so it counts only its part of the space.
-    freeBytes: () => (databaseSpace?.free ?? freeSpace(journalPath(data))).bytes / countNodes(joined),
+    freeBytes: () => measure().bytes / countNodes(joined),
     clock,
     log,
   });
@@ -114,7 +115,7 @@ export async function startServices(
   const shared: SharedPlatform = {
     rows,
     feed: rows,
-    peers: joined && catchUp && { catchUp: catchUp.run, site: joined.site },
+    peers: joined && catchUp && { catchUp: catchUp.run, site: joined.site, databaseSpace: measure },
     clock,
     guard,
     log,
@@ -186,7 +187,9 @@ export async function startServices(
   const orders = {
     ...events,
     rows,
-    archives: storage.postgres ? archivesInDatabase(storage.postgres.database) : archivesInFolder(data),
+    archives: storage.postgres
+      ? archivesInDatabase(storage.postgres.database, measure)
+      : archivesInFolder(data),
     services: host.running,
     keys: new OrderKeys(kms, clock),
     progress,

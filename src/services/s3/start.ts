@@ -6,6 +6,7 @@ import { HOME_REGION } from '../../core/ids.ts';
 import { LruCache, MIB } from '../../core/lru-cache.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
+import { freeSpace } from '../../platform/database/disk-space.ts';
 import { hasDeletion } from '../../platform/database/feed-listeners.ts';
 import type { ServiceContent } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
@@ -107,7 +108,8 @@ export async function startS3(platform: Platform) {
   );
   const scheme = tls === 'auto' || tlsCert !== null ? 'https' : 'http';
   const directory = new Directory(rows);
-  const disk = new DiskReserve(folder, (shortfall) => reclaimer.freeDiskSpace(shortfall));
+  const measure = peers?.databaseSpace ?? (() => freeSpace(folder));
+  const disk = new DiskReserve(measure, (shortfall) => reclaimer.freeDiskSpace(shortfall));
   const s3: S3 = {
     rows,
     authorizer,

@@ -2,7 +2,7 @@
 import { closeSync, constants, fdatasync, fstatSync, openSync, read, readSync, writeSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { spaceForContent } from '../../platform/database/disk-space.ts';
+import { freeSpace, spaceForContent } from '../../platform/database/disk-space.ts';
 import { syncFolder } from '../../platform/database/durable-file.ts';
 
 /** `read` and `write` are synchronous, so that a change of a block is one step and needs no lock. */
@@ -43,7 +43,7 @@ export const realDisk: Disk = {
   remove: (path) => rm(path, { recursive: true, force: true }),
   syncFolder,
   hasSpace(folder, bytes) {
-    const free = spaceForContent(folder);
+    const free = spaceForContent(freeSpace(folder));
     return free.bytes >= bytes && free.files > 0;
   },
 };

@@ -18,6 +18,7 @@ labels:
 {{- fail "database.url must not contain the password: put it in the Secret of database.passwordSecret" }}
 {{- end -}}
 store: {{ required "set database.url to postgres://USER@HOST/DATABASE" .Values.database.url | quote }}
+store-size: {{ required "set database.size to the room that the database has, such as 100GiB" .Values.database.size | quote }}
 store-password-file: /secrets/database/{{ .Values.database.passwordKey }}
 seal: /run/lockholm/private/seal
 data: /data/node

@@ -1,6 +1,6 @@
 /** Keeps uploads from filling the disk, which database and journal need for every call, even to delete an object. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { spaceForContent } from '../../../platform/database/disk-space.ts';
+import { type FreeSpace, spaceForContent } from '../../../platform/database/disk-space.ts';
 
 const MIB = 1024 * 1024;
 /** The most that an upload holds in memory: the batches of a sealed file, and the slots of a body thread. */
@@ -13,7 +13,7 @@ const RECLAIM_WAIT_MS = 2_000;
 
 /** Measures the disk a few times a second and before a refusal. In between, it subtracts the bytes that arrive. */
 export class DiskReserve {
-  readonly #folder: string;
+  readonly #measure: () => FreeSpace;
   readonly #reclaim: (shortfall: number) => Promise<void>;
   #bytes = 0;
   #files = 0;
@@ -24,14 +24,14 @@ export class DiskReserve {
   #cleanup: Promise<void> | undefined;
 
   /** `reclaim` frees the space of deleted objects, and MUST NOT reject. */
-  constructor(folder: string, reclaim: (shortfall: number) => Promise<void>) {
-    this.#folder = folder;
+  constructor(measure: () => FreeSpace, reclaim: (shortfall: number) => Promise<void>) {
+    this.#measure = measure;
     this.#reclaim = reclaim;
   }
 
   /** The warning for the operator, if uploads have less than 1 MiB left. */
   get problem(): string | undefined {
-    const { bytes, files } = spaceForContent(this.#folder);
+    const { bytes, files } = spaceForContent(this.#measure());
     return bytes < MIB || files === 0 ? 'the disk has no space left for S3 uploads' : undefined;
   }
 
@@ -90,7 +90,7 @@ export class DiskReserve {
   #fits(bytes: number): boolean {
     const now = performance.now();
     if (now >= this.#measureAt || bytes > this.#bytes || this.#files <= 0) {
-      const space = spaceForContent(this.#folder);
+      const space = spaceForContent(this.#measure());
       this.#bytes = space.bytes - this.#buffered;
       this.#files = space.files;
       this.#measureAt = now + MEASURE_EVERY_MS;

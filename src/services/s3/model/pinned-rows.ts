@@ -38,7 +38,11 @@ export class PinnedRows implements Rows {
   }
 
   get<T>(table: Table<T>, id: string): Promise<Stored<T> | undefined> {
-    return this.#recheck(table, id, this.#rows.get(table, id));
+    const read = () => this.#recheck(table, id, this.#rows.get(table, id));
+    const cached = this.#catchUp && this.#rows.peek(table, id);
+    if (cached === undefined) return read();
+    // If the recheck's catch-up evicts the row, it may be older than what this call has already scanned.
+    return read().then((found) => (this.#rows.peek(table, id) === cached ? found : read()));
   }
 
   getTogether<T>(refs: readonly (readonly [Table<T>, string])[]): Promise<readonly Stored<T>[]> {

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PART_BYTES } from '../../../../platform/bucket/upload.ts';
-import { spaceForContent } from '../../../../platform/database/disk-space.ts';
+import { freeSpace, spaceForContent } from '../../../../platform/database/disk-space.ts';
 import { writeWhole } from '../../../../platform/database/durable-file.ts';
 
 /** Parts are copied into reusable blocks, because the garbage collector frees large buffers too late. */
@@ -93,7 +93,7 @@ export class Staging {
 
   async #spool(part: StagedPart, piece: Uint8Array): Promise<void> {
     if (piece.length === 0) return;
-    if (spaceForContent(this.#folder).bytes < piece.length)
+    if (spaceForContent(freeSpace(this.#folder)).bytes < piece.length)
       throw Object.assign(new Error('the disk has no space for the parts of uploads'), { code: 'full' });
     if (part.file === undefined) {
       const path = join(this.#folder, randomUUID());
