@@ -8,6 +8,7 @@ interface ProcessTime {
   readonly pid: number;
   readonly parent: number;
   readonly ticks: number;
+  readonly reapedTicks: number;
 }
 
 const readProcess = (pid: number): ProcessTime | undefined => {
@@ -15,7 +16,8 @@ const readProcess = (pid: number): ProcessTime | undefined => {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     // Fields after the command's name, which may hold spaces and parentheses: the first is field 3.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return { pid, parent: Number(fields[1]), ticks: Number(fields[11]) + Number(fields[12]) };
+    const sum = (at: number) => Number(fields[at]) + Number(fields[at + 1]);
+    return { pid, parent: Number(fields[1]), ticks: sum(11), reapedTicks: sum(13) };
   } catch {
     return undefined; // The process has exited.
   }
@@ -35,6 +37,9 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
   const ticks = processes.filter(({ pid }) => tree.has(pid)).reduce((sum, process) => sum + process.ticks, 0);
   return ticks / TICKS_PER_SECOND;
 };
+
+/** Returns the CPU seconds used by the children of a process that have exited. */
+export const reapedSeconds = (pid: number): number => (readProcess(pid)?.reapedTicks ?? 0) / TICKS_PER_SECOND;
 
 /** Returns the peak resident memory of the largest child of the supervisor, which is the front. */
 export function peakMib(pid: number): number {

@@ -15,7 +15,7 @@ import { startPostgres } from '../test/support/postgres.ts';
 import { startProcess, type TestServer } from '../test/support/server.ts';
 import { checkOut } from './against.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
-import { cpuSeconds } from './cpu.ts';
+import { cpuSeconds, reapedSeconds } from './cpu.ts';
 import { projectPath } from './paths.ts';
 import { type Credentials, call, type Input } from './requests.ts';
 import { quantile } from './results.ts';
@@ -82,9 +82,9 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
       ? closing.adopt(await startPostgres({}, { folder: join(folder, 'postgres') }), (open) => open.stop())
       : undefined;
   if (postgres && isNew) createSealFile(seal);
-  const others = postgres
-    ? [Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10)]
-    : [];
+  const postmaster = postgres && Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10);
+  // The backends of the earlier node exit during the start.
+  const databaseCpu = () => (postmaster ? (cpuSeconds(postmaster) ?? 0) + reapedSeconds(postmaster) : 0);
   const args = postgres ? ['--store', postgres.url, '--seal', seal] : [];
   const start = () =>
     startProcess({ data, args, ...(checkout && { program: join(checkout, 'src', 'main.ts') }) });
@@ -104,11 +104,11 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
         { KeyId: keyIds[i], RotationPeriodInDays: 100 + round },
       ]);
       await server[end]();
-      const [began, cpuBefore = 0] = [performance.now(), cpuSeconds(...others)];
+      const [began, cpuBefore] = [performance.now(), databaseCpu()];
       server = await start();
       await callMany(server, credentials, 1, () => ['Encrypt', { KeyId: keyIds[0], Plaintext: 'AA==' }]);
       wall.push((performance.now() - began) / 1000);
-      cpu.push((cpuSeconds(server.pid, ...others) ?? Number.NaN) - cpuBefore);
+      cpu.push((cpuSeconds(server.pid) ?? Number.NaN) + databaseCpu() - cpuBefore);
     }
     const [seconds, cpuTime] = [wall, cpu].map((values) => quantile(values, 0.5).toFixed(2));
     console.log(`${name}, ${keys} key(s), after a ${end}: ready in ${seconds} s, with ${cpuTime} s of CPU`);

@@ -62,13 +62,13 @@ export class Snapshots {
       const row = await this.#store.get(table, ROOT);
       if (row === undefined || (await this.#authenticator.verify([row]))[0] !== true) return undefined;
       const root = decodeRow<Root>(row).value;
-      const found = new Map<string, string[]>();
+      const found = new Map<string, Uint8Array>();
       const wanted = new Set(root.pages);
       this.#inventory = await this.#readPages(row.version, ({ id, content }) => {
-        if (wanted.has(id)) found.set(id, JSON.parse(Buffer.from(content).toString()));
+        if (wanted.has(id)) found.set(id, content);
       });
       if (found.size === wanted.size)
-        return { ...root, pages: root.pages.map((id) => ({ id, items: found.get(id) ?? [] })) };
+        return { ...root, pages: root.pages.map((id) => decodePage(id, assertDefined(found.get(id), 'page'))) };
       // The leader may have replaced the snapshot meanwhile.
       if ((await this.#store.get(table, ROOT))?.version === row.version) return undefined;
     }
@@ -121,3 +121,16 @@ export class Snapshots {
 }
 
 const encodePage = (items: readonly string[]): Buffer => Buffer.from(JSON.stringify(items));
+
+/** The page is parsed when it is first used, because a start needs few of them. */
+function decodePage(id: string, content: Uint8Array): Page {
+  let items: Uint8Array | string[] = content;
+  return {
+    id,
+    get items() {
+      const parsed: string[] = Array.isArray(items) ? items : JSON.parse(new TextDecoder().decode(items));
+      items = parsed;
+      return parsed;
+    },
+  };
+}
