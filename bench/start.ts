@@ -82,7 +82,8 @@ async function measure({ name, checkout }: Subject, keys: number): Promise<void>
       ? closing.adopt(await startPostgres({}, { folder: join(folder, 'postgres') }), (open) => open.stop())
       : undefined;
   if (postgres && isNew) createSealFile(seal);
-  const postmaster = postgres && Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10);
+  const postmaster =
+    postgres && Number.parseInt(readFileSync(join(postgres.data, 'postmaster.pid'), 'utf8'), 10);
   // The backends of the earlier node exit during the start.
   const databaseCpu = () => (postmaster ? (cpuSeconds(postmaster) ?? 0) + reapedSeconds(postmaster) : 0);
   const args = postgres ? ['--store', postgres.url, '--seal', seal] : [];

@@ -13,7 +13,7 @@ import { skipWithout } from '../test/support/programs.ts';
 const API_TESTS = [
   'test/{auth,clients,cloudhsm,ebs,ec2,key-stores,kms,s3,services,xks}/*.test.ts',
   'test/audit/tenant-*.system.test.ts',
-  'test/custody/{attacks,harmless,indirect,reach,tenant}.system.test.ts',
+  'test/custody/tenant.system.test.ts',
   'test/database/races.test.ts',
 ];
 

@@ -6,7 +6,9 @@ import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/core/clock.ts';
 import { activeCluster, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 
+await fileNeedsOneServer('runs the service and its HSM host in this process');
 let hsm: TestCloudHsm;
 let ca: CustomerCa;
 

@@ -11,7 +11,9 @@ import { exportedKeysOf, exportsOf } from '../../src/services/kms/export-receipt
 import { ADMIN, HSM_PORT, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 
+await fileNeedsOneServer('runs the service and its HSM host in this process');
 const ALICE = { user: 'alice', password: 'alice-password' };
 const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const spki = publicKey.export({ type: 'spki', format: 'der' });

@@ -7,7 +7,9 @@ import { HsmConnection } from '../../src/hsm/client/connection.ts';
 import { ADMIN, HSM_PORT, waitFor, ZONES } from '../support/cloudhsm.ts';
 import { activeCluster, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 
+await fileNeedsOneServer('runs the service and its HSM host in this process');
 let hsm: TestCloudHsm;
 let ca: CustomerCa;
 let id = '';

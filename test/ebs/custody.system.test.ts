@@ -9,9 +9,11 @@ import { element, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { ebsClient } from '../support/ebs.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { killProcesses } from '../support/processes.ts';
 import { OTHER, startVolumeSite } from './site.ts';
 
+await fileNeedsOneServer('judges the volumes in the data folder and in its backup');
 const site = await startVolumeSite(['--admin-listen=127.0.0.1:0']);
 after(() => site[Symbol.asyncDispose]());
 const { ebs, ec2 } = site;

@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { filesIn } from '../backup/site.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { OTHER, startVolumeSite } from './site.ts';
 
@@ -130,20 +131,24 @@ test('another account reads a snapshot only while it is shared, and cannot write
   await assert.rejects(other.read(id), /SNAPSHOT_NOT_FOUND/);
 });
 
-test('snapshots, volumes and objects share the storage limit, even in concurrent calls', async () => {
-  await site.operator('SetStorageLimit', { AccountId: OTHER, Limit: 2 * 2 ** 30 });
-  const create = () => site.ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }, site.other);
-  const VolumeId = /vol-\w+/.exec(await create())?.[0];
-  const replies = await Promise.all([1, 2, 3].map(() => other.send('StartSnapshot', { VolumeSize: 1 })));
-  assert.deepEqual(replies.map(({ status }) => status).sort(), [201, 402, 402]);
-  await assert.rejects(create(), /storage limit/);
-  await assert.rejects(site.ec2('ModifyVolume', { VolumeId, Size: 2 }, site.other), /storage limit/);
-  await assert.rejects(site.ec2('CreateSnapshot', { VolumeId }, site.other), /storage limit/);
-  await site.s3('PUT', '/limited', site.other);
-  assert.equal((await site.s3('PUT', '/limited/a', { ...site.other, body: 'a' })).code, 'QuotaExceeded');
-  await site.ec2('DeleteVolume', { VolumeId }, site.other);
-  await create();
-});
+test(
+  'snapshots, volumes and objects share the storage limit, even in concurrent calls',
+  needsOneServer('expects the exact storage limit, which nodes count approximately'),
+  async () => {
+    await site.operator('SetStorageLimit', { AccountId: OTHER, Limit: 2 * 2 ** 30 });
+    const create = () => site.ec2('CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }, site.other);
+    const VolumeId = /vol-\w+/.exec(await create())?.[0];
+    const replies = await Promise.all([1, 2, 3].map(() => other.send('StartSnapshot', { VolumeSize: 1 })));
+    assert.deepEqual(replies.map(({ status }) => status).sort(), [201, 402, 402]);
+    await assert.rejects(create(), /storage limit/);
+    await assert.rejects(site.ec2('ModifyVolume', { VolumeId, Size: 2 }, site.other), /storage limit/);
+    await assert.rejects(site.ec2('CreateSnapshot', { VolumeId }, site.other), /storage limit/);
+    await site.s3('PUT', '/limited', site.other);
+    assert.equal((await site.s3('PUT', '/limited/a', { ...site.other, body: 'a' })).code, 'QuotaExceeded');
+    await site.ec2('DeleteVolume', { VolumeId }, site.other);
+    await create();
+  },
+);
 
 test('encryption by default applies to uploads', async () => {
   const ParentSnapshotId = await ebs.upload({});

@@ -4,9 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { lockholm } from '../support/command-line.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { startServer } from '../support/server.ts';
 import { expectPut, s3Caller } from './s3-raw.ts';
 
+await fileNeedsOneServer('expects one budget, and each node has its own');
 test('floods of unsigned and of refused calls are throttled, and signed reads continue', async (t) => {
   const folder = await mkdtempDisposable(join(tmpdir(), 'lockholm-flood-'));
   const data = join(folder.path, 'data');

@@ -7,10 +7,12 @@ import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { after, before, test } from 'node:test';
 import aws4 from 'aws4';
 import { readCredentials } from '../clients/environment.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { pattern } from './object-file.ts';
 import { s3Caller } from './s3-raw.ts';
 
+await fileNeedsOneServer("measures the memory of the server's front");
 const MIB = 1024 * 1024;
 const SIZE = 256 * MIB;
 /** Far below the object, above what a garbage collector lets lie. */

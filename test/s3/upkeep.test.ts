@@ -7,6 +7,7 @@ import type { StorageUsage } from '../../src/services/s3/operator/get-storage-us
 import type { StorageCheckDescription } from '../../src/services/s3/operator/storage-check.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
+import { needsOneServer } from '../support/one-server.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
 import { expectPut, type S3Call, s3Caller } from './s3-raw.ts';
 
@@ -34,60 +35,64 @@ async function check() {
   return { code, found: JSON.parse(stdout) as StorageCheckDescription };
 }
 
-test('an account can store up to its limit, and its usage is reported', async () => {
-  const put = (path: string, kib: number) => s3('PUT', path, { body: Buffer.alloc(kib * KIB) });
-  await s3('PUT', '/limited');
-  await s3('PUT', '/limited-too');
-  assert.equal((await put('/limited/a', 600)).status, 200);
-  assert.match((await run('limit', ACCOUNT, '1MiB')).stdout, /may store 1\.0 MiB/);
+test(
+  'an account can store up to its limit, and its usage is reported',
+  needsOneServer('expects the exact storage limit, which nodes count approximately'),
+  async () => {
+    const put = (path: string, kib: number) => s3('PUT', path, { body: Buffer.alloc(kib * KIB) });
+    await s3('PUT', '/limited');
+    await s3('PUT', '/limited-too');
+    assert.equal((await put('/limited/a', 600)).status, 200);
+    assert.match((await run('limit', ACCOUNT, '1MiB')).stdout, /may store 1\.0 MiB/);
 
-  const refused = await put('/limited-too/b', 600);
-  assert.deepEqual([refused.status, refused.code], [403, 'QuotaExceeded']);
-  assert.equal((await put('/limited-too/b', 300)).status, 200);
-  const { text } = await s3('POST', '/limited/parts?uploads');
-  const upload = /<UploadId>(\w+)</.exec(text)?.[1];
-  const part = (kib: number) => put(`/limited/parts?partNumber=1&uploadId=${upload}`, kib);
-  assert.equal((await part(100)).status, 200);
-  assert.equal((await part(100)).code, 'QuotaExceeded');
-  const copied = { headers: { 'x-amz-copy-source': '/limited/a' } };
-  assert.equal((await s3('PUT', '/limited/copy', copied)).code, 'QuotaExceeded');
+    const refused = await put('/limited-too/b', 600);
+    assert.deepEqual([refused.status, refused.code], [403, 'QuotaExceeded']);
+    assert.equal((await put('/limited-too/b', 300)).status, 200);
+    const { text } = await s3('POST', '/limited/parts?uploads');
+    const upload = /<UploadId>(\w+)</.exec(text)?.[1];
+    const part = (kib: number) => put(`/limited/parts?partNumber=1&uploadId=${upload}`, kib);
+    assert.equal((await part(100)).status, 200);
+    assert.equal((await part(100)).code, 'QuotaExceeded');
+    const copied = { headers: { 'x-amz-copy-source': '/limited/a' } };
+    assert.equal((await s3('PUT', '/limited/copy', copied)).code, 'QuotaExceeded');
 
-  const shown = await run('usage', ACCOUNT);
-  assert.match(shown.stdout, /000000000000 +limited +1 +600\.0 KiB +0 bytes +100\.0 KiB/);
-  assert.match(shown.stdout, /has stored 1000\.0 KiB of the 1\.0 MiB allowed/);
-  // Deleted objects no longer count.
-  assert.equal((await s3('DELETE', `/limited/parts?uploadId=${upload}`)).status, 204);
-  assert.equal((await s3('DELETE', '/limited/a')).status, 204);
-  assert.equal((await put('/limited-too/c', 600)).status, 200);
-  assert.equal((await put('/limited-too/d', 200)).code, 'QuotaExceeded');
+    const shown = await run('usage', ACCOUNT);
+    assert.match(shown.stdout, /000000000000 +limited +1 +600\.0 KiB +0 bytes +100\.0 KiB/);
+    assert.match(shown.stdout, /has stored 1000\.0 KiB of the 1\.0 MiB allowed/);
+    // Deleted objects no longer count.
+    assert.equal((await s3('DELETE', `/limited/parts?uploadId=${upload}`)).status, 204);
+    assert.equal((await s3('DELETE', '/limited/a')).status, 204);
+    assert.equal((await put('/limited-too/c', 600)).status, 200);
+    assert.equal((await put('/limited-too/d', 200)).code, 'QuotaExceeded');
 
-  // 900 KiB are stored: of many at once, as many come in as fit.
-  const many = await Promise.all(Array.from({ length: 16 }, (_, i) => put(`/limited-too/many${i}`, 30)));
-  assert.equal(many.filter(({ status }) => status === 200).length, 4);
+    // 900 KiB are stored: of many at once, as many come in as fit.
+    const many = await Promise.all(Array.from({ length: 16 }, (_, i) => put(`/limited-too/many${i}`, 30)));
+    assert.equal(many.filter(({ status }) => status === 200).length, 4);
 
-  // A body counts only as it arrives. Another upload can take the space first, even in a new bucket.
-  await s3('DELETE', '/limited-too/c');
-  const overtaken = await s3('PUT', '/limited/slow', {
-    body: Buffer.alloc(600 * KIB),
-    beforeBody: async () => {
-      await s3('PUT', '/limited-new');
-      await expectPut(s3, '/limited-new/fast', Buffer.alloc(300 * KIB));
-    },
-  });
-  assert.equal(overtaken.code, 'QuotaExceeded');
-  // The refused bytes are released, and a second layer of encryption does not count.
-  const twoLayers = { 'x-amz-server-side-encryption': 'aws:kms:dsse' };
-  // A measurement that overlapped the parallel uploads may be too high until the next one.
-  const rest = { body: Buffer.alloc(304 * KIB), headers: twoLayers };
-  await waitFor('the exact usage', async () => (await s3('PUT', '/limited/rest', rest)).status === 200);
-  assert.equal((await s3('PUT', '/limited/more', { body: 'x' })).code, 'QuotaExceeded');
-  await s3('DELETE', '/limited/rest');
+    // A body counts only as it arrives. Another upload can take the space first, even in a new bucket.
+    await s3('DELETE', '/limited-too/c');
+    const overtaken = await s3('PUT', '/limited/slow', {
+      body: Buffer.alloc(600 * KIB),
+      beforeBody: async () => {
+        await s3('PUT', '/limited-new');
+        await expectPut(s3, '/limited-new/fast', Buffer.alloc(300 * KIB));
+      },
+    });
+    assert.equal(overtaken.code, 'QuotaExceeded');
+    // The refused bytes are released, and a second layer of encryption does not count.
+    const twoLayers = { 'x-amz-server-side-encryption': 'aws:kms:dsse' };
+    // A measurement that overlapped the parallel uploads may be too high until the next one.
+    const rest = { body: Buffer.alloc(304 * KIB), headers: twoLayers };
+    await waitFor('the exact usage', async () => (await s3('PUT', '/limited/rest', rest)).status === 200);
+    assert.equal((await s3('PUT', '/limited/more', { body: 'x' })).code, 'QuotaExceeded');
+    await s3('DELETE', '/limited/rest');
 
-  assert.equal((await run('limit', ACCOUNT, 'none')).code, 0);
-  assert.equal((await put('/limited-too/d', 200)).status, 200);
-  assert.equal((await run('limit', ACCOUNT, '5 apples')).code, 2);
-  assert.equal((await run('limit', '123456789012', '5GiB')).code, 1);
-});
+    assert.equal((await run('limit', ACCOUNT, 'none')).code, 0);
+    assert.equal((await put('/limited-too/d', 200)).status, 200);
+    assert.equal((await run('limit', ACCOUNT, '5 apples')).code, 2);
+    assert.equal((await run('limit', '123456789012', '5GiB')).code, 1);
+  },
+);
 
 /** The files of objects that have their own. */
 async function filesIn(folder: string): Promise<Set<string>> {

@@ -54,7 +54,7 @@ before(async () => {
   await writeFile(join(folder, 'roots.pem'), hypervisor.root);
   server = await startServer({
     args: [
-      ...(NODES_DATABASE ? [] : ['--dev']),
+      ...(NODES_DATABASE ? ['--s3-customer-keys=http'] : ['--dev']),
       '--console-listen=127.0.0.1:0',
       `--attestation-roots=${join(folder, 'roots.pem')}`,
     ],

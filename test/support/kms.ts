@@ -136,7 +136,7 @@ export async function startKms({
       process.stderr.write(line);
     });
     const pipeline = new Pipeline({
-      catchUp: NODES_DATABASE === undefined ? undefined : () => rows.refresh(),
+      catchUp: NODES_DATABASE === undefined ? undefined : async () => void (await rows.refresh()),
       rows,
       journal,
       encodeEvent,

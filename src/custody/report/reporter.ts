@@ -91,6 +91,17 @@ async function mapInBatches<In, Out>(
   return done;
 }
 
+/** The first subject of a group stands for all, so it must not depend on which read of the store ends first. */
+function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
+  let previous: Promise<unknown> = Promise.resolve();
+  return (found) => {
+    const own = collect(found);
+    const settled = Promise.allSettled([previous, own]).then(() => turn());
+    previous = settled;
+    return settled.then(() => own);
+  };
+}
+
 /**
  * The maximum number of subjects in one response. A cluster can export any number of keys; the rest must be requested
  * by name.
@@ -225,7 +236,8 @@ export class Reporter {
     };
   }
 
-  async #evaluateAll(found: readonly FoundSubject[], parts: BuildParts) {
+  async #evaluateAll(found: readonly FoundSubject[], given: BuildParts) {
+    const parts = { ...given, collect: inCallOrder(given.collect) };
     const judge = async (
       each: FoundSubject,
     ): Promise<{ readonly subject?: SubjectReport; readonly omitted?: Omitted }> => {

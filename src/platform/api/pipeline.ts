@@ -266,7 +266,11 @@ export class Pipeline {
     let runs = 0;
     const run = async (): Promise<unknown> => {
       for (;;) {
-        if (runs++ > 0) call.restart();
+        if (runs++ > 0) {
+          // The conflict evicted only the rows of the commit. The other node may have changed more.
+          await this.catchUp();
+          call.restart();
+        }
         try {
           return await attempt();
         } catch (error) {

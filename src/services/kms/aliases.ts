@@ -106,8 +106,12 @@ export class Aliases {
     key: KeyId,
     named: readonly Stored<NamedAlias>[],
   ): Promise<readonly StoredAlias[]> {
-    const found = await Promise.all(named.map(({ value }) => this.find(accountRegion, value.name)));
-    return found.filter((alias) => alias?.value.target === key) as readonly StoredAlias[];
+    const cached = await Promise.all(named.map(({ value }) => this.find(accountRegion, value.name)));
+    const isOfKey = (alias: StoredAlias | undefined): alias is StoredAlias => alias?.value.target === key;
+    if (cached.every(isOfKey)) return cached;
+    // The cache is older than the index if another node has just moved an alias here.
+    const refs = named.map(({ value }) => [aliasTable, aliasRowId(accountRegion, value.name)] as const);
+    return (await this.#rows.getTogether(refs)).filter(isOfKey);
   }
 }
 

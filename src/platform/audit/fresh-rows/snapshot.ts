@@ -68,7 +68,10 @@ export class Snapshots {
         if (wanted.has(id)) found.set(id, content);
       });
       if (found.size === wanted.size)
-        return { ...root, pages: root.pages.map((id) => decodePage(id, assertDefined(found.get(id), 'page'))) };
+        return {
+          ...root,
+          pages: root.pages.map((id) => decodePage(id, assertDefined(found.get(id), 'page'))),
+        };
       // The leader may have replaced the snapshot meanwhile.
       if ((await this.#store.get(table, ROOT))?.version === row.version) return undefined;
     }
