@@ -8,7 +8,6 @@ import { DAY_MS } from '../../src/core/clock.ts';
 import type { AllowedProxy } from '../../src/platform/service/platform.ts';
 import { OrderKeys } from '../../src/services/kms/index.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms, type TestKms } from '../support/kms.ts';
-import { needsOneServer } from '../support/one-server.ts';
 import { certificateFor, FakeProxy, newCredential } from '../support/xks-proxy.ts';
 
 const HOST = 'proxy.test';
@@ -275,43 +274,39 @@ test('each error of a proxy becomes the error that AWS gives', async () => {
   assert.equal(await codeOf('CreateCustomKeyStore', storeRequest()), `${unreachable}Exception`);
 });
 
-test(
-  'a proxy that closes, sends too much, redirects or lies gives an error, and the journal keeps the use',
-  needsOneServer('reads the failures of one node'),
-  async () => {
-    const CiphertextBlob = await encrypt();
-    const faults: Record<string, FakeProxy['fault']> = {
-      'a wrong tag': answer({ authenticationTag: randomBytes(16).toString('base64') }),
-      'no integrity value': answer({ ciphertextDataIntegrityValue: undefined }),
-      'bad base64': answer({ ciphertext: 7 }),
-      'too much': answer({ padding: 'x'.repeat(20_000) }),
-      'not JSON': (_reply, response) => void response.end('null'),
-      'not HTTP': (_reply, response) => void response.socket?.end('nonsense\r\n\r\n'),
-      'half a reply': (_reply, response) => void response.write('{', () => response.socket?.destroy()),
-      'a redirect': (reply, response, path) =>
-        void response.writeHead(307, { location: path }).end(JSON.stringify(reply)),
-    };
-    for (const [name, fault] of Object.entries(faults)) {
-      proxy.fault = fault;
-      const calls = proxy.requests.length;
-      await assertFails('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }, /cannot interpret/);
-      assert.equal(proxy.requests.length, calls + 1, name);
-      assert.equal((await kms.events()).at(-1)?.envelope.uses.length, 1, name);
-    }
-    const plain = await encrypt((await kms.call('CreateKey')).KeyMetadata.Arn);
-    await assertFails('ReEncrypt', { CiphertextBlob: plain, DestinationKeyId: KeyId }, /cannot interpret/);
-    assert.equal((await kms.events()).at(-1)?.envelope.uses.length, 2);
-    // This is the valid inner layer of another ciphertext, with the same key, context and length.
-    proxy.fault = answer({ plaintext: proxy.requests.at(-1)?.body.plaintext ?? assert.fail() });
-    await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
-    proxy.fault = (_reply, response) => void response.socket?.destroy();
-    await assertFails('Decrypt', { CiphertextBlob }, /cannot communicate/);
-    assert.ok(kms.kms.proxies.outcomes.isFailing(CustomKeyStoreId));
-    proxy.fault = undefined;
-    await encrypt();
-    assert.ok(!kms.kms.proxies.outcomes.isFailing(CustomKeyStoreId));
-  },
-);
+test('a proxy that closes, sends too much, redirects or lies gives an error, and the journal keeps the use', async () => {
+  const CiphertextBlob = await encrypt();
+  const faults: Record<string, FakeProxy['fault']> = {
+    'a wrong tag': answer({ authenticationTag: randomBytes(16).toString('base64') }),
+    'no integrity value': answer({ ciphertextDataIntegrityValue: undefined }),
+    'bad base64': answer({ ciphertext: 7 }),
+    'too much': answer({ padding: 'x'.repeat(20_000) }),
+    'not JSON': (_reply, response) => void response.end('null'),
+    'not HTTP': (_reply, response) => void response.socket?.end('nonsense\r\n\r\n'),
+    'half a reply': (_reply, response) => void response.write('{', () => response.socket?.destroy()),
+    'a redirect': (reply, response, path) =>
+      void response.writeHead(307, { location: path }).end(JSON.stringify(reply)),
+  };
+  for (const [name, fault] of Object.entries(faults)) {
+    proxy.fault = fault;
+    const calls = proxy.requests.length;
+    await assertFails('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }, /cannot interpret/);
+    assert.equal(proxy.requests.length, calls + 1, name);
+    assert.equal((await kms.events()).at(-1)?.envelope.uses.length, 1, name);
+  }
+  const plain = await encrypt((await kms.call('CreateKey')).KeyMetadata.Arn);
+  await assertFails('ReEncrypt', { CiphertextBlob: plain, DestinationKeyId: KeyId }, /cannot interpret/);
+  assert.equal((await kms.events()).at(-1)?.envelope.uses.length, 2);
+  // This is the valid inner layer of another ciphertext, with the same key, context and length.
+  proxy.fault = answer({ plaintext: proxy.requests.at(-1)?.body.plaintext ?? assert.fail() });
+  await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
+  proxy.fault = (_reply, response) => void response.socket?.destroy();
+  await assertFails('Decrypt', { CiphertextBlob }, /cannot communicate/);
+  assert.ok(kms.kms.proxies.outcomes.isFailing(CustomKeyStoreId));
+  proxy.fault = undefined;
+  await Promise.all([encrypt(), encrypt()]); // Each of two nodes has its own record of failures.
+  assert.ok(!kms.kms.proxies.outcomes.isFailing(CustomKeyStoreId));
+});
 
 test('connections are reused, and one that the proxy has closed is replaced', async () => {
   await encrypt();

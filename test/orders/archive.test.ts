@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { createTarPacker, unpackTar } from 'modern-tar';
 import { HOME_REGION } from '../../src/core/ids.ts';
 import { ArchiveWriter, contentPath } from '../../src/operator/orders/archive.ts';
+import { archivesInDatabase } from '../../src/operator/orders/archive-store.ts';
 import type { ListedItem, Order } from '../../src/operator/orders/records.ts';
 import { services } from '../../src/services/index.ts';
 
@@ -48,4 +49,14 @@ test('content of another size than was approved fails the archive', async () => 
 test('every type of resource that is encrypted under KMS can be disclosed', () => {
   for (const { type, encryptedUnder, disclosure } of services.flatMap(({ resources }) => resources))
     assert.ok(encryptedUnder === 'none' || 'read' in disclosure, type);
+});
+
+test('an archive leaves the last 128 MiB of the database to the journal', async () => {
+  const free = { bytes: 129 * 2 ** 20, files: Infinity, total: 2 ** 30 };
+  const archives = archivesInDatabase({ query: async () => [] }, () => free);
+  const name = { order: 'order', attempt: 1 };
+  await archives.requireSpace(name, 2 ** 20);
+  await assert.rejects(archives.requireSpace(name, 2 ** 21), /at least 1 MiB more in the database/);
+  free.bytes -= 2 ** 20;
+  await assert.rejects(archives.save(name, chunks('text')), /more in the database/);
 });
