@@ -365,7 +365,15 @@ groups:
         annotations:
           summary: A disk has less than 10% and less than 50 GiB free.
           description: Enlarge the disk before calls fail. `lockholm storage usage` shows the space that S3 uses. The journal
-            grows without limit unless `journal-retention-days` is set.
+            grows without limit unless `journal-retention-days` is set. On nodes, raise `store-size` with the disk.
+      - alert: LockholmStoreSizeUnknown
+        expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The room in PostgreSQL is not known, so one account can fill it without a warning.
+          description: Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log.
       - alert: LockholmCertificateRejected
         expr: lockholm_problem{kind="CertificateRejected"} == 1
         for: 5m

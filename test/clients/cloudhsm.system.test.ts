@@ -1,8 +1,10 @@
 import { after, before, test } from 'node:test';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { runPythonSuite } from './python-suite.ts';
 
+await fileNeedsOneServer('deletes an HSM by an address of its own');
 await requirePrograms('python-clients', 'openssl');
 
 let server: TestServer;

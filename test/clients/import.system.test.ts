@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -17,7 +17,9 @@ import {
   KMSInvalidStateException,
   UnsupportedOperationException,
 } from '@aws-sdk/client-kms';
+import { readJournal } from '../../src/cli/audit/journal.ts';
 import { DAY_MS } from '../../src/core/clock.ts';
+import { parseEnvelope } from '../../src/platform/audit/entry.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -151,15 +153,11 @@ test('material that expired while the server was down is refused at once, and er
   try {
     await fails(again.decrypt({ CiphertextBlob }), KMSInvalidStateException);
     assert.equal((await again.describeKey({ KeyId })).KeyMetadata?.KeyState, 'PendingImport');
-    await waitFor('the erasure', async () => journal(data).includes('DeleteExpiredKeyMaterial') || undefined);
+    await waitFor('the erasure', async () => (await eventNames(data)).includes('DeleteExpiredKeyMaterial'));
   } finally {
     again.destroy();
     await second.stop();
   }
 });
 
-const journal = (data: string): string =>
-  readdirSync(join(data, 'journal'))
-    .filter((name) => name.endsWith('.log'))
-    .map((name) => readFileSync(join(data, 'journal', name), 'latin1'))
-    .join('');
+const eventNames = (data: string) => Array.fromAsync(readJournal(data), (entry) => parseEnvelope(entry).name);

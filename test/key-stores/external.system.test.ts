@@ -109,7 +109,7 @@ test('a tenant gets the same notes, also for a supposed disconnect', async () =>
   assert.match(asked.stdout.replaceAll(/\s+/g, ' '), /Disconnecting changes no answer/, asked.stderr);
 });
 
-test('the metrics show a failing proxy', async () => {
+test('the metrics show a failing proxy', needsOneServer('reads the metrics of one node'), async () => {
   proxy.fault = (_reply, response) => void response.end('nonsense');
   await assert.rejects(decrypt(), { name: 'KMSInvalidStateException' });
   proxy.fault = undefined;

@@ -43,7 +43,9 @@ export async function startAlternatingNodes(url: string, options: ServerOptions)
   const known = deployments.get(data);
   const isForeign = known === undefined && existsSync(data) && readdirSync(data).length > 0;
   if (isForeign || args.some((arg) => /^--(?:dev|tls)/.test(arg)))
-    throw new Error('Nodes have no --dev, no TLS proxy and no data folder to take over: see one-server.ts.');
+    throw new Error(
+      'Nodes have no --dev or --devices, and take over no data folder; the proxy has no TLS: see one-server.ts.',
+    );
   const deployment = known ?? { folder: mkdtempSync(join(root, 'rest-')), url: await createDatabase(url) };
   deployments.set(data, deployment);
   const { folder } = deployment;

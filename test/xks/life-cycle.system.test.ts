@@ -11,12 +11,13 @@ import { FIRST_ACCOUNT } from '../../src/core/ids.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
-import { needsOneServer } from '../support/one-server.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { createToken } from '../support/tokens.ts';
 import { xksCaller } from '../support/xks.ts';
 
+await fileNeedsOneServer('uses --devices; nodes.system.test.ts has the proxy on nodes');
 await requirePrograms('softhsm2-util');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-xks-'));
@@ -104,21 +105,17 @@ for (const [store, ...more] of [
     assert.match(JSON.stringify(await call('/health')), /UNAVAILABLE"\}\]/);
   });
 
-test(
-  'after a restore the proxy is suspended with its account, and then decrypts as before',
-  needsOneServer('restores a data folder'),
-  async () => {
-    const [backup, restored] = [join(folder, 'backup'), join(folder, 'restored')];
-    const { host } = new URL(proxy.UriEndpoint);
-    await command('backup', 'create', backup);
-    await server.stop();
-    assert.equal((await lockholm(['backup', 'restore', backup, '--data', restored])).code, 0);
-    const args = [`--seal=${join(data, 'seal')}`, `--xks-listen=${host}`, `--devices=${devices}`];
-    server = await startServer({ data: restored, args });
-    const decrypt = () => call('/keys/aws/decrypt', sealed);
-    assert.equal((await decrypt()).errorName, 'AccessDeniedException');
-    await callOperator(restored, 'PromoteServer', { UpToDate: false });
-    await callOperator(restored, 'ResumeAccount', { AccountId: FIRST_ACCOUNT });
-    assert.equal((await decrypt()).plaintext, plaintext);
-  },
-);
+test('after a restore the proxy is suspended with its account, and then decrypts as before', async () => {
+  const [backup, restored] = [join(folder, 'backup'), join(folder, 'restored')];
+  const { host } = new URL(proxy.UriEndpoint);
+  await command('backup', 'create', backup);
+  await server.stop();
+  assert.equal((await lockholm(['backup', 'restore', backup, '--data', restored])).code, 0);
+  const args = [`--seal=${join(data, 'seal')}`, `--xks-listen=${host}`, `--devices=${devices}`];
+  server = await startServer({ data: restored, args });
+  const decrypt = () => call('/keys/aws/decrypt', sealed);
+  assert.equal((await decrypt()).errorName, 'AccessDeniedException');
+  await callOperator(restored, 'PromoteServer', { UpToDate: false });
+  await callOperator(restored, 'ResumeAccount', { AccountId: FIRST_ACCOUNT });
+  assert.equal((await decrypt()).plaintext, plaintext);
+});
