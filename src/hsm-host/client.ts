@@ -4,6 +4,7 @@ import type { FieldType } from '../engine/protocol/codec.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { Link, routesOf } from '../hsm/protocol/link.ts';
 import type { Term } from '../platform/database/leader.ts';
+import type { Commits } from './last-commit.ts';
 import { type HsmStatus, type PeerRoute, toFront, toHost } from './messages.ts';
 
 type ToHost = typeof toHost;
@@ -13,7 +14,7 @@ export type HostReply<N extends HostMessageName> = FieldType<ToHost[N]['reply']>
 
 export interface HostClientOptions {
   /** Requests a connection with the host, which is then passed to `attach`, now or later. */
-  readonly requestPair: (serverIdentity: string) => void;
+  readonly requestPair: (serverIdentity: string, commits?: Commits) => void;
   /** The name or address of the host's machine; undefined if it is the server's own machine. */
   readonly machine?: string;
   /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
@@ -50,6 +51,7 @@ export class HostClient {
   readonly #followed = new Set<string>();
   #machineId: string | undefined;
   #identity: string | undefined;
+  #commits: Commits | undefined;
   #events: HostEvents | undefined;
   #link: Link<ToHost> | undefined;
   #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
@@ -75,7 +77,8 @@ export class HostClient {
   }
 
   /** Allows connections. Another machine is connected at once, because creating an HSM requires its id. */
-  open(serverIdentity: string): void {
+  open(serverIdentity: string, commits?: Commits): void {
+    this.#commits = commits;
     this.#identity = serverIdentity;
     if (this.machine !== undefined) this.#requestPair();
   }
@@ -200,6 +203,6 @@ export class HostClient {
   #requestPair(): void {
     if (this.#isRequested || this.#closed || this.#identity === undefined) return;
     this.#isRequested = true;
-    this.options.requestPair(this.#identity);
+    this.options.requestPair(this.#identity, this.#commits);
   }
 }

@@ -3,6 +3,7 @@ import { HsmError } from '../hsm/protocol/errors.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import type { Term } from '../platform/database/leader.ts';
 import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } from './client.ts';
+import type { Commits } from './last-commit.ts';
 import { type HsmStatus, leaderMessages } from './messages.ts';
 
 /** Where an HSM or a backup file of an account is. */
@@ -32,8 +33,8 @@ export class HsmHosts {
   }
 
   /** No host is connected or started before this. `serverIdentity` is the same on all nodes. */
-  open(serverIdentity: string): void {
-    for (const host of this.#all) host.open(serverIdentity);
+  open(serverIdentity: string, commits?: Commits): void {
+    for (const host of this.#all) host.open(serverIdentity, commits);
   }
 
   close(): void {

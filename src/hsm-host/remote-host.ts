@@ -1,14 +1,17 @@
 /** Connects to a host of HSMs or volumes on another machine, and retries until it answers. */
 
 import type { Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 import { addressText } from '../hsm/client/address.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { Backoff, defaultBackoff } from '../platform/processes/backoff.ts';
+import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts';
 import type { PeerRoute } from './messages.ts';
 import {
   connectToHost,
   type HostKind,
   HSM_HOST,
+  isIdentityRefused,
   peerIdentity,
   peerKey,
   readPresharedKey,
@@ -31,6 +34,11 @@ export interface RemoteHostOptions {
   warn(event: string, facts: Readonly<Record<string, unknown>>): void;
 }
 
+const EXCHANGE_MS = 5_000;
+const IS_COPY =
+  'its nodes have seen a commit that this database lacks, so this database is a copy or has gone back in time. ' +
+  'If no other copy will run again, remove the file last-commit from the data folder of that machine';
+
 /** Provides a client with TLS connections. The key file is reread for every attempt. */
 export class RemoteHost {
   readonly #options: RemoteHostOptions;
@@ -43,10 +51,10 @@ export class RemoteHost {
     this.#options = options;
   }
 
-  /** Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. Never throws. */
-  dial(host: Client, identity: string): void {
+  /** Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. A node gives `commits`. Never throws. */
+  dial(host: Client, identity: string, commits?: Commits): void {
     const wait = this.#backoff.next(performance.now() - this.#triedAt);
-    setTimeout(() => void this.#try(host, identity), wait).unref();
+    setTimeout(() => void this.#try(host, identity, commits), wait).unref();
   }
 
   /** Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key file was read. */
@@ -55,11 +63,15 @@ export class RemoteHost {
     return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };
   }
 
-  async #try(host: Client, identity: string): Promise<void> {
+  async #try(host: Client, identity: string, commits: Commits | undefined): Promise<void> {
     const { address, keyFile, warn, kind = HSM_HOST } = this.#options;
     try {
       this.#key = await readPresharedKey(keyFile, kind);
-      const socket = await connectToHost(address, { psk: this.#key, identity }, kind);
+      const psk = this.#key;
+      const isCurrent = commits && (() => this.#exchange(psk, identity, commits));
+      if (isCurrent && !(await isCurrent())) throw new Error(IS_COPY);
+      const socket = await connectToHost(address, { psk, identity }, kind);
+      if (isCurrent) void closeUnless(isCurrent, socket);
       this.#triedAt = performance.now();
       host.isAtOwnAddress = socket.remoteAddress === socket.localAddress;
       host.attach(socket);
@@ -69,7 +81,25 @@ export class RemoteHost {
       if (host.problem !== problem)
         warn(`${kind.noun.toLowerCase()}-machine-not-reached`, { reason: problem });
       host.problem = problem;
-      this.dial(host, identity);
+      this.dial(host, identity, commits);
     }
+  }
+
+  /** A host that refuses the identity is of an earlier release, or will refuse the server too. */
+  #exchange(psk: Buffer, server: string, commits: Commits): Promise<boolean> {
+    const { address, kind } = this.#options;
+    return connectToHost(address, { psk, identity: EXCHANGE_PREFIX + server }, kind).then(
+      (socket) => exchangeCommit(socket, commits),
+      (error: Error) => isIdentityRefused(error) || Promise.reject(error),
+    );
+  }
+}
+
+/** Repeats the check while the socket is open. One that cannot be made leaves it open. */
+async function closeUnless(isCurrent: () => Promise<boolean>, socket: Socket): Promise<void> {
+  for (;;) {
+    await delay(EXCHANGE_MS, undefined, { ref: false });
+    if (socket.destroyed) return;
+    if (!(await isCurrent().catch(() => true))) socket.destroy();
   }
 }

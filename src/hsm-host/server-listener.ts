@@ -4,6 +4,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Log } from '../engine/protocol/log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
+import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
 import {
   type HostKind,
   HSM_HOST,
@@ -26,6 +27,7 @@ export interface ServerListenerOptions {
   readonly key: Buffer;
   /** The identity of the only server to accept. Default: the first that connects. */
   readonly owner?: string | undefined;
+  readonly lastCommit?: LastCommit;
   readonly log: Log;
   /** Called for each new node; the host's socket for it is then given to `join`. */
   readonly requestPair: (serverIdentity: string) => void;
@@ -101,7 +103,8 @@ export class ServerListener {
 
   #keyOf(identity: string): Buffer | null {
     if (parsePeerIdentity(identity) !== undefined) return peerKey(this.#options.key, identity);
-    return this.#isOwner(identity) ? this.#options.key : null;
+    const server = identity.startsWith(EXCHANGE_PREFIX) ? identity.slice(EXCHANGE_PREFIX.length) : identity;
+    return this.#isOwner(server) ? this.#options.key : null;
   }
 
   #isOwner(identity: string): boolean {
@@ -125,7 +128,9 @@ export class ServerListener {
         this.#unauthenticated.delete(socket);
     keepAlive(client);
     const peer = parsePeerIdentity(identity);
+    const { lastCommit } = this.#options;
     if (peer !== undefined) void this.#acceptPeer(client, identity, peer);
+    else if (lastCommit && identity.startsWith(EXCHANGE_PREFIX)) void lastCommit.answer(client);
     // Two servers may begin their handshakes before the first one owns the host.
     else if (this.#isOwner(identity)) this.#acceptNode(client, identity);
     else client.destroy();

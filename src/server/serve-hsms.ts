@@ -12,9 +12,10 @@ import { createLog } from '../engine/protocol/log.ts';
 import { createSealFile, loadSeal, openByFile } from '../engine/seal/file.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
 import { HostProcess } from '../hsm-host/host-process.ts';
+import { LastCommit } from '../hsm-host/last-commit.ts';
 import { createPresharedKey, readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { ServerListener } from '../hsm-host/server-listener.ts';
-import { storePath } from '../operator/data-files.ts';
+import { lastCommitPath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { defaultBackoff } from '../platform/processes/backoff.ts';
@@ -55,6 +56,7 @@ export async function serveHsms(
   const key = await readPresharedKey(keyFile);
   const listener = new ServerListener({
     key,
+    lastCommit: new LastCommit(lastCommitPath(data)),
     log,
     requestPair: () => host.requestPair(),
     connectPeer: (hsmId, from) => host.connectPeer(hsmId, from),

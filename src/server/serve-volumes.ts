@@ -7,9 +7,10 @@ import type { ServedVolumes } from '../cli/volume-host.ts';
 import { messageOf } from '../core/errors.ts';
 import { createLog } from '../engine/protocol/log.ts';
 import { hsmsPath } from '../hsm-host/files.ts';
+import { LastCommit } from '../hsm-host/last-commit.ts';
 import { createPresharedKey, readPresharedKey } from '../hsm-host/preshared-key.ts';
 import { ServerListener } from '../hsm-host/server-listener.ts';
-import { storePath } from '../operator/data-files.ts';
+import { lastCommitPath, storePath } from '../operator/data-files.ts';
 import { DataFolderError, openDataFolder } from '../platform/database/data-folder.ts';
 import { lockDataFolder } from '../platform/database/data-lock.ts';
 import { readFileIfExists, replaceFileDurably } from '../platform/database/durable-file.ts';
@@ -53,6 +54,7 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
     kind: VOLUME_HOST,
     key: await readPresharedKey(keyFile, VOLUME_HOST),
     owner,
+    lastCommit: new LastCommit(lastCommitPath(data)),
     log,
     requestPair(server) {
       recorded ??= replaceFileDurably(ownerFile, `${server}\n`, 0o600);

@@ -37,8 +37,8 @@ import { establishCustodians, runApproved } from '../support/custodians.ts';
 import { blockOf, ebsClient, putInput } from '../support/ebs.ts';
 import { NbdClient } from '../support/nbd-client.ts';
 import { startNodes } from '../support/nodes.ts';
-import { startPostgres } from '../support/postgres.ts';
-import { requirePrograms } from '../support/programs.ts';
+import { sql, startPostgres } from '../support/postgres.ts';
+import { postgresFolder, requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
 import { startVolumeHost } from '../support/volume-host.ts';
 
@@ -61,7 +61,8 @@ writeFileSync(
   JSON.stringify({ 'volume-host': address, 'volume-host-key': keyFile, facts }),
 );
 const postgres = await startPostgres();
-const cluster = await startNodes(await postgres.createDatabase(), 2, {
+const database = await postgres.createDatabase();
+const cluster = await startNodes(database, 2, {
   args: ['--config', path('settings.yaml')],
 });
 after(async () => {
@@ -158,6 +159,29 @@ test('the custody report counts the machine of the host, for volumes and their k
     await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], ability),
     ['yes', 'yes', 'yes', 'yes', 'no'],
   );
+});
+
+test('a node on a copy of the database stays away from the host, whose attachments it would end', async (t) => {
+  const copy = await postgres.createDatabase();
+  const { stdout } = await promisify(execFile)(join(postgresFolder(), 'pg_dump'), ['--inserts', database], {
+    maxBuffer: 2 ** 28,
+  });
+  await sql(copy, stdout.replaceAll(/^\\(un)?restrict .*$/gm, ''));
+  const later = await a.newVolume();
+  await a.attach(later);
+  using client = await NbdClient.open(await a.connection(later), later);
+  const [head] = await sql<{ position: string }>(copy, 'SELECT position FROM lockholm.head');
+  const known = () => Number(readFileSync(path('host', 'last-commit'), 'latin1').split(' ')[2]);
+  await until(async () => known() > Number(head?.position));
+
+  const stray = clientOf(await cluster.add({ args: ['--store', copy] }));
+  t.after(() => stray.node.stop());
+  await until(async () => (await stray.problems()).includes('this database is a copy'));
+  await assert.rejects(
+    stray.call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 }),
+    /not available now/,
+  );
+  await client.write(0, CONTENT);
 });
 
 test('clients do not notice that the leader is killed', async () => {

@@ -31,7 +31,7 @@ function remoteClient({ address, peerAddress, key, zones, account }: HsmHostSett
     machine: address.host,
     zones,
     account,
-    requestPair: (identity) => remote.dial(client, identity),
+    requestPair: (identity, commits) => remote.dial(client, identity, commits),
     route: (hsmId, from) => remote.route(hsmId, from),
   });
   return client;

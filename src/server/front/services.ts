@@ -63,7 +63,7 @@ export async function startServices(
   const { data } = settings;
   const warn = (event: string, facts: Readonly<Record<string, unknown>>): void => log.warn(event, facts);
 
-  const remoteVolumes = remoteVolumeHost(settings, rows, log);
+  const remoteVolumes = remoteVolumeHost(settings, rows, storage.postgres?.commits, log);
   const volumeHost = remoteVolumes?.client ?? localVolumes;
   closing.defer(() => hsmHost.close());
   closing.defer(() => volumeHost.close());
@@ -252,7 +252,7 @@ export async function startServices(
     await backup.start();
     if (isLive) return;
     isLive = true;
-    hsmHost.open(hostsIdentity);
+    hsmHost.open(hostsIdentity, storage.postgres?.commits);
     remoteVolumes?.open(hostsIdentity);
     for (const work of deferred) work();
   };

@@ -1,5 +1,6 @@
 /** A node's connection with `lockholm volume-host`: docs/decisions/volume-host.md. */
 import type { Log } from '../../core/log.ts';
+import type { Commits } from '../../hsm-host/last-commit.ts';
 import { RemoteHost } from '../../hsm-host/remote-host.ts';
 import { outsideTerm } from '../../platform/database/leader.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -15,13 +16,14 @@ import type { Settings } from '../settings/settings.ts';
 export function remoteVolumeHost(
   { volumeHost: address, volumeHostKey: keyFile }: Settings,
   rows: Rows,
+  commits: Commits | undefined,
   log: Log,
 ) {
   if (address === null) return undefined;
   const identity = Promise.withResolvers<string>();
   const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
   const remote = new RemoteHost({ kind: VOLUME_HOST, address, keyFile, warn });
-  const dial = async (): Promise<void> => remote.dial(client, await identity.promise);
+  const dial = async (): Promise<void> => remote.dial(client, await identity.promise, commits);
   const client: VolumeClient = new VolumeClient(() => void outsideTerm(dial), {
     machine: address.host,
     admit: (id) => admitHost(rows, id, address.host),

@@ -83,6 +83,11 @@ export class PostgresStore implements Store {
     this.#keepChanges = keepChanges;
   }
 
+  /** Lets hosts of HSMs and volumes tell this database from a copy. */
+  get commits(): Pick<Witness, 'lastLine' | 'lacks'> {
+    return this.#witness;
+  }
+
   async get(table: TableName, id: string) {
     checkTable(table);
     checkId(id);

@@ -39,9 +39,13 @@ const NEEDS_CUSTODIANS =
 const RECORD = `UPDATE lockholm.head SET lost = lost || $3::uuid
   WHERE id = $1 AND accepted <= $2 AND $3 <> ALL (lost) AND NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $3)`;
 
+const LACKS = `SELECT FROM lockholm.head WHERE lockholm.require_primary() AND $1 >= pruned
+  AND NOT EXISTS (SELECT FROM lockholm.commit_mark WHERE mark = $2)`;
+
 export class Witness {
   /** Resolves like `Database.failed`, but only after a loss was recorded. */
   readonly failed: Promise<StoreError>;
+  readonly #database: Database;
   readonly #history: History;
   #seen: Mark | undefined;
   #file: number | undefined;
@@ -53,6 +57,7 @@ export class Witness {
     history: History,
     file: string | undefined,
   ) {
+    this.#database = database;
     this.#history = history;
     if (file !== undefined) this.#load(file);
     this.failed = database.failed.then(async (error) => {
@@ -80,10 +85,23 @@ export class Witness {
     return this.#seen;
   }
 
+  /** The last commit that this node has seen, as a line of fixed length. */
+  get lastLine(): string {
+    const { id, accepted } = this.#history;
+    const { position = '', mark = '' } = this.#seen ?? {};
+    return `${id} ${String(accepted).padStart(10, '0')} ${position.padStart(18, '0')} ${mark}\n`;
+  }
+
+  /** Whether the database lacks the commit in the `lastLine` of some node. Rejects with StoreError. */
+  async lacks(line: string): Promise<boolean> {
+    const seen = this.#parse(line);
+    return seen !== undefined && (await this.#database.query(LACKS, [seen.position, seen.mark])).length > 0;
+  }
+
   see<T extends Mark>(found: T): T {
     if (this.#seen !== undefined && BigInt(found.position) <= BigInt(this.#seen.position)) return found;
     this.#seen = found;
-    this.#save(found);
+    this.#save();
     return found;
   }
 
@@ -93,24 +111,23 @@ export class Witness {
     this.#file = undefined;
   }
 
-  /** Ignores a line that is damaged, belongs to another database, or is older than the last accepted loss. */
   #load(path: string): void {
     this.#file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
-    const [, id, accepted, position = '', mark = ''] = LINE.exec(readFileSync(this.#file, 'latin1')) ?? [];
-    if (id === this.#history.id && Number(accepted) >= this.#history.accepted)
-      this.#seen = { position: String(BigInt(position)), mark };
+    this.#seen = this.#parse(readFileSync(this.#file, 'latin1'));
+  }
+
+  /** Ignores a line that is damaged, belongs to another database, or is older than the last accepted loss. */
+  #parse(line: string): Mark | undefined {
+    const [, id, accepted, position = '', mark = ''] = LINE.exec(line) ?? [];
+    const applies = id === this.#history.id && Number(accepted) >= this.#history.accepted;
+    return applies ? { position: String(BigInt(position)), mark } : undefined;
   }
 
   /** The line has a fixed length and is not synced, so this costs one system call. */
-  #save({ position, mark }: Mark): void {
+  #save(): void {
     if (this.#file === undefined) return;
-    const { id, accepted } = this.#history;
     try {
-      writeSync(
-        this.#file,
-        `${id} ${String(accepted).padStart(10, '0')} ${position.padStart(18, '0')} ${mark}\n`,
-        0,
-      );
+      writeSync(this.#file, this.lastLine, 0);
     } catch {
       // A node must keep serving if its own disk fails.
     }
