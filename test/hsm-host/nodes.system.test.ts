@@ -1,6 +1,6 @@
 /** Several nodes on PostgreSQL with one `lockholm hsm-host`. The tests run in their order. */
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
@@ -54,6 +54,13 @@ test('a cluster that is made through a follower is active on every node, and ser
     Buffer.from((await kmsAt(follower).decrypt({ CiphertextBlob })).Plaintext ?? []),
     Plaintext,
   );
+});
+
+test('the host keeps the last commit of the nodes, by which a copy of the database knows to stay away', async () => {
+  const [kept, own] = await Promise.all(
+    [join(folder.path, 'hsms'), leader.data].map((data) => readFile(join(data, 'last-commit'), 'latin1')),
+  );
+  assert.equal(kept?.split(' ')[0], own?.split(' ')[0]);
 });
 
 test('a follower has the leader make a backup', async () => {
