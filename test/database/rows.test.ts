@@ -247,6 +247,23 @@ describe('authenticated rows', () => {
     assert.equal(await rows.refresh(), await opened.store.position());
   });
 
+  it('does not skip a change whose position a failover has reused', async () => {
+    const other = await another();
+    await rows.commit({ put: [put('a', 'one')] });
+    // A commit appears between the two reads of a refresh, and is then lost.
+    const position = String(BigInt(await opened.store.position()) + 1n);
+    const { changes } = held.store;
+    held.store.changes = async (...range) => [
+      ...(await changes(...range)),
+      { position, table: 'key', id: 'lost', version: 1 },
+    ];
+    await rows.refresh();
+    held.store.changes = changes;
+    await other.commit({ put: [await replace('a', 2, 'two')] });
+    await rows.refresh();
+    assert.equal(await name('a'), 'two');
+  });
+
   it('clears the cache after falling too far behind the change feed', async () => {
     const other = await another();
     await rows.commit({ put: [put('a', 'one')] });

@@ -76,7 +76,7 @@ export interface ChangeFeed {
 /** Rows of a front, whose cache stays correct while other fronts write to the same store. */
 export interface FrontRows extends Rows, ChangeFeed {
   /**
-   * Reads the change feed to its end and evicts every cached row that changed. Resolves with the position up to which
+   * Reads the change feed up to now and evicts every cached row that changed. Resolves with the position up to which
    * the cache is correct. Concurrent callers share a read that begins after their calls.
    */
   refresh(): Promise<string>;

@@ -153,21 +153,22 @@ class AuthenticatedRows implements FrontRows {
     if (reached === this.#position) return reached;
     try {
       for (let full = true; full; ) {
-        const entries = await this.#store.changes(this.#position, FEED);
+        // The store would not notice the loss of a commit after `reached`, whose position is then used again.
+        const found = await this.#store.changes(this.#position, FEED);
+        const entries = found.filter(({ position }) => BigInt(position) <= BigInt(reached));
         for (const { table, id, version } of entries) this.#tables.get(table)?.changed(id, version);
         await this.#listeners.notify(entries);
         this.#position = entries.at(-1)?.position ?? this.#position;
         full = entries.length >= FEED;
       }
-      // Commits without rows have no entry in the feed.
-      if (BigInt(reached) > BigInt(this.#position)) this.#position = reached;
     } catch (error) {
       if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
       for (const table of this.#tables.values()) table.forgetAll();
       await this.#listeners.notify('unknown');
-      this.#position = reached;
     }
-    return this.#position;
+    // Commits without rows have no entry in the feed.
+    this.#position = reached;
+    return reached;
   }
 
   async #verify(rows: readonly Row[]): Promise<void> {
